@@ -1,4 +1,5 @@
 // batch and txn: several operations in one commit.
+import { systemClock } from '../../src/base/clock.ts'
 import { ERRORS } from '../../src/contract/errors.ts'
 import { openSocket } from '../support/event-client.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
@@ -6,11 +7,15 @@ import type { Answer } from '../support/http-node.ts'
 
 let node: HttpNode
 let token: string
+/** While this is set, no rate limit recovers. */
+let stoppedAtMs: number | undefined
 beforeAll(async () => {
-  node = await HttpNode.start()
+  const monotonicMs = (): number => stoppedAtMs ?? systemClock.monotonicMs()
+  node = await HttpNode.start({ clock: { ...systemClock, monotonicMs } })
 })
 afterAll(() => node.stop())
 beforeEach(async () => {
+  stoppedAtMs = undefined
   token = await node.createKey()
 })
 
@@ -262,6 +267,7 @@ describe('events published by a batch or txn', () => {
 
   test('count individually towards the event rate, and either all or none of a request are accepted', async () => {
     await setLimits({ rate_per_second_event_limit: 5 })
+    stoppedAtMs = systemClock.monotonicMs()
     expect((await post('batch', published(3))).status).toBe(200)
     const refused = await post('batch', published(4))
     expect([refused.status, refused.headers['x-ratelimit-limit'], refused.headers['retry-after']]).toEqual([
