@@ -81,8 +81,8 @@ export const ERRORS = {
   ),
   IDEMPOTENCY_KEY_EXPIRED: entry(
     410,
-    `The Idempotency-Key is too old: results are remembered for ${IDEMPOTENCY_WINDOW_MS / 60_000} minutes. Nothing was changed now, but an earlier request with this key may have been applied`,
-    "Check whether the write took effect before you send it with a new key. If the key was new, correct the client's clock.",
+    `The Idempotency-Key is too old: results are remembered for ${IDEMPOTENCY_WINDOW_MS / 60_000} minutes, and those of the cache are lost with it. Nothing was changed now, but an earlier request with this key may have been applied`,
+    "Check whether the write took effect before you send it with a new key. If the key was new and the cache was not lost, correct the client's clock.",
   ),
   IDEMPOTENCY_KEY_REUSED: entry(
     422,
