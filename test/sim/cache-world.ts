@@ -6,7 +6,7 @@ import type { ServiceRequest, ServiceResponse } from '../../src/base/service-mes
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../src/base/peer-message-size.ts'
 import { encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { CacheGroup } from '../../src/services/cache/cache-group.ts'
-import type { SavedCache } from '../../src/services/cache/saved-copy.ts'
+import type { SavedCache } from '../../src/services/cache/whole-copy.ts'
 import type { PeerChannel, Replicator } from '../../src/services/replicator.ts'
 import { COMMAND_VERSION, encodeCommand } from '../../src/state/command-codec.ts'
 import type { Change } from '../../src/state/changes.ts'

@@ -8,7 +8,7 @@ import type { StateMachine } from '../../state/state-machine.ts'
 import type { Parts } from '../parts.ts'
 import type { PeerChannel } from '../replicator.ts'
 import { isSame, partsOf, sizeOfBatch } from './batches.ts'
-import { sendCopy } from './send-copy.ts'
+import { sendCopy } from './whole-copy.ts'
 
 interface Member {
   readonly address: string
