@@ -1,7 +1,7 @@
 // Membership changes on the leader (thesis §4): when a change can be proposed, and the automatic promotion of learners. For the effect of a
 // change on the membership, see membership.ts. For its effect on the leader's bookkeeping, see leadership.ts.
 import type { Core } from './core.ts'
-import { appendAsLeader } from './leader-log.ts'
+import { appendAsLeader } from './replicate.ts'
 import type { Leadership } from './leadership.ts'
 import { changedMembership, encodeMembership, findMember, votersOf } from './membership.ts'
 import type { Progress } from './progress.ts'

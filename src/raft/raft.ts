@@ -23,7 +23,7 @@ import {
   tickElection,
 } from './election.ts'
 import { handleAppendEntries, handleInstallSnapshot, handleReceiving, refuseStaleLeader } from './follower.ts'
-import { proposeCommands } from './leader-log.ts'
+import { proposeCommands, hasPending, sendPending } from './replicate.ts'
 import {
   handleAppendEntriesResponse,
   handleInstallSnapshotResponse,
@@ -31,7 +31,6 @@ import {
   tickLeader,
 } from './leader.ts'
 import { handleReadIndexRequest, handleReadIndexResponse, requestRead } from './read-index.ts'
-import { hasPending, sendPending } from './replicate.ts'
 import { startTransfer } from './transfer.ts'
 import type {
   Effects,

@@ -4,7 +4,15 @@ import path from 'node:path'
 import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import { LOG_DIRECTORY, openIdentity, openLog, openState, STATE_DIRECTORY } from './node-files.ts'
+import {
+  LOG_DIRECTORY,
+  openIdentity,
+  openLog,
+  openState,
+  STATE_DIRECTORY,
+  removeTrial,
+  withCopy,
+} from './node-files.ts'
 import { MARKED_LOG, markOutdatedLog } from './outdated-log.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
 import { alignLogWithState, assertFresh } from '../replication/membership/bootstrap.ts'
@@ -28,7 +36,6 @@ import { removeLeftovers } from '../storage/leveldb/replaceable-level-store.ts'
 import { endSetAside, setAside, setAsideDirectory, takeBack } from '../storage/set-aside.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { isNoSpace, isOutOfFiles } from '../storage/shortage.ts'
-import { removeTrial, withCopy } from '../storage/trial.ts'
 
 /** Deletes unfinished work, so that a full disk has some space before anything is written. If the state is damaged, openData() repairs it. */
 export async function freeSpace(directory: string): Promise<void> {
@@ -115,34 +122,8 @@ async function openOrRepair(source: DataSource): Promise<NodeData> {
       return await open(source, damage)
     } catch (error) {
       damage = null
-      if (!(await tryRepair(source, error, attempt))) throw error instanceof OnlyCopyError ? error.cause : error
+      if (!(await tryRepair(source, error, attempt))) throw faultOf(error)
     }
-  }
-}
-
-async function tryRepair(source: DataSource, error: unknown, attempt: number): Promise<boolean> {
-  const fault = error instanceof OnlyCopyError ? error.cause : error
-  const maySalvage = attempt === 1
-  // If an intact state does not match the log, only the log can be changed.
-  if (!source.hasPeers && attempt <= 2 && (!maySalvage || (fault as Partial<InsiError>).code === 'LOG_CORRUPT')) {
-    return repairOwnLog(source, fault)
-  }
-  // Try a lossless repair first. If the other nodes are damaged too, none of them can provide a copy.
-  if (maySalvage && (await salvageOwn(source, fault, 'nothing'))) return true
-  const isAlone = !source.hasPeers || error instanceof OnlyCopyError
-  const isReplayable = error instanceof OnlyCopyError && error.isLogWhole && scopeOf(fault) === 'state'
-  if (!isAlone || isReplayable) return repair(source, fault)
-  return maySalvage && salvageOwn(source, fault, 'values')
-}
-
-/** The data is damaged (see `cause`), and no other voter has a copy. */
-class OnlyCopyError extends Error {
-  /** The log has never been truncated, so replaying it restores the state without any loss. */
-  readonly isLogWhole: boolean
-
-  constructor(isLogWhole: boolean, cause: unknown) {
-    super('the only copy is damaged', { cause })
-    this.isLogWhole = isLogWhole
   }
 }
 
@@ -154,7 +135,7 @@ async function open(source: DataSource, damage: InsiError | null): Promise<NodeD
   if (quarantined !== null && quarantinedScope !== null) {
     const quarantine = { scope: quarantinedScope, reason: quarantined, clusterId, mayBeOnlyCopy: false }
     // Without a repair, the node starts but only reports the problem.
-    if (source.hasPeers && (await repairDamage(source, quarantine))) return open(source, null)
+    if (source.hasPeers && (await beginReplacement(source, quarantine))) return open(source, null)
   }
   await markOutdatedLog(directory, identity)
   const log = await openLog(disk, { create: clusterId === null, log: logger, segmentSizeBytes })
@@ -183,6 +164,41 @@ async function open(source: DataSource, damage: InsiError | null): Promise<NodeD
   }
 }
 
+/** The data is damaged (see `cause`), and no other voter has a copy. */
+class OnlyCopyError extends Error {
+  /** The log has never been truncated, so replaying it restores the state without any loss. */
+  readonly isLogWhole: boolean
+
+  constructor(isLogWhole: boolean, cause: unknown) {
+    super('the only copy is damaged', { cause })
+    this.isLogWhole = isLogWhole
+  }
+}
+
+/** Chooses the repair after opening the data has failed for the `attempt`-th time. Resolves with whether to open it again. */
+async function tryRepair(source: DataSource, error: unknown, attempt: number): Promise<boolean> {
+  const fault = faultOf(error)
+  const isFirst = attempt === 1
+  // A lone node replaces its log if that is damaged, or if the state has been repaired and does not match it.
+  const isLogToBlame = isFirst ? (fault as Partial<InsiError>).code === 'LOG_CORRUPT' : attempt === 2
+  if (!source.hasPeers && isLogToBlame) return repairOwnLog(source, fault)
+  // Try a lossless repair first. If the other nodes are damaged too, none of them can provide a copy.
+  if (isFirst && (await salvageOwnState(source, fault, 'nothing'))) return true
+  // Set the data aside only if it can be replaced, either by the other members or by replaying the whole log.
+  const isReplaceable =
+    error instanceof OnlyCopyError ? error.isLogWhole && scopeOf(fault) === 'state' : source.hasPeers
+  if (isReplaceable) return setAsideAfter(source, fault)
+  return isFirst && salvageOwnState(source, fault, 'values')
+}
+
+function faultOf(error: unknown): unknown {
+  return error instanceof OnlyCopyError ? error.cause : error
+}
+
+function scopeOf(error: unknown): RepairScope | undefined {
+  return error instanceof InsiError ? SCOPES.get(error.code) : undefined
+}
+
 /**
  * What may be lost when a node repairs its state from its own data. `nothing`: the state will be identical to that of other nodes, which is
  * required for replicas. `values`: individual values may be lost, but no key may disappear without a trace.
@@ -190,7 +206,7 @@ async function open(source: DataSource, damage: InsiError | null): Promise<NodeD
 type AcceptedLoss = 'nothing' | 'values'
 
 /** Repairs the state from its readable parts. Returns false without changing anything if too much would be lost. */
-async function salvageOwn(source: DataSource, error: unknown, accepted: AcceptedLoss): Promise<boolean> {
+async function salvageOwnState(source: DataSource, error: unknown, accepted: AcceptedLoss): Promise<boolean> {
   const { directory, disk, logger } = source
   if (scopeOf(error) !== 'state' || (await disk.list(STATE_DIRECTORY)).length === 0) return false
   logger.warn({ reason: messageOf(error) }, 'the state is damaged. Trying to salvage it')
@@ -232,36 +248,23 @@ async function repairOwnLog(source: DataSource, error: unknown, maySalvage = tru
     return isDone
   } catch (failure) {
     // The log can only be compared with an intact state.
-    if (maySalvage && (await salvageOwn(source, failure, 'values'))) return repairOwnLog(source, error, false)
+    if (maySalvage && (await salvageOwnState(source, failure, 'values'))) return repairOwnLog(source, error, false)
     logger.error({ reason: messageOf(failure) }, 'failed to repair the replication log')
     return false
   }
 }
 
-/**
- * Ends a repair that cannot be completed, because no other member has the data. Restores the data that was set aside. It is damaged, but
- * may be almost complete.
- */
-export async function takeBackSetAside(directory: string, disk: Disk): Promise<void> {
-  await takeBack(directory)
-  await disk.remove(REPAIR_PATH)
-  await disk.syncDirectory('')
-}
-
-function scopeOf(error: unknown): RepairScope | undefined {
-  return error instanceof InsiError ? SCOPES.get(error.code) : undefined
-}
-
-/** Returns false if `error` is not damage that this node can repair. */
-async function repair(source: DataSource, error: unknown): Promise<boolean> {
+/** Sets aside the data that `error` has made unusable. Returns false if `error` is not damage that this node can repair. */
+async function setAsideAfter(source: DataSource, error: unknown): Promise<boolean> {
   const scope = scopeOf(error)
   if (scope === undefined) return false
   const { code, message: reason } = error as InsiError
   const mayBeOnlyCopy = code === LOG_CONFLICT
-  return repairDamage(source, { scope, reason, clusterId: await clusterIdOf(source), mayBeOnlyCopy })
+  return beginReplacement(source, { scope, reason, clusterId: await clusterIdOf(source), mayBeOnlyCopy })
 }
 
-async function repairDamage(
+/** Records the repair, then sets the damaged data aside. Returns false if there have been too many repairs. */
+async function beginReplacement(
   source: DataSource,
   damage: Pick<RepairRecord, 'scope' | 'reason' | 'clusterId' | 'mayBeOnlyCopy'>,
 ): Promise<boolean> {
@@ -278,6 +281,7 @@ async function repairDamage(
   return true
 }
 
+/** Can be repeated after a crash. */
 async function moveDamaged({ directory, disk, logger }: DataSource, record: RepairRecord): Promise<void> {
   const { reason, scope } = record
   await setAside(directory, DAMAGED_NAMES[scope])
@@ -297,4 +301,14 @@ async function moveDamaged({ directory, disk, logger }: DataSource, record: Repa
 async function clusterIdOf({ disk, nodeId }: DataSource): Promise<string | null> {
   const identity = await openIdentity(disk, nodeId).catch(() => null)
   return identity?.clusterId ?? (await PeerMemory.open(disk)).clusterId
+}
+
+/**
+ * Ends a repair that cannot be completed, because no other member has the data. Restores the data that was set aside. It is damaged, but
+ * may be almost complete.
+ */
+export async function takeBackSetAside(directory: string, disk: Disk): Promise<void> {
+  await takeBack(directory)
+  await disk.remove(REPAIR_PATH)
+  await disk.syncDirectory('')
 }

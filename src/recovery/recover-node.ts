@@ -7,7 +7,7 @@ import { systemRandom } from '../base/random.ts'
 import type { Config } from '../config/config.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
 import type { LogIndex, Member, Term } from '../raft/types.ts'
-import { LOG_DIRECTORY, openIdentity, openLog, openState, whileLocked } from './node-files.ts'
+import { LOG_DIRECTORY, openIdentity, openLog, openState, whileLocked, withCopy } from './node-files.ts'
 import { takeBackSetAside } from './open-data.ts'
 import { markOutdatedLog, marked } from './outdated-log.ts'
 import { alignLogWithState } from '../replication/membership/bootstrap.ts'
@@ -22,7 +22,6 @@ import type { RestoredNode } from './restore-node.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import { endSetAside } from '../storage/set-aside.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
-import { withCopy } from '../storage/trial.ts'
 
 /** Size of the entries that are applied at once. */
 const APPLIED_BYTES_MAX = 4 * 1024 * 1024

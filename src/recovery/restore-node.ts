@@ -12,7 +12,6 @@ import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
 import type { Frame } from '../contract/frames.ts'
 import type { Config } from '../config/config.ts'
-import { foundRestored, restoredMeta } from '../replication/membership/found-restored.ts'
 import {
   IDENTITY_PATH,
   NodeIdentity,
@@ -34,6 +33,7 @@ import type { NodeDisk } from '../storage/node-disk.ts'
 import { SET_ASIDE_DIRECTORY } from '../storage/set-aside.ts'
 import { LOG_DIRECTORY, openLog, openState, STATE_DIRECTORY, whileLocked } from './node-files.ts'
 import { MARKED_LOG } from './outdated-log.ts'
+import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 
 /** The files and directories that contain a node's cluster data. Others, such as its certificate, can remain. */
 const NODE_DATA: readonly string[] = [
@@ -126,10 +126,35 @@ async function fill(disk: NodeDisk, node: RestoredNode, backup: IncomingBackup):
   }
   const log = await openLog(disk, { create: true })
   try {
-    const clusterId = await foundRestored(identity, log, systemRandom, meta)
+    log.resetTo(meta)
+    await log.flush({ term: meta.term, votedFor: null })
+    const clusterId = systemRandom.uuid()
+    await identity.setClusterId(clusterId)
     return { ...found, clusterId, memberId: identity.memberId, index: meta.index }
   } finally {
     await log.close()
+  }
+}
+
+/**
+ * Clients use log indexes as revisions. A restored cluster must therefore not reuse any index that the original cluster, or another one
+ * restored from the same backup, has used since the backup. Its first index is derived from the time, and is higher than any that a cluster
+ * with fewer than INDEXES_PER_MS entries per millisecond can have reached. In case the clock is wrong, at least SKIPPED_INDEXES_MIN are
+ * skipped.
+ */
+const SKIPPED_INDEXES_MIN = 2 ** 32
+const INDEXES_PER_MS = 64
+
+/** Index, term and membership of the restored state in the new cluster. */
+export function restoredMeta(
+  { identity, raftAddress }: { readonly identity: NodeIdentity; readonly raftAddress: string },
+  backup: { readonly index: LogIndex; readonly term: Term },
+  nowMs: number,
+): SnapshotMeta {
+  return {
+    index: Math.max(backup.index + SKIPPED_INDEXES_MIN, nowMs * INDEXES_PER_MS),
+    term: backup.term + 1,
+    membership: { members: [{ id: identity.memberId, role: 'voter', raftAddress }] },
   }
 }
 

@@ -129,3 +129,15 @@ export interface PeerHandlers {
   /** The connection to `raftAddress` was lost. Queued and unanswered messages may be lost too. */
   onDisconnect(raftAddress: string): void
 }
+
+/** The cluster as the classes in reports/ see it. */
+export interface ClusterMembers<Report extends PeerMessage> {
+  readonly self: MemberId
+  /** The current leader, or null. */
+  readonly leader: () => MemberId | null
+  /** All voters. `active` is only known to the leader, and says whether the voter has responded recently. */
+  readonly voters: () => readonly { readonly id: MemberId; readonly active: boolean }[]
+  readonly send: (to: MemberId, report: Report) => void
+  /** Sends a report to all other members. */
+  readonly broadcast: (report: Report) => void
+}

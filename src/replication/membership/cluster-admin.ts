@@ -10,12 +10,11 @@ import { changeOf, planStep } from './cluster-plan.ts'
 import type { IdentifiedStep } from './cluster-plan.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
 import { clusterViewOf } from './cluster-view.ts'
-import { LeavePermits } from './leave-permits.ts'
-import type { LeaveAnswer } from './leave-permits.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
 import type { AddressBook } from './peers.ts'
 import { nodeIdOf } from './peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
+import type { Clock } from '../../base/clock.ts'
 
 /** How long to wait for a change to be committed and for the response. */
 const COMMIT_TIMEOUT_MS = 5_000
@@ -47,7 +46,7 @@ type Request =
 
 type Answer = { readonly ok: unknown } | { readonly error: { readonly code: string; readonly message: string } }
 
-export interface ClusterAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity' | 'log' | 'logger' | 'options'> {
+interface ReplicaAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity' | 'log' | 'logger' | 'options'> {
   readonly requests: PeerRequests
   readonly addresses: AddressBook
   /** Undefined until the node is a member. */
@@ -61,11 +60,12 @@ export interface ClusterAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity'
   readonly refusal: () => InsiError | null
 }
 
-export class ClusterAdmin {
-  readonly #deps: ClusterAdminDeps
+/** Implements ClusterAdmin in services/cluster.ts, which describes the methods. */
+export class ReplicaAdmin {
+  readonly #deps: ReplicaAdminDeps
   readonly #permits: LeavePermits
 
-  constructor(deps: ClusterAdminDeps) {
+  constructor(deps: ReplicaAdminDeps) {
     this.#deps = deps
     this.#permits = new LeavePermits(deps.clock)
     deps.requests.respond('admin', async (_from, { json }) => ({
@@ -85,19 +85,13 @@ export class ClusterAdmin {
     }
   }
 
-  /**
-   * Makes a membership change and resolves once it is committed. With `planOnly`, only returns what it would do. Rejects with
-   * QUORUM_AT_RISK, CHANGE_PENDING, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBER_LEADS, MEMBER_NOT_READY, TRANSFER_FAILED, NO_LEADER or
-   * OUTCOME_UNKNOWN.
-   */
   async step(step: MembershipStep, planOnly: boolean): Promise<StepOutcome> {
     return (await this.#onLeader({ op: 'step', step, planOnly }, this.#deps.options.leaderWaitMs)) as StepOutcome
   }
 
-  /** Asks whether the cluster can keep its quorum without this node. If so, the leader lets no other node leave for `holdMs`. */
-  async leave(holdMs: number): Promise<LeaveAnswer> {
+  async leave(holdMs: number) {
     const { memberId } = this.#deps.identity
-    return (await this.#onLeader({ op: 'leave', memberId, holdMs }, VIEW_WAIT_MS)) as LeaveAnswer
+    return (await this.#onLeader({ op: 'leave', memberId, holdMs }, VIEW_WAIT_MS)) as ReturnType<LeavePermits['ask']>
   }
 
   /** Never rejects. */
@@ -230,6 +224,47 @@ export class ClusterAdmin {
     const status = this.#deps.raft()
     if (status === undefined || status.role !== 'leader') throw noLeader()
     return clusterViewOf(status, this.#deps.identity.clusterId, this.#deps.diskRoomOf)
+  }
+}
+
+/**
+ * Lets voters leave one by one, as long as the remaining ones form a quorum. Kept only in memory. A new leader starts without this
+ * information and allows whatever looks safe.
+ */
+export class LeavePermits {
+  readonly #clock: Clock
+  /** When each permit expires, in monotonic time. */
+  readonly #permits = new Map<MemberId, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * `granted`: the other voters form a quorum, not counting those that are already allowed to leave. `possible` is false if the cluster can
+   * never keep its quorum without the member, so there is no point in waiting.
+   */
+  ask(view: ClusterView, memberId: MemberId, holdMs: number) {
+    const nowMs = this.#clock.monotonicMs()
+    for (const [holder, untilMs] of this.#permits) if (untilMs <= nowMs) this.#permits.delete(holder)
+    const voters = view.members.filter((member) => member.role === 'voter')
+    if (!voters.some((voter) => voter.memberId === memberId)) {
+      return { granted: true, possible: true, reason: 'the node has no vote' }
+    }
+    const { size } = view.quorum
+    if (voters.length - 1 < size) {
+      const reason = `a cluster of ${voters.length} voters loses its quorum if one of them leaves`
+      return { granted: false, possible: false, reason }
+    }
+    const rest = voters.filter(
+      (voter) => voter.memberId !== memberId && voter.storing === true && !this.#permits.has(voter.memberId),
+    )
+    if (rest.length < size) {
+      const reason = `without the node, only ${rest.length} voters could store entries, but ${size} are needed`
+      return { granted: false, possible: true, reason }
+    }
+    this.#permits.set(memberId, nowMs + holdMs)
+    return { granted: true, possible: true, reason: `${rest.length} voters remain, and ${size} are needed` }
   }
 }
 

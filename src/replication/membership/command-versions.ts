@@ -42,15 +42,11 @@ export class CommandVersions {
 
   /** The highest version that all `members` support. Members that this node has never heard from count as the lowest version. */
   lowestOf(members: readonly MemberId[]): number {
-    return Math.min(...members.map((member) => this.#versionOf(member)))
+    return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? FIRST_COMMAND_VERSION))
   }
 
   /** The same for members that this node has heard from. */
   lowestKnownOf(members: readonly MemberId[]): number {
     return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? Number.POSITIVE_INFINITY))
-  }
-
-  #versionOf(member: MemberId): number {
-    return this.#peers.versionOf(member) ?? FIRST_COMMAND_VERSION
   }
 }

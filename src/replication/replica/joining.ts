@@ -4,12 +4,14 @@ import { InsiError, messageOf } from '../../base/errors.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import { clearFirstEntry, decideStart, writeFirstEntry } from '../membership/bootstrap.ts'
 import type { PeerAnswer, StartDecision } from '../membership/bootstrap.ts'
-import { askToJoin, obstacleOf } from '../membership/join.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
-import type { PeerResponseTo } from '../peer-messages.ts'
+import type { PeerResponseTo, PeerRequestOf } from '../peer-messages.ts'
 import type { PeerRequests } from '../peer-requests.ts'
 
 const PROBE_TIMEOUT_MS = 500
+const JOIN_TIMEOUT_MS = 2_000
+/** Maximum number of redirects to another leader per attempt. */
+const REDIRECTS_MAX = 3
 /** The default leader retries more often than the others, because they are waiting for it. */
 const BOOTSTRAP_PAUSE_MS_MAX = 1_000
 /** How often an unchanged reason for waiting is logged again. */
@@ -189,4 +191,52 @@ export class Joining {
       )
     }
   }
+}
+
+/** `in_progress`: the leader is working on it, so the node should ask again soon. `unanswered`: no member has responded. */
+type JoinOutcome = 'admitted' | 'in_progress' | 'duplicate_node' | 'no_leader' | 'refused' | 'unanswered'
+
+/** Asks members one by one and follows their redirects to the leader. */
+async function askToJoin(
+  deps: JoiningDeps,
+  cluster: { readonly clusterId: string; readonly raftAddresses: readonly string[] },
+): Promise<JoinOutcome> {
+  const { logger } = deps
+  const toAsk = [...cluster.raftAddresses]
+  let outcome: JoinOutcome = 'unanswered'
+  for (let asked = 0; asked < cluster.raftAddresses.length + REDIRECTS_MAX; asked++) {
+    const raftAddress = toAsk.shift()
+    if (raftAddress === undefined) break
+    const response = await deps.requests.ask(raftAddress, joinRequest(deps), JOIN_TIMEOUT_MS)
+    if (response === null) continue
+    if (response.accepted) {
+      if (response.clusterId === cluster.clusterId) return 'admitted'
+      logger.error({ raftAddress, clusterId: response.clusterId }, 'a peer from a different cluster responded')
+      continue
+    }
+    logger.info({ raftAddress, reason: response.reason }, 'not a member yet')
+    if (response.reason === 'in_progress' || response.reason === 'duplicate_node') return response.reason
+    outcome = response.reason === 'not_leader' && response.leaderAddress === null ? 'no_leader' : 'refused'
+    if (response.leaderAddress !== null && response.leaderAddress !== raftAddress) toAsk.unshift(response.leaderAddress)
+  }
+  return outcome
+}
+
+/** Describes why a node was not admitted, and how to fix it. */
+function obstacleOf(outcome: JoinOutcome, nodeId: string, clusterId: string): string {
+  switch (outcome) {
+    case 'duplicate_node':
+      return `the cluster ${clusterId} rejects the node, because another ${nodeId} is running with a different disk. Stop the one that should not be running`
+    case 'no_leader':
+      return `the cluster ${clusterId} has no leader to admit the node. Start its other nodes with their disks. Only if most of these disks are permanently lost, run insid recover-alone --as NODE on one of the remaining nodes`
+    case 'unanswered':
+      return `the members of the cluster ${clusterId} do not respond to join requests`
+    default:
+      return `the cluster ${clusterId} has not admitted the node yet`
+  }
+}
+
+export function joinRequest({ identity, options }: Pick<JoiningDeps, 'identity' | 'options'>): PeerRequestOf<'join'> {
+  const { memberId, nodeId } = identity
+  return { type: 'join', nodeId, memberId, raftAddress: options.raftAddress }
 }

@@ -1,11 +1,12 @@
 // A node as a member of its cluster. Connects the loop around the Raft core with all other components. Exists from the moment the node can
 // act as a member until it stops.
+import { votersOf } from '../../raft/membership.ts'
 import { Raft } from '../../raft/raft.ts'
 import type { Entry, MemberId, Membership, Message, ReadState, SnapshotMeta, Term } from '../../raft/types.ts'
 import { AppliedMembership } from '../membership/applied-membership.ts'
 import type { PeerMessage } from '../peer-messages.ts'
 import { firstRequestId } from '../peer-requests.ts'
-import type { ApplyResult, PeerIdentity } from '../ports.ts'
+import type { ApplyResult, PeerIdentity, ClusterMembers } from '../ports.ts'
 import { ApplyLoop } from './apply.ts'
 import { Fitness } from './fitness.ts'
 import { isCatchingUp, LogCutter, lowestMatchIndex } from './log-cut.ts'
@@ -13,16 +14,18 @@ import { ReplicaLog } from './replica-log.ts'
 import { ReplicaLoop } from './loop.ts'
 import type { LoopHooks } from './loop.ts'
 import { MembershipKeeper } from './membership-keeper.ts'
-import { MissingState } from './missing-state.ts'
+import { MissingState } from './repairing.ts'
 import { raftOptions } from '../replica-options.ts'
 import { nodeIdOf } from '../membership/peers.ts'
-import { LeaderChanges } from './leader-changes.ts'
+import { LeaderChanges } from './member-parts.ts'
 import type { MemberDeps, MemberParts } from './member-parts.ts'
 import { ProposalRouter } from './proposal-router.ts'
-import { Reports } from './reports.ts'
 import { SnapshotReceiver } from '../snapshots/snapshot-receiver.ts'
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts'
 import { WritePhases } from '../proposals/write-phases.ts'
+import { ClusterTime } from '../reports/cluster-time.ts'
+import { DiskRooms } from '../reports/disk-rooms.ts'
+import { StateHashes } from '../reports/state-hash.ts'
 
 /** How long a removed member stays connected. It may be waiting for the response to a request, such as the one to remove it. */
 const FAREWELL_MS = 1_000
@@ -31,6 +34,9 @@ export class ReplicaMember {
   readonly raft: Raft
   readonly leaderChanges = new LeaderChanges()
   readonly appliedMembership: AppliedMembership
+  readonly keeper: MembershipKeeper
+  readonly rooms: DiskRooms
+  readonly time: ClusterTime
   readonly #fitness = new Fitness()
   readonly #deps: MemberDeps
   readonly #log: ReplicaLog
@@ -40,9 +46,8 @@ export class ReplicaMember {
   readonly #phases: WritePhases
   readonly #sender: SnapshotSender
   readonly #receiver: SnapshotReceiver
-  readonly reports: Reports
+  readonly #hashes: StateHashes
   readonly #cutter: LogCutter
-  readonly keeper: MembershipKeeper
   readonly #missing: MissingState
   /** The values last reported to onRole(). */
   #seen: { role: string; term: Term; leader: MemberId | null } = { role: '', term: 0, leader: null }
@@ -68,8 +73,11 @@ export class ReplicaMember {
     this.#loop = new ReplicaLoop({ ...parts, hooks: this.#hooks() })
     this.#apply = new ApplyLoop({ ...parts, onApplied: (entries, results) => this.#onApplied(entries, results) })
     this.#phases = new WritePhases(deps)
-    this.reports = new Reports(parts)
-    this.#proposalRouter = new ProposalRouter({ ...parts, phases: this.#phases, reports: this.reports })
+    const reporting = { ...parts, ...membersOf(parts) }
+    this.#hashes = new StateHashes(reporting)
+    this.rooms = new DiskRooms(reporting)
+    this.time = new ClusterTime(reporting)
+    this.#proposalRouter = new ProposalRouter({ ...parts, phases: this.#phases, rooms: this.rooms, time: this.time })
     this.#sender = this.#makeSender()
     this.#receiver = this.#makeReceiver()
     this.#cutter = this.#makeCutter()
@@ -79,18 +87,18 @@ export class ReplicaMember {
 
   /** Starts working. If the node is a quorum by itself, it becomes the leader without waiting for others. */
   start(): void {
-    const { members } = this.raft.membership
-    const voters = members.filter((member) => member.role === 'voter')
-    if (voters.length === 1 && voters[0]?.id === this.#deps.identity.memberId) this.raft.campaign()
+    const voters = votersOf(this.raft.membership)
+    if (voters.length === 1 && voters[0] === this.#deps.identity.memberId) this.raft.campaign()
     this.#loop.requestTurn()
   }
 
   tick(nowMs: number): void {
     this.#proposalRouter.tick(nowMs)
     this.keeper.tick(nowMs)
-    this.reports.tick(nowMs)
-    this.raft.setPromotable(this.reports.rooms.withAllBlobs)
-    this.#fitness.set('disk_full', this.reports.rooms.isAloneWithoutRoom(nowMs))
+    this.rooms.tick(nowMs)
+    this.time.tick(nowMs)
+    this.raft.setPromotable(this.rooms.withAllBlobs)
+    this.#fitness.set('disk_full', this.rooms.isAloneWithoutRoom(nowMs))
     if (!this.#receiver.isInstalling) this.#missing.tick(nowMs)
     this.#fitness.tick(this.raft, this.diskBusySinceMs, nowMs)
     if (this.#deps.diskRoom.room !== 'ample') this.#cutter.cutIfDue(this.#deps.state.appliedIndex)
@@ -125,13 +133,13 @@ export class ReplicaMember {
         this.#sender.onAck(from.memberId, message)
         break
       case 'StateHash':
-        this.reports.hashes.onStateHash(from.memberId, message)
+        this.#hashes.onStateHash(from.memberId, message)
         break
       case 'DiskRoomReport':
-        this.reports.rooms.onReport(from.memberId, message)
+        this.rooms.onReport(from.memberId, message)
         break
       case 'ClockReport':
-        this.reports.time.onReport(from.memberId, message)
+        this.time.onReport(from.memberId, message)
         break
       default:
         break
@@ -202,7 +210,7 @@ export class ReplicaMember {
 
   #sendRaft(message: Message): void {
     const { addresses, transport } = this.#deps
-    if (carriesEntries(message) && this.reports.rooms.roomOf(message.to) === 'full') return
+    if (carriesEntries(message) && this.rooms.roomOf(message.to) === 'full') return
     const envelope: PeerMessage = { type: 'Raft', message }
     this.#send(message.to, envelope)
     // If the address belongs to another member, that member ignores the message.
@@ -231,7 +239,7 @@ export class ReplicaMember {
     this.#phases.applied(state.appliedIndex, nowMs)
     proposals.onApplied(entries, results, nowMs)
     reads.onApplied(state.appliedIndex)
-    this.reports.hashes.onApplied()
+    this.#hashes.onApplied()
     this.#cutter.cutIfDue(state.appliedIndex)
     if (proposals.hasQueued || this.raft.hasEffects()) this.#loop.requestTurn()
   }
@@ -314,6 +322,22 @@ export class ReplicaMember {
           this.#loop.requestTurn()
         }),
     })
+  }
+}
+
+function membersOf({ identity, raft, send }: MemberParts): ClusterMembers<PeerMessage> {
+  const self = identity.memberId
+  return {
+    self,
+    leader: () => raft.leader,
+    voters: () => {
+      const { membership, peers } = raft.status()
+      return votersOf(membership).map((id) => ({ id, active: id === self || peers.get(id)?.active === true }))
+    },
+    send,
+    broadcast: (message) => {
+      for (const { id } of raft.membership.members) if (id !== self) send(id, message)
+    },
   }
 }
 

@@ -1,11 +1,12 @@
 // Membership tasks in addition to replication. The leader admits new nodes and notifies removed ones. Every member keeps its own address up
 // to date, and stops starting elections after being told that it has been removed.
 import { findMember } from '../../raft/membership.ts'
-import { joinRequest, planJoin } from '../membership/join.ts'
-import type { JoinRefusal } from '../membership/join.ts'
+import { joinRequest } from './joining.ts'
 import type { PeerRequestOf, PeerResponseTo } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
 import type { MemberParts } from './member-parts.ts'
+import type { MemberId, MembershipChange, RaftStatus } from '../../raft/types.ts'
+import { nodeIdOf } from '../membership/peers.ts'
 
 /** How often this node checks its own address in the membership and introduces itself to its peers. */
 const ADDRESS_CHECK_INTERVAL_MS = 1_000
@@ -121,4 +122,44 @@ export class MembershipKeeper {
     const leaderAddress = raft.leader === null ? null : (addresses.addressOf(raft.leader) ?? null)
     return { type: 'join', accepted: false, reason, leaderAddress }
   }
+}
+
+/** Why a node is not a member. */
+type JoinRefusal = 'not_leader' | 'in_progress' | 'duplicate_node' | 'wrong_identity' | 'not_ready'
+
+type JoinPlan =
+  | { readonly type: 'accepted' }
+  /** The next membership change needed. If more are needed, the node asks again. */
+  | { readonly type: 'change'; readonly change: MembershipChange }
+  | { readonly type: 'refused'; readonly reason: JoinRefusal }
+
+/**
+ * Decides how the leader handles a join request. Has no side effects. Plans one change at a time. `isLeaderNew`: the leader may not have
+ * heard from all running members yet.
+ */
+export function planJoin(
+  status: RaftStatus,
+  from: MemberId,
+  request: PeerRequestOf<'join'>,
+  isLeaderNew = false,
+): JoinPlan {
+  const { memberId, nodeId, raftAddress } = request
+  if (from !== memberId || nodeIdOf(memberId) !== nodeId) return { type: 'refused', reason: 'wrong_identity' }
+  if (status.role !== 'leader') return { type: 'refused', reason: 'not_leader' }
+  const isSettled = status.committedInTerm && status.membershipIndex <= status.commitIndex
+  if (!isSettled) return { type: 'refused', reason: 'in_progress' }
+  const { members } = status.membership
+  const member = members.find((candidate) => candidate.id === memberId)
+  if (member !== undefined) {
+    if (member.raftAddress === raftAddress) return { type: 'accepted' }
+    return { type: 'change', change: { type: 'set_address', id: memberId, raftAddress } }
+  }
+  const other = members.find((candidate) => nodeIdOf(candidate.id) === nodeId)
+  if (other === undefined)
+    return { type: 'change', change: { type: 'add_learner', member: { id: memberId, raftAddress } } }
+  // Two running nodes with the same name are a configuration error. If the old member is down, assume that its disk is lost and replace it.
+  const isAlive = other.id === status.id || status.peers.get(other.id)?.active === true
+  if (isAlive) return { type: 'refused', reason: 'duplicate_node' }
+  if (isLeaderNew) return { type: 'refused', reason: 'in_progress' }
+  return { type: 'change', change: { type: 'remove', id: other.id } }
 }

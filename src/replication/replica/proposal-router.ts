@@ -7,7 +7,8 @@ import { noLeader, overloaded } from '../proposals/pending-proposals.ts'
 import type { Proposal } from '../proposals/pending-proposals.ts'
 import { ForwardedBatch, Forwarder, refusal, ResponseQueue } from './forwarding.ts'
 import type { MemberParts } from './member-parts.ts'
-import type { Reports } from './reports.ts'
+import type { ClusterTime } from '../reports/cluster-time.ts'
+import type { DiskRooms } from '../reports/disk-rooms.ts'
 import type { WritePhases } from '../proposals/write-phases.ts'
 
 /** The result until a new leader knows the clocks of the other members. When a cluster starts, this takes a few milliseconds. */
@@ -17,7 +18,8 @@ const BATCH_ENTRIES_MAX = 1_024
 
 export interface ProposalRouterDeps extends MemberParts {
   readonly phases: WritePhases
-  readonly reports: Reports
+  readonly rooms: DiskRooms
+  readonly time: ClusterTime
 }
 
 export class ProposalRouter {
@@ -101,8 +103,8 @@ export class ProposalRouter {
 
   /** Rejects commands that a member does not support yet or for which the disks have no space, and returns the others. */
   #acceptable(taken: readonly Proposal[]): readonly Proposal[] {
-    const { proposals, reports, state } = this.#deps
-    const { refused } = reports.rooms
+    const { proposals, rooms, state } = this.#deps
+    const { refused } = rooms
     return taken.filter((proposal) => {
       if (!this.#isUnderstood(proposal.command)) {
         proposals.reject(proposal, upgradePending())
@@ -121,8 +123,8 @@ export class ProposalRouter {
 
   /** Writes the cluster's time into the commands. Returns false if the time is not known yet. */
   #stamp(commands: readonly Uint8Array[]): boolean {
-    const { reports, state } = this.#deps
-    const timeMs = reports.time.stampMs()
+    const { state, time } = this.#deps
+    const timeMs = time.stampMs()
     if (timeMs !== null) for (const command of commands) state.stamp(command, timeMs)
     return timeMs !== null
   }

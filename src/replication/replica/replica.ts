@@ -6,7 +6,7 @@ import type { Timer } from '../../base/clock.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { RaftStatus } from '../../raft/types.ts'
-import { ClusterAdmin } from '../membership/cluster-admin.ts'
+import { ReplicaAdmin } from '../membership/cluster-admin.ts'
 import { CommandVersions } from '../membership/command-versions.ts'
 import type { RepairScope } from '../membership/repair-record.ts'
 import { alignLogWithState, assertFresh } from '../membership/bootstrap.ts'
@@ -40,7 +40,7 @@ export class Replica {
   /** Messages between the services of different nodes. */
   readonly channel: ServiceChannel
   /** Cluster status and membership changes for operators. Works on any node. */
-  readonly admin: ClusterAdmin
+  readonly admin: ReplicaAdmin
   readonly #deps: ReplicaDeps
   readonly #fatal: (error: Error) => void
   readonly #proposals: PendingProposals
@@ -150,11 +150,11 @@ export class Replica {
   }
 
   get clusterTimeMs(): number | null {
-    return this.#member?.reports.time.nowMs ?? null
+    return this.#member?.time.nowMs ?? null
   }
 
   get wallTimeMs(): number | null {
-    return this.#member?.reports.time.wallMs ?? null
+    return this.#member?.time.wallMs ?? null
   }
 
   status(): ReplicaState {
@@ -177,9 +177,9 @@ export class Replica {
       obstacle: this.#joining.obstacle,
       isBootstrapRefused: this.#joining.isBootstrapRefused,
       diskBusySinceMs: this.#member?.diskBusySinceMs ?? null,
-      clockSkewMs: this.#member?.reports.time.skewMs ?? null,
+      clockSkewMs: this.#member?.time.skewMs ?? null,
       diskRoom: this.#deps.diskRoom.room,
-      areDisksFull: this.#member?.reports.rooms.isClusterFull ?? false,
+      areDisksFull: this.#member?.rooms.isClusterFull ?? false,
     }
   }
 
@@ -324,15 +324,15 @@ export class Replica {
     }
   }
 
-  #makeAdmin(): ClusterAdmin {
-    return new ClusterAdmin({
+  #makeAdmin(): ReplicaAdmin {
+    return new ReplicaAdmin({
       ...this.#deps,
       requests: this.#requests,
       addresses: this.#addresses,
       raft: () => this.raftStatus(),
       tell: (report) => this.tell(report),
-      diskRoomOf: (member) => this.#member?.reports.rooms.roomOf(member) ?? null,
-      isCopying: (member) => this.#member?.reports.rooms.isCopying(member) === true,
+      diskRoomOf: (member) => this.#member?.rooms.roomOf(member) ?? null,
+      isCopying: (member) => this.#member?.rooms.isCopying(member) === true,
       refusal: () => this.#refusal,
     })
   }

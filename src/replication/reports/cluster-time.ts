@@ -11,8 +11,7 @@ import type { Log } from '../../base/log.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerMessageOf } from '../peer-messages.ts'
-import type { ReplicatedState } from '../ports.ts'
-import type { ClusterMembers } from './cluster-members.ts'
+import type { ReplicatedState, ClusterMembers } from '../ports.ts'
 
 const REPORT_INTERVAL_MS = 5_000
 /** Largest normal difference between clocks in a cluster. Clocks synchronized by a time service differ by milliseconds. */

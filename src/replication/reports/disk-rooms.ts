@@ -9,7 +9,7 @@ import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { DiskRoom, DiskRoomWatch } from '../../storage/disk-space.ts'
 import type { PeerMessageOf } from '../peer-messages.ts'
-import type { ClusterMembers } from './cluster-members.ts'
+import type { ClusterMembers } from '../ports.ts'
 
 const REPORT_INTERVAL_MS = 500
 /**

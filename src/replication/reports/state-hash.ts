@@ -8,10 +8,9 @@
 import type { Log } from '../../base/log.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import type { LogIndex, MemberId } from '../../raft/types.ts'
-import type { ReplicatedState } from '../ports.ts'
+import type { ReplicatedState, ClusterMembers } from '../ports.ts'
 import type { PeerMessageOf } from '../peer-messages.ts'
 import type { ReplicaOptions } from '../replica-options.ts'
-import type { ClusterMembers } from './cluster-members.ts'
 
 /** Maximum number of checkpoints that are tracked: majority hashes this node has not reached yet, and reports collected by the leader. */
 const CHECKPOINTS_MAX = 8

@@ -2,7 +2,7 @@
 import type { Member, MemberId, RaftStatus } from '../../../src/raft/types.ts'
 import { decideStart } from '../../../src/replication/membership/bootstrap.ts'
 import type { PeerAnswer } from '../../../src/replication/membership/bootstrap.ts'
-import { planJoin } from '../../../src/replication/membership/join.ts'
+import { planJoin } from '../../../src/replication/replica/membership-keeper.ts'
 import { AddressBook, nodeIdOf } from '../../../src/replication/membership/peers.ts'
 import type { ConfiguredPeer } from '../../../src/replication/replica-options.ts'
 

@@ -1,5 +1,5 @@
 // After a restore from a backup, subscribers learn that events may be lost, and event IDs are never reused.
-import { restoredMeta } from '../../../src/replication/membership/found-restored.ts'
+import { restoredMeta } from '../../../src/recovery/restore-node.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { PAGES_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
