@@ -1,5 +1,5 @@
-// Everything that a leader sends (§5.3): entries, heartbeats, commit indexes and requests to send a snapshot. Messages are created when the
-// owner takes the effects, so that they include everything proposed and received by then.
+// How a leader appends entries, and everything that it sends (§5.3): entries, heartbeats, commit indexes and requests to send a snapshot.
+// Messages are created when the owner takes the effects, so that they include everything proposed and received by then.
 //
 // There are no separate timers for retries. Lost messages are detected at the next heartbeat, because the response shows the actual state
 // of the member's log:

@@ -179,7 +179,7 @@ class OnlyCopyError extends Error {
 async function tryRepair(source: DataSource, error: unknown, attempt: number): Promise<boolean> {
   const fault = faultOf(error)
   const isFirst = attempt === 1
-  // A lone node replaces its log if that is damaged, or if the state has been repaired and does not match it.
+  // After a first repair, the state is intact. If it still does not match the log, only the log can be changed.
   const isLogToBlame = isFirst ? (fault as Partial<InsiError>).code === 'LOG_CORRUPT' : attempt === 2
   if (!source.hasPeers && isLogToBlame) return repairOwnLog(source, fault)
   // Try a lossless repair first. If the other nodes are damaged too, none of them can provide a copy.

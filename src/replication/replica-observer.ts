@@ -6,7 +6,7 @@ export type ProposalOutcome =
 
 /**
  * Receives events for metrics. The methods must be synchronous and cheap, and must not throw. Current values such as role, term, indexes and
- * the lag of peers are available from Replica.status() and Replica.peers() instead.
+ * the lag of peers are available from Replica.status() and Replica.raftStatus() instead.
  */
 export interface ReplicaObserver {
   /** The role, term or leader has changed. `leader` is a node ID. */

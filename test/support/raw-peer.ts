@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:tls'
 import type { TLSSocket } from 'node:tls'
 import { PEER_PROTOCOL_VERSION } from '../../src/replication/transport/peer-codec.ts'
 import { PeerTls } from '../../src/replication/transport/credentials.ts'
-import { FrameParser, encodeFrame } from '../../src/replication/transport/frames.ts'
+import { FrameParser, encodePeerFrame } from '../../src/replication/transport/frames.ts'
 import type { FrameKind } from '../../src/replication/transport/frames.ts'
 import { encodeHello } from '../../src/replication/transport/handshake.ts'
 import type { Hello } from '../../src/replication/transport/handshake.ts'
@@ -56,7 +56,7 @@ export class RawPeer {
   }
 
   frame(kind: FrameKind, body: Uint8Array): void {
-    this.socket.write(encodeFrame(kind, body))
+    this.socket.write(encodePeerFrame(kind, body))
   }
 
   /** Sends a hello frame. `extra`: bytes to add after the known fields. */

@@ -159,7 +159,7 @@ export class Replica {
 
   status(): ReplicaState {
     const { identity, log, state } = this.#deps
-    const raft = this.#member?.raft.status()
+    const raft = this.raftStatus()
     const { clusterId, memberId, nodeId } = identity
     return {
       nodeId,

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
-import { FrameParser, encodeFrame } from './frames.ts'
+import { FrameParser, encodePeerFrame } from './frames.ts'
 import type { FrameKind } from './frames.ts'
 import type { PeerTransportCounters } from './counters.ts'
 import { decodeHello, encodeHello } from './handshake.ts'
@@ -159,7 +159,7 @@ export class PeerConnection {
   /** Sends this node's identity, initially and whenever it changes. */
   announce(hello: Hello): void {
     this.announced = hello
-    this.#enqueue(encodeFrame('hello', encodeHello(hello)))
+    this.#enqueue(encodePeerFrame('hello', encodeHello(hello)))
   }
 
   /** Call this when the peer has been accepted. Messages can then be sent. */
@@ -199,7 +199,7 @@ export class PeerConnection {
     this.#leaveOpen('ending')
     this.#goodbyeQueued = true
     this.#deadlineMs = this.#options.clock.monotonicMs() + this.#options.deadlines.closeMs
-    this.#enqueue(encodeFrame('goodbye', Buffer.from(goodbye)))
+    this.#enqueue(encodePeerFrame('goodbye', Buffer.from(goodbye)))
   }
 
   /** Rejects the peer and closes the connection. */
@@ -247,7 +247,7 @@ export class PeerConnection {
   #ping(): void {
     this.#lastPingMs = this.#options.clock.monotonicMs()
     this.#pingsSentMs.push(this.#lastPingMs)
-    this.#enqueue(encodeFrame('ping', NOTHING))
+    this.#enqueue(encodePeerFrame('ping', NOTHING))
   }
 
   /** `body` is the peer's wall-clock time. Empty if the peer does not report it. */
@@ -263,7 +263,7 @@ export class PeerConnection {
   #answerPing(): void {
     const body = Buffer.alloc(WALL_TIME_SIZE_BYTES)
     body.writeDoubleBE(this.#options.clock.nowMs())
-    this.#enqueue(encodeFrame('pong', body))
+    this.#enqueue(encodePeerFrame('pong', body))
   }
 
   #enqueue(frame: Buffer): void {

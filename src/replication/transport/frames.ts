@@ -21,7 +21,7 @@ export function writeFrameHeader(frame: Buffer, kind: FrameKind): void {
 }
 
 /** Creates a frame with a copy of `body`. */
-export function encodeFrame(kind: FrameKind, body: Uint8Array): Buffer {
+export function encodePeerFrame(kind: FrameKind, body: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_SIZE_BYTES + body.length)
   frame.set(body, FRAME_HEADER_SIZE_BYTES)
   writeFrameHeader(frame, kind)

@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.ts'
 import { withoutFlippedBit } from '../../base/flipped-bit.ts'
 import { checkTable, isReadable, repairTable } from './table-file.ts'
 import { correctLogs, damagedLogs, repairLogFile } from './log-file.ts'
-import { fileName } from './level-check.ts'
+import { levelFileName } from './level-check.ts'
 import { readManifest } from './manifest.ts'
 import type { LiveFiles } from './manifest.ts'
 
@@ -36,11 +36,11 @@ export async function copyDamaged(original: string, copy: string): Promise<CopyR
     else if (!(await copyTable(path.join(copy, name), faults))) isIncomplete = true
   }
   for (const number of files?.tables.keys() ?? []) {
-    if (names.includes(fileName(number, 'ldb'))) continue
-    faults.push(`${fileName(number, 'ldb')}: it is missing`)
+    if (names.includes(levelFileName(number, 'ldb'))) continue
+    faults.push(`${levelFileName(number, 'ldb')}: it is missing`)
     isIncomplete = true
   }
-  const oldest = fileName(files?.logNumber ?? 0, 'log')
+  const oldest = levelFileName(files?.logNumber ?? 0, 'log')
   if (files !== null && files.logNumber > 0 && !names.includes(oldest)) faults.push(`${oldest}: it is missing`)
   await correctLogs(copy, files?.logNumber ?? 0)
   for (const { fault, name, soundBytes } of await damagedLogs(copy, files?.logNumber ?? 0)) {

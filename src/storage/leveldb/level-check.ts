@@ -16,7 +16,7 @@ import { checkSteps, checkTable } from './table-file.ts'
 const READ_AHEAD_COUNT = 4
 const PROGRESS_INTERVAL_MS = 5_000
 
-export interface OpenOptions {
+export interface CheckOptions {
   readonly log?: Log
   /** The replica's log may be damaged too, so correct flipped bits in the write-ahead logs before truncating them. */
   readonly isLastCopy?: boolean
@@ -26,13 +26,13 @@ export interface OpenOptions {
  * Checks the database in `directory`. Logs its progress if this takes a long time. Throws InsiError STATE_CORRUPT with the name of the
  * damaged file. If only the write-ahead logs are damaged, truncates them instead.
  */
-export async function checkDatabase(directory: string, options: OpenOptions): Promise<void> {
+export async function checkDatabase(directory: string, options: CheckOptions): Promise<void> {
   const { isLastCopy = false, log = silentLog } = options
   if (await isNew(directory)) return
   const { tables, logNumber } = await named('the manifest', () => readManifest(directory))
   if (logNumber > 0)
-    await named(fileName(logNumber, 'log'), () => access(path.join(directory, fileName(logNumber, 'log'))))
-  const rest = [...tables.keys()].map((number) => fileName(number, 'ldb'))
+    await named(levelFileName(logNumber, 'log'), () => access(path.join(directory, levelFileName(logNumber, 'log'))))
+  const rest = [...tables.keys()].map((number) => levelFileName(number, 'ldb'))
   const tableCount = rest.length
   let toldMs = systemClock.monotonicMs()
   const checkNext = async (): Promise<void> => {
@@ -80,7 +80,7 @@ export async function checkTablesInUse(
 ): Promise<void> {
   const { tables } = await named('the manifest', () => readManifest(directory))
   for (const [number] of tables) {
-    const name = fileName(number, 'ldb')
+    const name = levelFileName(number, 'ldb')
     // A compaction may have replaced the table in the meantime.
     const file = await readFile(path.join(directory, name)).catch(missingAsUndefined)
     if (file === undefined) continue
@@ -91,7 +91,7 @@ export async function checkTablesInUse(
   }
 }
 
-export function fileName(number: number, extension: 'ldb' | 'log'): string {
+export function levelFileName(number: number, extension: 'ldb' | 'log'): string {
   return `${String(number).padStart(6, '0')}.${extension}`
 }
 

@@ -8,7 +8,7 @@ import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { TABLE_SIZE_BYTES, diskSpaceOf, writeBufferBytes } from '../disk-space.ts'
 import { checkDatabase, checkTablesInUse } from './level-check.ts'
-import type { OpenOptions } from './level-check.ts'
+import type { CheckOptions } from './level-check.ts'
 import { dividingKeys, levelFigures } from './level-figures.ts'
 import { ScanThread, closed, detached } from './scan-thread.ts'
 import type { ScanOptions } from './scan-thread.ts'
@@ -87,7 +87,7 @@ export class LevelStore implements OrderedStore {
    * Checks the files in `directory` and opens the store, or creates a new one. Logs its progress if this takes a long time. Throws
    * InsiError STORAGE_FAILED, or STATE_CORRUPT if a file is damaged or batches are missing.
    */
-  static async open(directory: string, options: OpenOptions = {}): Promise<LevelStore> {
+  static async open(directory: string, options: CheckOptions = {}): Promise<LevelStore> {
     await checkDatabase(directory, options)
     return LevelStore.#open(directory, async (db) => BatchLinks.read(await db.iterator(BatchLinks.range).all()))
   }

@@ -92,7 +92,7 @@ function numberAfter(record: Buffer | undefined): bigint {
 }
 
 /** Reads the records of a file of any size in small parts. Throws a DamagedFile. */
-export async function* recordsIn(file: string): AsyncGenerator<readonly Buffer[]> {
+export async function* logRecordsIn(file: string): AsyncGenerator<readonly Buffer[]> {
   const handle = await open(file)
   try {
     let sizeBytes = PART_SIZE_BYTES

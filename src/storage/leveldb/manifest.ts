@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { ByteReader } from '../../base/byte-codec.ts'
-import { recordsIn } from './log-file.ts'
+import { logRecordsIn } from './log-file.ts'
 import { DamagedFile } from './table-file.ts'
 
 /** The tags of the fields in a manifest record. */
@@ -34,7 +34,7 @@ export async function readManifest(directory: string): Promise<LiveFiles> {
   const name = await readFile(path.join(directory, 'CURRENT'), 'latin1')
   if (!/^MANIFEST-\d+\n$/.test(name)) throw new DamagedFile('CURRENT does not refer to a manifest')
   const files = { tables: new Map<number, number>(), logNumber: 0 }
-  for await (const records of recordsIn(path.join(directory, name.trimEnd()))) {
+  for await (const records of logRecordsIn(path.join(directory, name.trimEnd()))) {
     for (const record of records) applyChange(files, new ByteReader(record))
   }
   return files

@@ -10,7 +10,7 @@ import path from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { removeUnusedTables } from './level-check.ts'
-import type { OpenOptions } from './level-check.ts'
+import type { CheckOptions } from './level-check.ts'
 import { copyDamaged } from './damaged-copy.ts'
 import type { CopyReport } from './damaged-copy.ts'
 import { LevelStore } from './level-store.ts'
@@ -44,7 +44,7 @@ export class ReplaceableLevelStore implements ReplaceableStore {
   }
 
   /** Opens the current generation in `directory`, or creates the first one. Deletes leftovers. Throws like LevelStore.open(). */
-  static async open(directory: string, options?: OpenOptions): Promise<ReplaceableLevelStore> {
+  static async open(directory: string, options?: CheckOptions): Promise<ReplaceableLevelStore> {
     await mkdir(directory, { recursive: true })
     const named = await removeLeftovers(directory)
     const number = named ?? FIRST_GENERATION

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check'
 import { parseAddress } from '../../../src/base/address.ts'
 import { InsiError } from '../../../src/base/errors.ts'
-import { FrameParser, encodeFrame } from '../../../src/replication/transport/frames.ts'
+import { FrameParser, encodePeerFrame } from '../../../src/replication/transport/frames.ts'
 import type { FrameKind } from '../../../src/replication/transport/frames.ts'
 import { decodeHello, encodeHello, faultOf, supersedes } from '../../../src/replication/transport/handshake.ts'
 import type { Hello } from '../../../src/replication/transport/handshake.ts'
@@ -36,7 +36,7 @@ describe('frames', () => {
   test('the frames are the same and in the same order, regardless of the chunks', () => {
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 20 }), fc.array(fc.integer({ min: 1, max: 300 })), (frames, cuts) => {
-        const stream = Buffer.concat(frames.map(({ kind: of, body }) => encodeFrame(of, body)))
+        const stream = Buffer.concat(frames.map(({ kind: of, body }) => encodePeerFrame(of, body)))
         const found: { kind: FrameKind; body: Uint8Array }[] = []
         const parser = new FrameParser(1_000, (of, body) => found.push({ kind: of, body: new Uint8Array(body) }))
         let position = 0
@@ -68,7 +68,7 @@ describe('frames', () => {
   test('a body spread over several chunks has its own memory, but one within a chunk does not', () => {
     const owned: boolean[] = []
     const parser = new FrameParser(100, (_of, _body, isOwned) => owned.push(isOwned))
-    const bytes = encodeFrame('message', Buffer.alloc(10))
+    const bytes = encodePeerFrame('message', Buffer.alloc(10))
     parser.push(bytes)
     parser.push(bytes.subarray(0, 8))
     parser.push(bytes.subarray(8))
@@ -77,7 +77,7 @@ describe('frames', () => {
 
   test('the time for a large frame in tiny chunks is linear and not quadratic in its size', () => {
     const sizeBytes = 4_000_000
-    const stream = encodeFrame('message', Buffer.alloc(sizeBytes))
+    const stream = encodePeerFrame('message', Buffer.alloc(sizeBytes))
     let bodies = 0
     const parser = new FrameParser(sizeBytes + 1, () => (bodies += 1))
     const startMs = performance.now()
