@@ -5,7 +5,7 @@ import type { ReconcilerDeps } from './deps.ts'
 import type { EventNote } from './kube.ts'
 import { CLUSTER_FILE_KEY, CLUSTER_ID_KEY } from './observe.ts'
 import type { Observation } from './observe.ts'
-import type { Action, Plan } from './plan.ts'
+import type { Action, MembershipPlan } from './plan.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { nodesIn, nodesOf, render } from './render.ts'
 import type { Addressing } from './render.ts'
@@ -48,7 +48,7 @@ export class Applier {
    * be removed must not have to wait for a ConfigMap. Rejects at the end with the first error. Failed membership changes are only logged.
    * Resolves with the plan, or with what prevents it if the nodes refused the change because a member is not ready.
    */
-  async apply(observed: Observation, planned: Plan): Promise<Plan> {
+  async apply(observed: Observation, planned: MembershipPlan): Promise<MembershipPlan> {
     this.#set = observed.snapshot.set
     let plan = planned
     const parts = [
@@ -80,15 +80,12 @@ export class Applier {
 
   async #tellDenials(): Promise<void> {
     const denied = this.#deps.denials.requests
-    if (denied.length === 0 || this.#set === null) return
-    await this.#tell(this.#set, {
-      reason: 'RBACDenied',
-      note: `the Role does not allow: ${denied.join(', ')}`,
-      isWarning: true,
-    })
+    if (denied.length === 0) return
+    const note = `the Role does not allow: ${denied.join(', ')}`
+    await this.#tell(this.#set, { reason: 'RBACDenied', note, isWarning: true })
   }
 
-  async #tellRefusals({ snapshot: { set } }: Observation, plan: Plan): Promise<void> {
+  async #tellRefusals({ snapshot: { set } }: Observation, plan: MembershipPlan): Promise<void> {
     for (const { guard, reason } of plan.refusals) {
       this.#deps.metrics.count('insi_reconciler_refusals_total', { guard })
       if (guard !== 'first_sight') await this.#tell(set, { reason: 'GuardRefused', note: reason, isWarning: true })
@@ -117,7 +114,7 @@ export class Applier {
   }
 
   /** Makes the planned membership change. Resolves as apply() does. */
-  async #perform(observed: Observation, plan: Plan): Promise<Plan> {
+  async #perform(observed: Observation, plan: MembershipPlan): Promise<MembershipPlan> {
     const { log, metrics, raft } = this.#deps
     const { action, reason: why } = plan
     if (action === null) return plan
@@ -145,7 +142,7 @@ export class Applier {
     return plan
   }
 
-  async #applyStatus(observed: Observation, plan: Plan): Promise<void> {
+  async #applyStatus(observed: Observation, plan: MembershipPlan): Promise<void> {
     const { clock, denials, kube, names } = this.#deps
     const { snapshot, status } = observed
     if (status === null) return

@@ -4,6 +4,8 @@ import type { Clock } from '../base/clock.ts'
 /** A request that has not been denied again for this long is no longer being made. */
 const FORGOTTEN_MS = 600_000
 const DENIALS_MAX = 64
+const UNAUTHORIZED = 401
+export const FORBIDDEN = 403
 
 export class Denials {
   readonly #clock: Clock
@@ -17,7 +19,6 @@ export class Denials {
     this.#onChange = onChange
   }
 
-  /** Sets the listener for changes. */
   setListener(listener: () => void): void {
     this.#onAny = listener
   }
@@ -25,17 +26,17 @@ export class Denials {
   /** Verb and resource of each denied request, such as `list pods`, sorted. */
   get requests(): readonly string[] {
     const nowMs = this.#clock.monotonicMs()
-    for (const [request, deniedAtMs] of this.#denied) if (nowMs - deniedAtMs > FORGOTTEN_MS) this.allowed(request)
+    for (const [request, deniedAtMs] of this.#denied) if (nowMs - deniedAtMs > FORGOTTEN_MS) this.#allow(request)
     return [...this.#denied.keys()].toSorted()
   }
 
   /** `status` is the HTTP status, or null if there was no response. A missing response changes nothing. */
   answered(request: string, status: number | null): void {
     if (status === FORBIDDEN) this.#deny(request)
-    else if (status !== null && status !== UNAUTHORIZED) this.allowed(request)
+    else if (status !== null && status !== UNAUTHORIZED) this.#allow(request)
   }
 
-  allowed(request: string): void {
+  #allow(request: string): void {
     if (!this.#denied.delete(request)) return
     this.#onChange(request, false)
     this.#onAny()
@@ -50,6 +51,3 @@ export class Denials {
     this.#onAny()
   }
 }
-
-const UNAUTHORIZED = 401
-export const FORBIDDEN = 403

@@ -3,10 +3,8 @@
 import { Watch } from './kubernetes.ts'
 import type { KubeConfig } from './kubernetes.ts'
 import { delay } from '../base/clock.ts'
-import type { Clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import type { Random } from '../base/random.ts'
+import type { ReconcilerDeps } from './deps.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 
 /** The server ends a watch after this time. It must be shorter than the time after which the client treats a silent watch as dead. */
@@ -17,11 +15,8 @@ const BACKOFF_MAX_MS = 30_000
 const SEEN_MAX = 1_000
 const OK = 200
 
-export interface WatchDeps {
+interface WatchDeps extends Pick<ReconcilerDeps, 'clock' | 'random' | 'log'> {
   readonly config: KubeConfig
-  readonly clock: Clock
-  readonly random: Pick<Random, 'int'>
-  readonly log: Log
   readonly signal: AbortSignal
   /** Called with the HTTP status of each watch. */
   readonly onAnswer?: (status: number | null) => void

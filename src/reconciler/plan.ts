@@ -1,6 +1,5 @@
 // The planner. Determines at most one membership change based on a snapshot. Has no side effects. The rules are ordered by urgency: a pod
 // that is shutting down has to be removed before a deadline, but a new pod can wait.
-import { Evidence } from './evidence.ts'
 import { freezeOf, isWanted, ordinalOf } from './snapshot.ts'
 import type { PodView, RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
 
@@ -29,7 +28,7 @@ interface Refusal {
 /** `frozen`: changes are not allowed. `blind`: there is no leader to provide reliable information. `waiting`: something is in progress. */
 type PlanState = 'frozen' | 'blind' | 'foreign' | 'waiting' | 'acting' | 'refused' | 'idle'
 
-export interface Plan {
+export interface MembershipPlan {
   readonly state: PlanState
   /** A human-readable explanation. */
   readonly reason: string
@@ -71,7 +70,7 @@ interface Context {
 type Ruling = { readonly action: Action; readonly reason: string } | { readonly wait: string } | null
 
 /** Decides what to do about `snapshot`, based on what earlier passes have seen. */
-export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions): Plan {
+export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions): MembershipPlan {
   const { raft, set } = snapshot
   const frozen = freezeOf(set)
   if (set === null || frozen !== null) return still('frozen', frozen ?? '')
@@ -92,7 +91,7 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
     return { ...common, state: 'waiting', reason: 'a membership change is in progress', action: null }
   }
   const first = rulings.find((ruling) => ruling !== null)
-  if (first === undefined || first === null) {
+  if (first === undefined) {
     const [refusal] = refusals
     const reason = refusal?.reason ?? 'the membership matches the StatefulSet'
     return { ...common, state: refusal === undefined ? 'idle' : 'refused', reason, action: null }
@@ -102,7 +101,7 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
 }
 
 /** Without reliable information, earlier observations no longer count. */
-function still(state: PlanState, reason: string): Plan {
+function still(state: PlanState, reason: string): MembershipPlan {
   return { state, reason, action: null, refusals: [], evidence: Evidence.none, stuckLearners: [] }
 }
 
@@ -244,4 +243,54 @@ function quorumLack(voters: readonly RaftMember[], target: RaftMember): string |
 /** The smallest number of voters that is more than half of `voterCount`. */
 export function majorityOf(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1
+}
+
+type EvidenceKind = 'gone' | 'absent' | 'learner'
+
+interface Sighting {
+  readonly kind: EvidenceKind
+  readonly id: string
+  readonly sinceMs: number
+}
+
+/**
+ * Remembers what earlier passes have seen. Some conditions only count if two observations some time apart agree and none in between
+ * disagrees. This information is lost when the process restarts, which only causes a delay.
+ */
+export class Evidence {
+  static readonly none = new Evidence(new Map(), 0)
+  readonly #earlier: ReadonlyMap<string, Sighting>
+  readonly #nowMs: number
+  /** Observations of this pass. Anything that is not seen again is forgotten. */
+  readonly #seen = new Map<string, Sighting>()
+
+  private constructor(earlier: ReadonlyMap<string, Sighting>, nowMs: number) {
+    this.#earlier = earlier
+    this.#nowMs = nowMs
+  }
+
+  /** The evidence for the next pass at `nowMs`. */
+  next(nowMs: number): Evidence {
+    return new Evidence(this.#seen, nowMs)
+  }
+
+  /** Records that a condition is currently true. Returns true if an earlier pass has also seen it, at least `settleMs` ago. */
+  see(kind: EvidenceKind, id: string, settleMs: number): boolean {
+    const key = `${kind} ${id}`
+    const sighting = this.#earlier.get(key) ?? { kind, id, sinceMs: this.#nowMs }
+    this.#seen.set(key, sighting)
+    return this.#earlier.has(key) && this.#nowMs - sighting.sinceMs >= settleMs
+  }
+
+  /** IDs of this kind that have been seen for longer than `ageMs`. */
+  olderThan(kind: EvidenceKind, ageMs: number): string[] {
+    return [...this.#seen.values()]
+      .filter((sighting) => sighting.kind === kind && this.#nowMs - sighting.sinceMs > ageMs)
+      .map((sighting) => sighting.id)
+  }
+
+  /** Whether any condition needs a second observation. */
+  get isPending(): boolean {
+    return this.#seen.size > 0
+  }
 }

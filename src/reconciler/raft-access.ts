@@ -40,15 +40,11 @@ export class RaftAccess {
   #endpointNames = ''
   /** Which of the keys is in use. */
   #keyAt = 0
-  #obstacle: string | null = null
+  /** Why the last attempt did not find a leader. */
+  obstacle: string | null = null
 
   constructor(options: RaftAccessOptions) {
     this.#options = options
-  }
-
-  /** Why the last attempt did not find a leader. */
-  get obstacle(): string | null {
-    return this.#obstacle
   }
 
   /** Null if none of the running nodes has a leader. Never rejects. */
@@ -57,10 +53,10 @@ export class RaftAccess {
       const status = await this.#ask(pods, (cluster) => cluster.status({ timeoutMs: STATUS_TIMEOUT_MS }))
       const view = status === null ? null : raftViewOf(status)
       const unknown = status === null ? 'no pod is running' : 'none of the nodes has a leader'
-      this.#obstacle = view === null ? unknown : null
+      this.obstacle = view === null ? unknown : null
       return view
     } catch (error) {
-      this.#obstacle = messageOf(error)
+      this.obstacle = messageOf(error)
       return null
     }
   }

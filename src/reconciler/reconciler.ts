@@ -3,16 +3,13 @@
 import { delay } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import { Applier } from './apply.ts'
-import { followBackups } from './backup-age.ts'
 import type { ReconcilerDeps } from './deps.ts'
 import { Election } from './election.ts'
-import { Evidence } from './evidence.ts'
+import { Evidence, plan } from './plan.ts'
 import { watchFor } from './kube-watch.ts'
-import type { WatchDeps } from './kube-watch.ts'
 import { observe } from './observe.ts'
 import type { Observation } from './observe.ts'
-import { plan } from './plan.ts'
-import type { Plan, PlanOptions } from './plan.ts'
+import type { MembershipPlan, PlanOptions } from './plan.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { freezeOf, isWanted, ordinalOf } from './snapshot.ts'
 
@@ -24,17 +21,18 @@ const BUSY_MS = 1_000
 const FAILED_MIN_MS = 1_000
 /** The reconciler is not ready if no pass had complete information within this time. */
 const STALL_MS = 90_000
+const BACKUP_POLL_MS = 60_000
 const MS_PER_SECOND = 1_000
 
 /** `wanted`: the pod remains. `condemned`: it is removed permanently. `asleep`: all pods stop, but the membership does not change. */
-export interface Verdict {
+interface PodVerdict {
   readonly verdict: 'wanted' | 'condemned' | 'asleep'
   readonly reason: string
 }
 
 export interface Pass {
   readonly observed: Observation
-  readonly plan: Plan
+  readonly plan: MembershipPlan
 }
 
 export class Reconciler {
@@ -68,7 +66,7 @@ export class Reconciler {
       this.#election.run(signal, () => this.poke()),
       this.#watch(signal),
       this.#loop(signal),
-      this.#deps.backupCronJob === null ? undefined : followBackups(this.#deps, this.#deps.backupCronJob, signal),
+      this.#followBackups(signal),
     ])
     this.#deps.raft.close()
   }
@@ -96,7 +94,7 @@ export class Reconciler {
    * Whether a pod that is about to stop must be removed from the cluster first. This is the case if the StatefulSet has been scaled down
    * and no longer needs the pod, but not if it is hibernating or being deleted. Rejects with KubeFailure.
    */
-  async verdict(podName: string): Promise<Verdict> {
+  async verdict(podName: string): Promise<PodVerdict> {
     const { kube, names } = this.#deps
     const set = await kube.readSet(names.set)
     const frozen = freezeOf(set)
@@ -163,7 +161,7 @@ export class Reconciler {
     }
   }
 
-  #report({ snapshot }: Observation, { reason, state }: Plan): void {
+  #report({ snapshot }: Observation, { reason, state }: MembershipPlan): void {
     const { log, metrics, raft } = this.#deps
     if (state !== 'blind' || raft.obstacle === null) this.#leaderless.succeeded()
     else this.#leaderless.failed(raft.obstacle)
@@ -188,27 +186,40 @@ export class Reconciler {
 
   async #watch(signal: AbortSignal): Promise<void> {
     const { denials, kube, names } = this.#deps
-    const deps = (resource: string): WatchDeps => ({
-      ...this.#deps,
-      config: kube.config,
-      signal,
-      onAnswer: (status) => denials.answered(`watch ${resource}`, status),
-    })
-    const poke = (): void => this.poke()
+    const watch = (resource: string, path: string, query: Record<string, string>): Promise<void> => {
+      const onAnswer = (status: number | null): void => denials.answered(`watch ${resource}`, status)
+      return watchFor({ ...this.#deps, config: kube.config, signal, onAnswer }, path, query, () => this.poke())
+    }
+    const apps = `/apis/apps/v1/namespaces/${kube.namespace}`
     const core = `/api/v1/namespaces/${kube.namespace}`
-    const named = (name: string): { fieldSelector: string } => ({ fieldSelector: `metadata.name=${name}` })
     const selector = await this.#selector(signal)
     if (selector === null) return
     await Promise.all([
-      watchFor(
-        deps(`statefulsets/${names.set}`),
-        `/apis/apps/v1/namespaces/${kube.namespace}/statefulsets`,
-        named(names.set),
-        poke,
-      ),
-      watchFor(deps(`configmaps/${names.nodes}`), `${core}/configmaps`, named(names.nodes), poke),
-      watchFor(deps('pods'), `${core}/pods`, { labelSelector: selector }, poke),
+      watch(`statefulsets/${names.set}`, `${apps}/statefulsets`, { fieldSelector: `metadata.name=${names.set}` }),
+      watch(`configmaps/${names.nodes}`, `${core}/configmaps`, { fieldSelector: `metadata.name=${names.nodes}` }),
+      watch('pods', `${core}/pods`, { labelSelector: selector }),
     ])
+  }
+
+  /**
+   * Keeps the metric for the alert on outdated backups up to date. Never rejects. If the job cannot be read, the metric keeps its value, so
+   * the backup appears to age.
+   */
+  async #followBackups(signal: AbortSignal): Promise<void> {
+    const { backupCronJob, clock, kube, metrics } = this.#deps
+    if (backupCronJob === null) return
+    const failing = new RepeatedFailure(this.#deps, 'cannot read the backup job')
+    while (!signal.aborted) {
+      try {
+        const succeededAt = await kube.readCronJobSuccess(backupCronJob)
+        const seconds = succeededAt === null ? 0 : succeededAt.getTime() / MS_PER_SECOND
+        metrics.set('insi_reconciler_backup_last_success_timestamp_seconds', seconds)
+        failing.succeeded()
+      } catch (error) {
+        failing.failed(messageOf(error))
+      }
+      await delay(clock, BACKUP_POLL_MS, signal).catch(() => undefined)
+    }
   }
 
   /** The label selector of the pods. Waits until the StatefulSet exists. Null if the signal aborts first. */

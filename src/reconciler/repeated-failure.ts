@@ -1,6 +1,5 @@
 // Logs a recurring failure when it starts, when its reason changes, at regular intervals, and when it ends, instead of every time.
-import type { Clock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
+import type { ReconcilerDeps } from './deps.ts'
 
 const REMINDER_INTERVAL_MS = 60_000
 /** If the reason changes more often than this, only the regular reminders are logged. */
@@ -8,8 +7,7 @@ const REASONS_MAX = 8
 const MS_PER_SECOND = 1_000
 
 export class RepeatedFailure {
-  readonly #clock: Clock
-  readonly #log: Log
+  readonly #deps: Pick<ReconcilerDeps, 'clock' | 'log'>
   readonly #what: string
   readonly #reasons = new Set<string>()
   #beganAtMs: number | null = null
@@ -17,27 +15,26 @@ export class RepeatedFailure {
   #count = 0
 
   /** `what` is the first part of the message, for example `cannot reach the lease`. */
-  constructor(deps: { readonly clock: Clock; readonly log: Log }, what: string) {
-    this.#clock = deps.clock
-    this.#log = deps.log
+  constructor(deps: Pick<ReconcilerDeps, 'clock' | 'log'>, what: string) {
+    this.#deps = deps
     this.#what = what
   }
 
   failed(reason: string, details: Readonly<Record<string, unknown>> = {}): void {
-    const nowMs = this.#clock.monotonicMs()
+    const nowMs = this.#deps.clock.monotonicMs()
     this.#beganAtMs ??= nowMs
     this.#count += 1
     const isNew = !this.#reasons.has(reason) && this.#reasons.size < REASONS_MAX
     if (isNew) this.#reasons.add(reason)
     else if (nowMs - this.#toldAtMs < REMINDER_INTERVAL_MS) return
     this.#toldAtMs = nowMs
-    this.#log.warn({ ...details, reason, failures: this.#count }, this.#what)
+    this.#deps.log.warn({ ...details, reason, failures: this.#count }, this.#what)
   }
 
   succeeded(): void {
     if (this.#beganAtMs === null) return
-    const forSeconds = Math.round((this.#clock.monotonicMs() - this.#beganAtMs) / MS_PER_SECOND)
-    this.#log.info({ what: this.#what, failures: this.#count, forSeconds }, 'recovered from a failure')
+    const forSeconds = Math.round((this.#deps.clock.monotonicMs() - this.#beganAtMs) / MS_PER_SECOND)
+    this.#deps.log.info({ what: this.#what, failures: this.#count, forSeconds }, 'recovered from a failure')
     this.#beganAtMs = null
     this.#count = 0
     this.#reasons.clear()

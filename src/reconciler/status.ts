@@ -3,7 +3,7 @@
 import { isWanted, ordinalOf } from './snapshot.ts'
 import type { RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
 import { majorityOf } from './plan.ts'
-import type { Plan } from './plan.ts'
+import type { MembershipPlan } from './plan.ts'
 
 const CONDITION_TYPES = ['Available', 'Progressing', 'Degraded', 'QuorumAtRisk', 'RBACDenied'] as const
 type ConditionType = (typeof CONDITION_TYPES)[number]
@@ -31,7 +31,7 @@ export interface StatusContext {
 }
 
 /** The data of the ConfigMap. */
-export function statusData(snapshot: Snapshot, plan: Plan, context: StatusContext): Record<string, string> {
+export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: StatusContext): Record<string, string> {
   const { raft, set } = snapshot
   const findings = { ...findingsOf(snapshot, plan), RBACDenied: denialOf(context.denied) }
   const earlier = conditionsIn(context.previous['conditions.json'] ?? '')
@@ -95,7 +95,7 @@ function denialOf(denied: readonly string[]): Finding {
 
 type MembershipFindings = Record<Exclude<ConditionType, 'RBACDenied'>, Finding>
 
-function findingsOf(snapshot: Snapshot, plan: Plan): MembershipFindings {
+function findingsOf(snapshot: Snapshot, plan: MembershipPlan): MembershipFindings {
   const { raft, set } = snapshot
   if (raft === null) return withoutLeader(snapshot, plan)
   const voters = raft.members.filter((member) => member.role === 'voter')
@@ -134,7 +134,7 @@ function findingsOf(snapshot: Snapshot, plan: Plan): MembershipFindings {
 }
 
 /** The missing votes may belong to pods that were removed by scaling down. */
-function withoutLeader({ pods, set }: Snapshot, plan: Plan): MembershipFindings {
+function withoutLeader({ pods, set }: Snapshot, plan: MembershipPlan): MembershipFindings {
   const isAsleep = set === null || set.replicas === 0
   const hint =
     isAsleep || pods.every((pod) => !pod.isRunning)

@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { systemRandom } from '../../../src/base/random.ts'
 import { watchFor } from '../../../src/reconciler/kube-watch.ts'
 import { KubeConfig } from '../../../src/reconciler/kubernetes.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -25,7 +26,8 @@ test('a watch restarts when it ends, reports each version of an object once, and
   )
   const stopping = new AbortController()
   let changes = 0
-  const deps = { config, clock: systemClock, random: { int: () => 0 }, log: silentLog, signal: stopping.signal }
+  const random = { ...systemRandom, int: () => 0 }
+  const deps = { config, clock: systemClock, random, log: silentLog, signal: stopping.signal }
   const watching = watchFor(deps, '/api/v1/pods', {}, () => (changes += 1))
   try {
     await eventually('the watch began again and again', () => (watches > WATCHES ? true : undefined))

@@ -1,7 +1,6 @@
 // The decisions of the planner in each situation.
-import { Evidence } from '../../../src/reconciler/evidence.ts'
-import { plan } from '../../../src/reconciler/plan.ts'
-import type { Plan } from '../../../src/reconciler/plan.ts'
+import { Evidence, plan } from '../../../src/reconciler/plan.ts'
+import type { MembershipPlan } from '../../../src/reconciler/plan.ts'
 import type { PodView, RaftMember, SetView, Snapshot } from '../../../src/reconciler/snapshot.ts'
 import { member, pod, set } from './samples.ts'
 
@@ -27,9 +26,9 @@ function snapshotOf(situation: Situation, takenAtMs: number): Snapshot {
 }
 
 /** What the passes at these times see and decide. Returns the result of the last one. */
-function decide(situation: Situation, times: readonly number[] = [0, 30_000]): Plan {
+function decide(situation: Situation, times: readonly number[] = [0, 30_000]): MembershipPlan {
   let evidence = Evidence.none
-  let last: Plan | undefined
+  let last: MembershipPlan | undefined
   for (const time of times) {
     last = plan(snapshotOf(situation, time), evidence, OPTIONS)
     evidence = last.evidence
@@ -38,7 +37,7 @@ function decide(situation: Situation, times: readonly number[] = [0, 30_000]): P
   return last
 }
 
-const told = ({ action, state }: Plan): string => {
+const told = ({ action, state }: MembershipPlan): string => {
   if (action === null) return state
   return action.type === 'add' || action.type === 'transfer'
     ? `${action.type} ${action.nodeId}`

@@ -1,6 +1,5 @@
 // The content of the status ConfigMap.
-import { Evidence } from '../../../src/reconciler/evidence.ts'
-import { plan } from '../../../src/reconciler/plan.ts'
+import { Evidence, plan } from '../../../src/reconciler/plan.ts'
 import type { PodView, RaftMember, Snapshot } from '../../../src/reconciler/snapshot.ts'
 import { deniedStatusData, statusData } from '../../../src/reconciler/status.ts'
 import { member, pod, set } from './samples.ts'
