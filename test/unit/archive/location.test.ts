@@ -1,5 +1,5 @@
 import { backupName, parseBackupName } from '../../../src/archive/archive.ts'
-import { newestBackup } from '../../../src/archive/selection.ts'
+import { newestBackup } from '../../../src/archive/location.ts'
 
 const stored = (cluster: string, createdAt: string) => ({
   name: backupName({ clusterId: cluster, createdAt }),
