@@ -7,7 +7,7 @@ import { ENDPOINT_COOLDOWN_MS, REQUESTS_MAX, UPLOADS_MAX } from './options.ts'
 import type { EndpointOptions } from './options.ts'
 
 /** One node. The URLs have neither the API prefix nor a trailing slash. */
-export interface Endpoint {
+export interface ParsedEndpoint {
   readonly publicUrl: URL
   readonly privateUrl: URL
 }
@@ -19,10 +19,10 @@ export class EndpointList {
   readonly #slots = new Slots(REQUESTS_MAX)
   /** Uploads can take a long time, so they do not take up the connections of other requests. */
   readonly #uploadSlots = new Slots(UPLOADS_MAX)
-  readonly #endpoints: readonly Endpoint[]
+  readonly #endpoints: readonly ParsedEndpoint[]
   readonly #clock: Clock
-  readonly #failedAtMs = new Map<Endpoint, number>()
-  #preferred: Endpoint
+  readonly #failedAtMs = new Map<ParsedEndpoint, number>()
+  #preferred: ParsedEndpoint
 
   constructor(options: readonly EndpointOptions[], clock: Clock) {
     this.#endpoints = options.map(parseEndpoint)
@@ -37,7 +37,7 @@ export class EndpointList {
   }
 
   /** Returns all endpoints, starting with the one that is most likely to work. */
-  inOrder(): [Endpoint, ...Endpoint[]] {
+  inOrder(): [ParsedEndpoint, ...ParsedEndpoint[]] {
     const preferred = this.#preferred
     const others = this.#endpoints.filter((endpoint) => endpoint !== preferred)
     const healthy = others.filter((endpoint) => !this.#isCoolingDown(endpoint))
@@ -45,12 +45,12 @@ export class EndpointList {
     return [preferred, ...healthy, ...failing]
   }
 
-  succeeded(endpoint: Endpoint): void {
+  succeeded(endpoint: ParsedEndpoint): void {
     this.#failedAtMs.delete(endpoint)
     this.#preferred = endpoint
   }
 
-  failed(endpoint: Endpoint): void {
+  failed(endpoint: ParsedEndpoint): void {
     this.#failedAtMs.set(endpoint, this.#clock.monotonicMs())
     if (endpoint !== this.#preferred) return
     const [, next] = this.inOrder()
@@ -64,13 +64,13 @@ export class EndpointList {
     )
   }
 
-  #isCoolingDown(endpoint: Endpoint): boolean {
+  #isCoolingDown(endpoint: ParsedEndpoint): boolean {
     const failedAtMs = this.#failedAtMs.get(endpoint)
     return failedAtMs !== undefined && this.#clock.monotonicMs() - failedAtMs < ENDPOINT_COOLDOWN_MS
   }
 }
 
-function parseEndpoint(options: EndpointOptions): Endpoint {
+function parseEndpoint(options: EndpointOptions): ParsedEndpoint {
   const publicUrl = parseBaseUrl(options.publicUrl)
   return { publicUrl, privateUrl: options.privateUrl === undefined ? publicUrl : parseBaseUrl(options.privateUrl) }
 }
@@ -93,7 +93,7 @@ function parseBaseUrl(text: string): URL {
 }
 
 /** Returns the URL of a route on a node. */
-export function endpointUrl({ privateUrl, publicUrl }: Endpoint, { listener, path }: Route): URL {
+export function endpointUrl({ privateUrl, publicUrl }: ParsedEndpoint, { listener, path }: Route): URL {
   const url = new URL(listener === 'private' ? privateUrl : publicUrl)
   url.pathname = url.pathname.replace(/\/$/, '') + path
   return url

@@ -8,7 +8,7 @@ import { UnexpectedShape } from '../contract/shape.ts'
 import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { EndpointList, endpointUrl } from './endpoints.ts'
-import type { Endpoint } from './endpoints.ts'
+import type { ParsedEndpoint } from './endpoints.ts'
 import { ApiKeySource } from './api-key.ts'
 import { CallQueue, operationOf } from './call-queue.ts'
 import { ClientError } from './errors.ts'
@@ -112,7 +112,7 @@ export class HttpClient {
     isConclusive?: (output: unknown) => boolean,
   ): Promise<unknown> {
     const isBatch = typeof options.content === 'string'
-    const send = async (endpoint: Endpoint, idempotencyKey?: string): Promise<unknown> => {
+    const send = async (endpoint: ParsedEndpoint, idempotencyKey?: string): Promise<unknown> => {
       const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, idempotencyKey })
       const output = outputOf(route, answer, asked)
       return isBatch ? { ...(output as object), facts: factsOf(answer, asked) } : output
@@ -136,7 +136,7 @@ export class HttpClient {
     const fields = fieldsOf(route, input)
     const silence = new AbortController()
     const signal = options.signal === undefined ? silence.signal : AbortSignal.any([options.signal, silence.signal])
-    const send = async (endpoint: Endpoint) => {
+    const send = async (endpoint: ParsedEndpoint) => {
       const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, signal, isStream: true })
       // A stream that succeeded has a body.
       const body = answer.body as AsyncIterable<Uint8Array>
@@ -180,7 +180,7 @@ export class HttpClient {
     route: Route,
     isRepeatable: boolean,
     options: ReadOptions,
-    send: (endpoint: Endpoint) => Promise<Value>,
+    send: (endpoint: ParsedEndpoint) => Promise<Value>,
     isConclusive: (value: Value) => boolean = () => true,
   ): Promise<Value> {
     const { signal, waitForReady = false } = options
@@ -236,7 +236,7 @@ export class HttpClient {
 
   async #round<Value>(
     isRepeatable: boolean,
-    send: (endpoint: Endpoint) => Promise<Value>,
+    send: (endpoint: ParsedEndpoint) => Promise<Value>,
     isConclusive: (value: Value) => boolean,
     deadlineMs: number,
   ): Promise<RoundOutcome<Value>> {
@@ -270,7 +270,7 @@ export class HttpClient {
   }
 
   async #send(
-    endpoint: Endpoint,
+    endpoint: ParsedEndpoint,
     route: Route,
     fields: Fields,
     options: StreamOptions,

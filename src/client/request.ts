@@ -2,7 +2,7 @@
 import { methodOf, programNameOf } from '../contract/route.ts'
 import type { Consistency, InputOf, Route } from '../contract/route.ts'
 import { endpointUrl } from './endpoints.ts'
-import type { Endpoint } from './endpoints.ts'
+import type { ParsedEndpoint } from './endpoints.ts'
 import { requireArgument, requireFinite, requireKnown } from './errors.ts'
 import { URL_CHARS_MAX } from './options.ts'
 
@@ -27,7 +27,7 @@ export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): Field
 
 /** The request for one endpoint. Reads send their fields in the query, unless that would make the URL too long. */
 export function buildRequest(
-  endpoint: Endpoint,
+  endpoint: ParsedEndpoint,
   route: Route,
   fields: Fields,
   consistency: Consistency | undefined,

@@ -6,7 +6,7 @@ import type { StoredValue } from '../client/stored-entry.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { closeKey, linkTo, open } from './address.ts'
 import { BinaryValue, drafts, ValueField, jsonProblem, valueOf } from './value-field.tsx'
-import type { Draft } from './value-field.tsx'
+import type { FormDraft } from './value-field.tsx'
 import { Editor } from './editor.tsx'
 import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
 import { folderOf } from './key-tree.ts'
@@ -142,7 +142,7 @@ interface EditorProps {
 }
 
 function KeyEditor({ draft, entry, onConflict, onDone, store }: EditorProps) {
-  const [{ fields, start }] = useState<Partial<Draft>>(() => drafts.get(draft) ?? { start: entry ?? undefined })
+  const [{ fields, start }] = useState<Partial<FormDraft>>(() => drafts.get(draft) ?? { start: entry ?? undefined })
   // The newest value that the user has seen. Saving replaces only this one.
   const [seen, setSeen] = useState(start)
   if (start === undefined || seen === undefined) return null

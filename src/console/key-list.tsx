@@ -4,8 +4,8 @@ import { useEffect, useRef, useState, useLayoutEffect } from 'preact/hooks'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, open, replace, useView } from './address.ts'
 import { nameText, number } from './format.ts'
-import { KINDS, PAGE_ROWS, folderOf, keyPages, listLevel, searchKeys } from './key-tree.ts'
-import type { Kind, Level, ListKeys, Row } from './key-tree.ts'
+import { VALUE_KINDS, PAGE_ROWS, folderOf, keyPages, listLevel, searchKeys } from './key-tree.ts'
+import type { ValueKind, Level, ListKeys, Row } from './key-tree.ts'
 import { Button, Problem, useListener, useLoaded } from './parts.tsx'
 import type { Loaded } from './parts.tsx'
 
@@ -18,7 +18,7 @@ interface Source {
   readonly page: string
   readonly list: ListKeys
   /** Lists the keys with a prefix whose values are of a kind. Absent if the values have no kinds. */
-  readonly listKind?: (kind: Kind, prefix: string, signal: AbortSignal) => AsyncIterable<readonly string[]>
+  readonly listKind?: (kind: ValueKind, prefix: string, signal: AbortSignal) => AsyncIterable<readonly string[]>
 }
 
 /** Lists or searches keys. All rows are always loaded together, so that none is missing or appears twice. */
@@ -29,7 +29,9 @@ export function useLevel({ list, listKind, page }: Source, prefix: string): Load
   const loaded = useLoaded(async (signal, show: (level: Level) => void) => {
     if (find === '' && kind === '') return listLevel(list, prefix, rowsMax.current)
     const pages =
-      kind === '' || listKind === undefined ? keyPages(list, prefix, signal) : listKind(kind as Kind, prefix, signal)
+      kind === '' || listKind === undefined
+        ? keyPages(list, prefix, signal)
+        : listKind(kind as ValueKind, prefix, signal)
     let level: Level = { rows: [], hasMore: false }
     for await (level of searchKeys(pages, find, rowsMax.current)) show(level)
     return level
@@ -82,7 +84,7 @@ export function KeyBrowser(props: BrowserProps) {
               onChange={({ currentTarget }) => replace({ page: source.page, prefix, find, kind: currentTarget.value })}
             >
               <option value="">All kinds</option>
-              {Object.entries(KINDS).map(([name, title]) => (
+              {Object.entries(VALUE_KINDS).map(([name, title]) => (
                 <option key={name} value={name}>
                   {title}
                 </option>

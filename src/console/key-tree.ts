@@ -28,10 +28,10 @@ export type ListKeys = (
   page: { readonly limit: number; readonly after?: string | undefined; readonly signal?: AbortSignal | undefined },
 ) => Promise<readonly string[]>
 
-export const KINDS = { json: 'JSON', number: 'Numbers', text: 'Text', binary: 'Binary' } as const
-export type Kind = keyof typeof KINDS
+export const VALUE_KINDS = { json: 'JSON', number: 'Numbers', text: 'Text', binary: 'Binary' } as const
+export type ValueKind = keyof typeof VALUE_KINDS
 
-export function kindOf({ encoding, value }: Pick<StoredEntry, 'encoding' | 'value'>): Kind {
+export function kindOf({ encoding, value }: Pick<StoredEntry, 'encoding' | 'value'>): ValueKind {
   if (encoding !== undefined) return 'binary'
   if (/^-?\d+(\.\d+)?$/.test(value)) return 'number'
   return looksLikeJson(value) && isJson(value) ? 'json' : 'text'

@@ -1,6 +1,7 @@
 // Signing in and out, and the client that all pages use. The API key is in a cookie that this code cannot read.
 import { AdminClient } from '../client/admin-client.ts'
 import { HttpClient } from '../client/http.ts'
+import type { GrantSpace, Permission } from '../contract/grant.ts'
 import { CONSOLE } from '../contract/node-routes.ts'
 import { CONSOLE_API_KEY } from '../contract/route.ts'
 
@@ -44,8 +45,6 @@ export type StoreName = 'values' | 'cache'
 
 /** What the API key may do. */
 export type Identity = Awaited<ReturnType<typeof insi.keys.own>>
-export type Permission = NonNullable<Identity['permissions']>[number]
-type GrantSpace = NonNullable<Identity['spaces']>[number]
 
 export async function signIn(apiKey: string): Promise<Identity> {
   await http.withKey(apiKey).ask(CONSOLE.signIn, {})

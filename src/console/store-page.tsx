@@ -7,7 +7,7 @@ import { KeyDetail } from './key-detail.tsx'
 import { KeyBrowser, useLevel } from './key-list.tsx'
 import type { Sizes } from './key-list.tsx'
 import { folderOf, kindOf } from './key-tree.ts'
-import type { Kind, ListKeys } from './key-tree.ts'
+import type { ValueKind, ListKeys } from './key-tree.ts'
 import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
 import { insi, may } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
@@ -31,7 +31,7 @@ function StorePage({ identity, page }: PageProps & { readonly page: StoreName })
   const store = insi[page]
   const { key, prefix = identity.keyPrefixes?.[0] ?? '' } = useView()
   const list: ListKeys = (start, options) => store.iterate(start, options)
-  const source = { page, list, listKind: (kind: Kind, start: string) => keysOfKind(store, kind, start) }
+  const source = { page, list, listKind: (kind: ValueKind, start: string) => keysOfKind(store, kind, start) }
   const level = useLevel(source, prefix)
   const { reload } = level
   const sizes = useSizes(store, page, prefix)
@@ -68,7 +68,7 @@ function StorePage({ identity, page }: PageProps & { readonly page: StoreName })
   )
 }
 
-async function* keysOfKind(store: KeyValueStore, kind: Kind, prefix: string): AsyncGenerator<readonly string[]> {
+async function* keysOfKind(store: KeyValueStore, kind: ValueKind, prefix: string): AsyncGenerator<readonly string[]> {
   let after: string | undefined
   do {
     const page = await store.entries(prefix, { after, limit: ENTRIES_PER_PAGE })

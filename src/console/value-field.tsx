@@ -57,14 +57,14 @@ export function jsonProblem(text: string): string | null {
 }
 
 /** What the user has typed, but not saved. It survives looking at something else and signing in again, but not a reload of the page. */
-export interface Draft {
+export interface FormDraft {
   readonly fields: Readonly<Record<string, string>>
   /** What the editor started with. Absent for a new key. */
   readonly start?: StoredValue | undefined
 }
 
 /** By form. The names include the entity, because the next user of this tab may have another one. */
-export const drafts = new Map<string, Draft>()
+export const drafts = new Map<string, FormDraft>()
 
 addEventListener('beforeunload', (event) => {
   if (drafts.size > 0) event.preventDefault()
