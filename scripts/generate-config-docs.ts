@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { z } from 'zod'
-import { CLUSTER, NODE, NODES_DESCRIPTION, optionsOf } from '../src/config/options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, NODES_DESCRIPTION, optionsOf } from '../src/config/options.ts'
 import type { Option } from '../src/config/options.ts'
 import { clusterSchema } from '../src/config/schema.ts'
 import { snakeCase, spellingsOf } from '../src/config/spelling.ts'
@@ -76,17 +76,17 @@ function isEmptyObject(value: unknown): boolean {
 }
 
 function optionTables(): string {
-  const top = [...CLUSTER.members.values()].filter((member) => member.type === 'option')
-  const sections = [...CLUSTER.members.values()].filter((member) => member.type === 'section')
+  const top = [...CLUSTER_OPTIONS.members.values()].filter((member) => member.type === 'option')
+  const sections = [...CLUSTER_OPTIONS.members.values()].filter((member) => member.type === 'section')
   return [
     `### Top-level options\n\n${tableOf(top)}`,
-    `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE))}`,
+    `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE_OPTIONS))}`,
     ...sections.map((section) => `### ${section.name}\n\n${section.description}\n\n${tableOf(optionsOf(section))}`),
   ].join('\n\n')
 }
 
 function tableOf(options: readonly Option[]): string {
-  const ofNode = options.every((option) => NODE.members.get(option.name) === option)
+  const ofNode = options.every((option) => NODE_OPTIONS.members.get(option.name) === option)
   const heads = ['Option', 'snake_case', 'Environment', ...(ofNode ? [] : ['Flag']), 'Default', 'Unit', 'Meaning']
   const rows = options.map((option) => [
     code(option.name),

@@ -1,7 +1,7 @@
 // The options of cluster.yaml, the environment variables and the values of the chart.
 import { VARIABLES } from '../../src/cli/usage.ts'
 import { optionsFromEnvironment } from '../../src/client/options.ts'
-import { CLUSTER, NODE, optionsOf } from '../../src/config/options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from '../../src/config/options.ts'
 import type { Option } from '../../src/config/options.ts'
 import { SECRET_VARIABLES, applyEnvironment } from '../../src/config/overrides.ts'
 import type { Environment } from '../../src/config/overrides.ts'
@@ -13,7 +13,7 @@ import { textOf } from './surface.ts'
 import type { Surface, SurfaceMap } from './surface.ts'
 
 export function optionSurface(): SurfaceMap {
-  const [cluster, node] = [optionsOf(CLUSTER), optionsOf(NODE)]
+  const [cluster, node] = [optionsOf(CLUSTER_OPTIONS), optionsOf(NODE_OPTIONS)]
   const ofOptions = [...cluster, ...node].map(({ environment }) => environment)
   const read = [
     ...variablesRead((environment) =>

@@ -1,7 +1,7 @@
 // A configuration whose options are each valid, but have not been checked against each other yet. Invalid options are absent.
 import type { Fault, Place } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
-import { CLUSTER, NODE, optionsOf } from './options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
 import type { ClusterFile, NodeFile } from './schema.ts'
 
@@ -19,13 +19,13 @@ export interface Draft {
 /** Validates each option separately. If there are no errors, the draft is complete. */
 export function draftOf(raw: RawConfig, faults: Fault[]): Draft {
   const places = new Map<string, Place>()
-  const values = parseOptions(optionsOf(CLUSTER), '', raw.values, faults, places)
+  const values = parseOptions(optionsOf(CLUSTER_OPTIONS), '', raw.values, faults, places)
   const nodes: Record<string, NodeDraft> = {}
   for (const [id, node] of raw.nodes) {
     const prefix = `nodes.${id}.`
     places.set(`nodes.${id}`, node.place)
     reportMissingBindings(id, node.values, node.place, faults)
-    nodes[id] = parseOptions(optionsOf(NODE), prefix, node.values, faults, places)
+    nodes[id] = parseOptions(optionsOf(NODE_OPTIONS), prefix, node.values, faults, places)
   }
   return { values, nodes, placeOf: (name) => places.get(name) ?? null }
 }
@@ -75,7 +75,7 @@ function decoded(option: Option, value: unknown): unknown {
 }
 
 function reportMissingBindings(id: string, values: ReadonlyMap<string, RawValue>, place: Place, faults: Fault[]): void {
-  const missing = optionsOf(NODE).filter((option) => !option.optional && !values.has(option.name))
+  const missing = optionsOf(NODE_OPTIONS).filter((option) => !option.optional && !values.has(option.name))
   if (missing.length === 0) return
   const names = missing.map((option) => option.name).join(' and ')
   const message = `nodes.${id} is missing ${names}: raftBinding, privateBinding and publicBinding are required for each node`

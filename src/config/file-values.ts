@@ -1,6 +1,6 @@
 // Matches the parsed file against the known options. Alternative spellings are normalized, and unknown keys are reported.
 import type { Fault, Place } from './faults.ts'
-import { CLUSTER, NODE, NODES } from './options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
 import type { Section } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
 import type { SourceMap, SourceNode } from './source-file.ts'
@@ -24,16 +24,16 @@ export interface RawConfig {
 }
 
 /** Reads the values from the file. Reports unknown keys, options that are set twice, and sections that are not maps. */
-export function readFileValues(root: SourceNode | null, faults: Fault[]): RawConfig {
+export function readFileValues(root: SourceNode, faults: Fault[]): RawConfig {
   const raw: RawConfig = { values: new Map(), nodes: new Map() }
-  if (root === null) return raw
   if (root.type === 'value') {
     if (root.value !== null) faults.push({ place: root.place, message: 'the file must be a map of options' })
     return raw
   }
   const nodesEntry = root.entries.find((entry) => entry.key === NODES)
   const others = root.entries.filter((entry) => entry !== nodesEntry)
-  readSection({ ...root, entries: others }, CLUSTER, { where: '', otherKeys: [NODES], values: raw.values, faults })
+  const sink = { where: '', otherKeys: [NODES], values: raw.values, faults }
+  readSection({ ...root, entries: others }, CLUSTER_OPTIONS, sink)
   if (nodesEntry !== undefined) readNodes(nodesEntry.node, raw.nodes, faults)
   return raw
 }
@@ -90,7 +90,7 @@ function readNodes(nodes: SourceNode, found: Map<string, RawNode>, faults: Fault
     }
     const values = new Map<string, RawValue>()
     const where = `nodes.${key}`
-    if (node.type === 'map') readSection(node, NODE, { where, otherKeys: [], values, faults })
+    if (node.type === 'map') readSection(node, NODE_OPTIONS, { where, otherKeys: [], values, faults })
     else if (node.value !== null)
       faults.push({ place: node.place, message: `${where} must contain the bindings of the node` })
     found.set(key, { place, values })

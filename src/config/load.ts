@@ -1,15 +1,14 @@
 // Builds the configuration from the file, environment variables and flags, or throws one error that lists everything that is wrong.
 import { readFile } from 'node:fs/promises'
 import { messageOf } from '../base/errors.ts'
-import { checkAddresses, checkSecrets, confineWeakNodes, unreachableNodes } from './check-addresses.ts'
-import { checkRelations } from './checks.ts'
+import { LOG_LEVELS } from '../base/log.ts'
+import { checkDraft, confineWeakNodes } from './checks.ts'
 import { configOf } from './config.ts'
 import type { Config } from './config.ts'
 import { draftOf } from './draft.ts'
-import { hasCluster } from './existing-data.ts'
+import { expandHome, fileTextOf, hasCluster, resolvePath } from './file-path.ts'
 import { ConfigError } from './faults.ts'
 import type { Fault } from './faults.ts'
-import { expandHome, resolvePath, fileTextOf } from './file-path.ts'
 import { readFileValues } from './file-values.ts'
 import type { RawConfig } from './file-values.ts'
 import { SECRET_VARIABLES, applyEnvironment, applySettings, replaceFormerOptions } from './overrides.ts'
@@ -38,7 +37,7 @@ export interface LoadedConfig {
 }
 
 const CONFIG_SIZE_BYTES_MAX = 4 * 2 ** 20
-const LEVELS: readonly unknown[] = ['debug', 'info', 'warn', 'error']
+const LEVELS: readonly string[] = LOG_LEVELS
 
 /** Loads and validates a configuration. Throws ConfigError with all errors, in the order of the file. */
 export async function loadConfig(options: LoadOptions): Promise<LoadedConfig> {
@@ -76,17 +75,9 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
     return hasCluster({ insiHome: pathOf('insiHome', insiHome), identityMarkerFile, nodeIds: Object.keys(whole.nodes) })
   }
   const draft = options.confineWeak === true ? confineWeakNodes(whole, warnings) : whole
-  checkRelations(draft, faults)
-  const oneMachine = options.oneMachine ?? false
-  checkAddresses(draft, { oneMachine }, faults)
-  checkSecrets(draft, { hasCluster: isExisting, nodeId: options.nodeId }, { faults, warnings })
+  const { nodeId, oneMachine = false } = options
+  checkDraft(draft, { nodeId, oneMachine, hasCluster: isExisting }, faults, warnings)
   if (faults.length > 0) throw new ConfigError(options.path, faults)
-  const unreachable = oneMachine ? [] : unreachableNodes(draft)
-  if (unreachable.length > 0) {
-    warnings.push(
-      `${unreachable.join(', ')}: raftBinding uses all interfaces and raftAdvertise is not set, so nodes on other machines cannot connect to it`,
-    )
-  }
   const config = configOf({ ...draft.values, nodes: draft.nodes } as ClusterFile, pathOf)
   for (const [name, limiter] of Object.entries(config.rateLimiters)) {
     if (limiter !== null || whole.placeOf(`rateLimiters.${name}.burst`) === null) continue

@@ -36,10 +36,10 @@ export const NODES = 'nodes'
 const { [NODES]: nodesSchema, ...topShape } = clusterSchema.shape
 
 /** All options except those of the nodes. */
-export const CLUSTER: Section = sectionOf(z.strictObject(topShape), [])
+export const CLUSTER_OPTIONS: Section = sectionOf(z.strictObject(topShape), [])
 
 /** The options of one node. */
-export const NODE: Section = sectionOf(nodeSchema, [])
+export const NODE_OPTIONS: Section = sectionOf(nodeSchema, [])
 
 export const NODES_DESCRIPTION: string = nodesSchema.description ?? ''
 

@@ -1,7 +1,7 @@
 // Overrides for the file, in order: environment variables, then flags. Values are parsed according to the option's type.
 import type { Fault, Place } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
-import { CLUSTER, NODE, optionsOf } from './options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
 import { secretOf } from './secret-text.ts'
@@ -18,7 +18,9 @@ export interface Setting {
   readonly flag: string
 }
 
-const OPTIONS_BY_NAME: ReadonlyMap<string, Option> = new Map(optionsOf(CLUSTER).map((option) => [option.name, option]))
+const OPTIONS_BY_NAME: ReadonlyMap<string, Option> = new Map(
+  optionsOf(CLUSTER_OPTIONS).map((option) => [option.name, option]),
+)
 
 /** Options whose value can be read from the file that INSI_..._FILE specifies. */
 export const SECRET_VARIABLES: readonly string[] = [...OPTIONS_BY_NAME.values()].flatMap((option) =>
@@ -40,17 +42,17 @@ export function applyEnvironment(
   if (ownId === undefined || ownId === '') {
     const [only, ...others] = raw.nodes.values()
     if (others.length > 0) {
-      for (const { environment: variable } of optionsOf(NODE)) {
+      for (const { environment: variable } of optionsOf(NODE_OPTIONS)) {
         if ((environment[variable] ?? '') === '') continue
         warnings.push(
           `${variable} is ignored, because there are several nodes. Set INSI_NODE_ID to say which one it is for`,
         )
       }
-    } else if (only !== undefined) applyVariables(environment, optionsOf(NODE), only.values)
+    } else if (only !== undefined) applyVariables(environment, optionsOf(NODE_OPTIONS), only.values)
   } else if (ownId === nodeId && NODE_ID_PATTERN.test(nodeId)) {
     const place: Place = { type: 'environment', variable: 'INSI_NODE_ID' }
     const node = raw.nodes.get(nodeId) ?? { place, values: new Map<string, RawValue>() }
-    applyVariables(environment, optionsOf(NODE), node.values)
+    applyVariables(environment, optionsOf(NODE_OPTIONS), node.values)
     raw.nodes.set(nodeId, node)
   }
 }
@@ -85,7 +87,7 @@ export function applySettings(settings: readonly Setting[], values: Map<string, 
 /** Moves the values of former options to those that have replaced them. */
 export function replaceFormerOptions(raw: RawConfig, warnings: string[]): void {
   replaceFormer(OPTIONS_BY_NAME.values(), raw.values, warnings)
-  for (const { values } of raw.nodes.values()) replaceFormer(optionsOf(NODE), values, warnings)
+  for (const { values } of raw.nodes.values()) replaceFormer(optionsOf(NODE_OPTIONS), values, warnings)
 }
 
 function replaceFormer(options: Iterable<Option>, values: Map<string, RawValue>, warnings: string[]): void {

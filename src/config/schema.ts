@@ -1,6 +1,7 @@
 // All options of cluster.yaml with their type, default, unit and description. The loader, docs/CONFIG.md and
 // docs/cluster.schema.json are based on this file.
 import * as z from 'zod'
+import { LOG_LEVELS } from '../base/log.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { ANSWER_TIMEOUT_MS, CONNECTIONS_MAX, REQUEST_TIMEOUT_MS, VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
 import { address, addressList, amount, boolean, choice, duration, integer, option } from './option.ts'
@@ -44,7 +45,7 @@ function limiter(name: string, routes: string, defaultLimit: number | 'unlimited
   })
 }
 
-const nodeSchema = z
+export const nodeSchema = z
   .strictObject({
     publicBinding: option(address(), { description: 'Address of the listener for tenants.' }),
     privateBinding: option(address(), {
@@ -294,7 +295,7 @@ export const clusterSchema = z.strictObject({
     }),
   }),
   logging: section('Logs are written to stderr.', {
-    level: option(choice(['debug', 'info', 'warn', 'error']).optional(), {
+    level: option(choice(LOG_LEVELS).optional(), {
       description: 'Minimum log level. Default: warn if the format is pretty, and otherwise info.',
       flag: '--log-level',
     }),
@@ -321,6 +322,5 @@ export const clusterSchema = z.strictObject({
   }),
 })
 
-export { nodeSchema }
 export type ClusterFile = z.output<typeof clusterSchema>
 export type NodeFile = z.output<typeof nodeSchema>

@@ -4,13 +4,8 @@ import type { ErrorCode } from './errors.ts'
 import type { JsonObject } from './shape.ts'
 import { FIELD_SCHEMAS } from './field-schemas.ts'
 import type { FieldType } from './field-schemas.ts'
-import { Schemas, typeNameOf } from './openapi-schemas.ts'
 import { CONSISTENCY_MODES, methodOf, takesIdempotencyKey } from './route.ts'
 import type { RequestField, Route } from './route.ts'
-
-export interface OpenApiOptions {
-  readonly version: string
-}
 
 const TEXT: JsonObject = { type: 'string' }
 
@@ -63,7 +58,7 @@ const IDEMPOTENCY_ERRORS: readonly ErrorCode[] = [
 ]
 
 /** The OpenAPI document for `routes`, as a JSON object. */
-export function openApiOf(routes: readonly Route[], { version }: OpenApiOptions): JsonObject {
+export function openApiOf(routes: readonly Route[], { version }: { readonly version: string }): JsonObject {
   const paths: Record<string, JsonObject> = {}
   const schemas = new Schemas()
   for (const route of routes) paths[route.path] = { ...paths[route.path], ...operationOf(route, schemas) }
@@ -119,8 +114,9 @@ function bodyOf({ fields, kind, name }: Route, schemas: Schemas): JsonObject {
     properties: Object.fromEntries(properties),
     ...(required.length === 0 ? {} : { required }),
   }
+  const reference = schemas.add(schema, nameIn(BODIES, name) ?? `${typeNameOf(name)}Request`)
   // A read can also take its fields from the query.
-  return { required: kind === 'write', content: { 'application/json': { schema: schemas.bodyOf(name, schema) } } }
+  return { required: kind === 'write', content: { 'application/json': { schema: reference } } }
 }
 
 const requiredNames = (fields: readonly RequestField[]): string[] =>
@@ -153,7 +149,7 @@ export const successStatus = ({ status, stream }: Route): number => status ?? (s
 
 function successOf({ answer, name, output, produces }: Route, schemas: Schemas): JsonObject {
   if (output !== undefined) {
-    const schema = schemas.responseOf(name, output.schema)
+    const schema = schemas.add(output.schema, nameIn(RESPONSES, name) ?? typeNameOf(name))
     return { description: 'Done.', content: { 'application/json': { schema } } }
   }
   if (answer === undefined) return { description: 'Done; the body is empty.' }
@@ -180,4 +176,106 @@ function codesByStatus(route: Route, hasBody: boolean): Map<number, Set<ErrorCod
     byStatus.set(status, (byStatus.get(status) ?? new Set()).add(code))
   }
   return byStatus
+}
+
+interface Schema {
+  readonly anyOf?: readonly JsonObject[]
+  readonly oneOf?: readonly JsonObject[]
+  readonly enum?: readonly string[]
+  readonly items?: JsonObject
+  readonly properties?: Readonly<Record<string, JsonObject>>
+  readonly additionalProperties?: JsonObject
+}
+
+/** The names of request bodies and responses, by route. The first word can be left out. All others are named after their route. */
+const BODIES: Readonly<Record<string, string>> = {
+  set: 'NewValue',
+  setnx: 'NewValue',
+  cas: 'ValueChange',
+  bump: 'Increment',
+  expire: 'Expiration',
+  getdel: 'ExistingKey',
+  delete: 'ExistingKey',
+  deleteRange: 'KeyRange',
+  batch: 'Batch',
+  txn: 'Transaction',
+  'event.publish': 'Event',
+  'blob.commit': 'Upload',
+  'alias.delete': 'ExistingAlias',
+  'key.create': 'KeyOptions',
+  'key.delete': 'ExistingApiKey',
+}
+const RESPONSES: Readonly<Record<string, string>> = {
+  get: 'Value',
+  getdel: 'DeletedValue',
+  iterate: 'KeyPage',
+  entries: 'EntryPage',
+  count: 'KeyCount',
+  deleteRange: 'DeletedRange',
+  batch: 'BatchResult',
+  txn: 'TransactionResult',
+  'value.bump': 'Sum',
+  'blob.append': 'UploadProgress',
+  'blob.received': 'UploadProgress',
+  'blob.iterate': 'BlobPage',
+  'alias.set': 'Alias',
+  'alias.delete': 'Done',
+  'key.delete': 'Done',
+  'limits.set': 'Done',
+  'key.create': 'NewKey',
+  'key.rotate': 'NewKey',
+  limits: 'UsageAndLimits',
+  'key.list': 'KeyList',
+  'key.own': 'OwnKey',
+}
+
+/** Converts `max_limits` to MaxLimits. */
+const typeNameOf = (words: string): string =>
+  words
+    .split(/[^A-Za-z0-9]/)
+    .map((word) => word.charAt(0).toUpperCase() + word.slice(1))
+    .join('')
+const singularOf = (name: string): string => name.replace(/ies$/, 'y').replace(/(?<!s)s$/, '')
+
+/** Collects the schemas under names that make sense in generated clients, such as `Value` and `Batch`. */
+class Schemas {
+  readonly all: Record<string, JsonObject> = {}
+
+  /**
+   * Returns a reference to an object or a list of words, which gets this name. If another schema already has it, `owner` is put in front.
+   * Other schemas stay where they are.
+   */
+  add(schema: JsonObject, name: string, owner = ''): JsonObject {
+    const { additionalProperties, anyOf, enum: words = [], items, oneOf, properties = {} } = schema as Schema
+    const addAll = (schemas: readonly JsonObject[]): JsonObject[] => schemas.map((one) => this.add(one, name, owner))
+    const members = Object.entries(properties).map(
+      ([member, one]) => [member, this.add(one, typeNameOf(member), name)] as const,
+    )
+    const own: JsonObject = {
+      ...schema,
+      ...(anyOf && { anyOf: addAll(anyOf) }),
+      ...(oneOf && { oneOf: addAll(oneOf) }),
+      ...(items && { items: this.add(items, singularOf(name), owner) }),
+      ...(typeof additionalProperties === 'object' && {
+        additionalProperties: this.add(additionalProperties, singularOf(name), owner),
+      }),
+      ...(members.length > 0 && { properties: Object.fromEntries(members) }),
+    }
+    // Generators create a separate type for each enum.
+    const [word] = words
+    if (word !== undefined && words.length === 1) {
+      const { enum: _, ...rest } = own
+      return { ...rest, const: word }
+    }
+    if (members.length === 0 && words.length === 0) return own
+    const text = JSON.stringify(own)
+    const free = [name, owner + name].find((one) => JSON.stringify(this.all[one] ?? own) === text)
+    if (free === undefined) throw new Error(`different schemas are called ${name}: ${text}`)
+    this.all[free] = own
+    return { $ref: `#/components/schemas/${free}` }
+  }
+}
+
+function nameIn(names: Readonly<Record<string, string>>, routeName: string): string | undefined {
+  return names[routeName] ?? names[routeName.slice(routeName.indexOf('.') + 1)]
 }

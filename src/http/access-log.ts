@@ -1,6 +1,6 @@
 // The access log. It has one line per request as long as there are few requests. At higher rates, only a limited number of lines per
 // second is written, and the next line says how many were skipped. Logging every request would cost more than serving it.
-import { LineBudget } from '../base/line-budget.ts'
+import { LineBudget } from '../base/log.ts'
 import type { Log, LogLevel, LogLevelControl } from '../base/log.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../contract/limits.ts'
 import type { RequestContext } from './context.ts'

@@ -1,7 +1,7 @@
 // Runs the data commands of a connection: checks what the caller may do, waits for its rate limits, and writes the replies in order.
 import { delay } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
-import { LineBudget } from '../base/line-budget.ts'
+import { LineBudget } from '../base/log.ts'
 import {
   FAILURE_LINES_PER_SECOND_MAX,
   PROCESSED_OPERATIONS_PER_ENTITY_MAX,

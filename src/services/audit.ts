@@ -1,5 +1,5 @@
 // The audit log: lists its records, and writes them to the log of the node that handled the request.
-import { LineBudget } from '../base/line-budget.ts'
+import { LineBudget } from '../base/log.ts'
 import type { AUDIT, AuditEntry } from '../contract/insight-routes.ts'
 import { ITERATE_LIMIT_DEFAULT, REVISION_MAX } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { CLUSTER, optionsOf } from '../../src/config/options.ts'
+import { CLUSTER_OPTIONS, optionsOf } from '../../src/config/options.ts'
 import { parseConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/config.ts'
 import { render, requireHelm } from './cluster-tools.ts'
@@ -61,7 +61,7 @@ test('values of all kinds mean the same as in cluster.yaml', async () => {
 
 test('every option is passed in the variable that the nodes read', async () => {
   const config: Record<string, unknown> = {}
-  const options = optionsOf(CLUSTER).filter(({ name }) => !BY_CHART.includes(name))
+  const options = optionsOf(CLUSTER_OPTIONS).filter(({ name }) => !BY_CHART.includes(name))
   for (const { defaultInput, path: keys } of options) {
     let place = config
     for (const key of keys.slice(0, -1)) place = (place[key] ??= {}) as Record<string, unknown>

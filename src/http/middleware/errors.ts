@@ -1,7 +1,7 @@
 // Converts every thrown error to a response, and logs the details that a 500 hides.
 import { InsiError } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
-import { LineBudget } from '../../base/line-budget.ts'
+import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { loadConfig } from '../../../src/config/load.ts'
-import { CLUSTER, NODE, optionsOf } from '../../../src/config/options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from '../../../src/config/options.ts'
 import { spellingsOf } from '../../../src/config/spelling.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
@@ -18,13 +18,13 @@ test('the JSON schema contains all spellings of all options', async () => {
       expect(at([...base, ...pointer, 'properties', spelling])).toBeDefined()
     }
   }
-  for (const option of optionsOf(CLUSTER)) check([], option)
-  for (const option of optionsOf(NODE)) check(['properties', 'nodes', 'additionalProperties'], option)
+  for (const option of optionsOf(CLUSTER_OPTIONS)) check([], option)
+  for (const option of optionsOf(NODE_OPTIONS)) check(['properties', 'nodes', 'additionalProperties'], option)
 })
 
 test('the reference contains no secrets and lists the environment variable of each option', async () => {
   const reference = await read('docs/CONFIG.md')
-  for (const option of optionsOf(CLUSTER)) {
+  for (const option of optionsOf(CLUSTER_OPTIONS)) {
     expect(reference).toContain(`| \`${option.name}\` `)
     expect(reference).toContain(`\`${option.environment}\``)
   }

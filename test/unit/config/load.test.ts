@@ -7,7 +7,7 @@ import { readClusterFile } from '../../../src/cli/cluster-file.ts'
 import { ConfigError } from '../../../src/config/faults.ts'
 import { loadConfig } from '../../../src/config/load.ts'
 import type { LoadOptions } from '../../../src/config/load.ts'
-import { CLUSTER, NODE, optionsOf } from '../../../src/config/options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from '../../../src/config/options.ts'
 import { snakeCase, spellingsOf } from '../../../src/config/spelling.ts'
 import { SECRET_LINE, STRONG_SECRET, parse, singleNodeFile, snakeCaseSample } from './cluster-file.ts'
 
@@ -266,13 +266,13 @@ describe('the environment and flags', () => {
   })
 
   test('each option has a different environment variable', () => {
-    const variables = [...optionsOf(CLUSTER), ...optionsOf(NODE)].map((option) => option.environment)
+    const variables = [...optionsOf(CLUSTER_OPTIONS), ...optionsOf(NODE_OPTIONS)].map((option) => option.environment)
     expect(variables.every((variable) => /^INSI_[A-Z0-9_]+$/.test(variable))).toBe(true)
     expect(new Set(variables).size).toBe(variables.length)
   })
 
   test('no two options have a spelling in common', () => {
-    for (const section of [CLUSTER, NODE]) {
+    for (const section of [CLUSTER_OPTIONS, NODE_OPTIONS]) {
       const count = [...section.members.keys()].reduce((sum, key) => sum + spellingsOf(key).length, 0)
       expect(section.spellings.size).toBe(count)
     }
