@@ -4,21 +4,16 @@ import Koa from 'koa'
 import { messageOf } from '../base/errors.ts'
 import type { Listener } from '../contract/route.ts'
 import { checkSession, useSession } from './console-session.ts'
-import type { Middleware, RequestContext, RequestState } from './context.ts'
-import type { AppDeps } from './deps.ts'
-import { audit } from './middleware/audit.ts'
-import { authenticate } from './middleware/authenticate.ts'
+import type { AppDeps, Middleware, RequestContext, RequestState } from './context.ts'
+import { authenticate, noteForAudit } from './middleware/authenticate.ts'
 import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
-import { checkHost } from './middleware/check-host.ts'
-import { checkSite } from './middleware/check-site.ts'
-import { cors } from './middleware/cors.ts'
-import { limitAddress, limitKey } from './middleware/limit-rates.ts'
 import { errors } from './middleware/errors.ts'
 import { filterAddress } from './middleware/filter-address.ts'
+import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
-import { observe } from './middleware/observe.ts'
-import { trace } from './middleware/trace.ts'
+import { limitAddress, limitKey } from './middleware/limit-rates.ts'
+import { observeRequests, traceRequests } from './middleware/observe.ts'
 
 interface AppOptions {
   readonly name: Listener
@@ -53,12 +48,12 @@ export class App extends Koa<RequestState> {
 export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: AppOptions): App {
   const app = new App()
   app.on('error', (error: unknown) => deps.log.error({ reason: messageOf(error) }, 'request ended without a response'))
-  app.use(observe(deps))
+  app.use(observeRequests(deps))
   if (name === 'public') app.use(cors(deps.config))
   app.use(errors(deps))
   app.use(checkHost)
   app.use(findEndpoint)
-  app.use(trace(deps))
+  app.use(traceRequests(deps))
   app.use(keepOrder())
   // Probes and scrapes are not filtered. The operator's network controls who can reach the ops listener.
   if (name !== 'ops') app.use(filterAddress(deps, name))
@@ -70,7 +65,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(limitKey(deps))
   app.use(readBody(deps))
   app.use(authorize)
-  app.use(audit(deps))
+  app.use(noteForAudit(deps))
   app.use(handle)
   return app
 }

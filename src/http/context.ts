@@ -1,14 +1,40 @@
-// The state that a request carries through the middleware, and the type of a handler.
+// What middleware and handlers work with: the parts of the node, and the state that a request carries.
 import type Koa from 'koa'
-import type { Route } from '../contract/route.ts'
+import type { LogLevelControl } from '../base/log.ts'
+import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
-import type { Consistency } from '../contract/route.ts'
+import type { TlsMaterial } from '../base/tls-material.ts'
+import type { Consistency, Route } from '../contract/route.ts'
+import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
-import type { Caller } from '../services/caller.ts'
 import type { ByteBudget } from '../services/byte-budget.ts'
+import type { Caller } from '../services/caller.ts'
+import type { Services, ServicesDeps } from '../services/services.ts'
+
+export interface HttpDeps extends Pick<
+  ServicesDeps,
+  'clock' | 'config' | 'log' | 'random' | 'reader' | 'replicator' | 'version'
+> {
+  readonly nodeId: string
+  readonly logLevel: LogLevelControl
+  readonly services: Services
+  readonly metrics: Pick<Metrics, 'onArrived' | 'onRequest' | 'contentType' | 'text' | 'entitiesText'>
+  /** If null, the public and private listeners do not use TLS. */
+  readonly tls: TlsMaterial | null
+  readonly runtimeVersion: string
+}
+
+/** What the listeners of a node share. */
+export interface AppDeps extends HttpDeps {
+  readonly trustedProxies: NetworkList
+  readonly node: NodeFacts
+  /** Logs a request that was answered at `nowMs`. */
+  readonly logAccess: (ctx: RequestContext, durationMs: number, nowMs: number) => void
+  readonly nextRequestId: () => string
+}
 
 /** Facts about this node that responses depend on. */
-export interface NodeFacts {
+interface NodeFacts {
   readonly nodeId: string
   term(): number
   appliedIndex(): number
@@ -50,6 +76,9 @@ export type Middleware = (ctx: RequestContext, next: Next) => Promise<void>
 
 /** Sends the response through answers.ts, or throws an InsiError. */
 export type Handler = (ctx: RequestContext) => Promise<void> | void
+
+/** The handlers by route name. */
+export type Handlers = Readonly<Record<string, Handler>>
 
 /** A route from the route table and its handler. */
 export interface Endpoint {

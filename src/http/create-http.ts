@@ -1,30 +1,26 @@
 // Creates the listeners of a node from its services: public, private and, if configured, ops.
+import type { Address } from '../base/address.ts'
 import { must } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Address } from '../base/address.ts'
+import { NetworkList } from '../base/network-list.ts'
+import type { TlsMaterial } from '../base/tls-material.ts'
 import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
 import type { Listener, Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
-import { NetworkList } from '../base/network-list.ts'
-import type { TlsMaterial } from '../base/tls-material.ts'
-import { accessLog } from './access-log.ts'
 import { createApp } from './app.ts'
-import type { AppDeps, HttpDeps } from './deps.ts'
+import type { AppDeps, Handlers, HttpDeps } from './context.ts'
 import { findEndpoint } from './endpoints.ts'
-import type { Handlers } from './endpoints.ts'
 import { isSocketRequest } from './event-handshake.ts'
 import { serveSockets } from './event-sockets.ts'
-import { requestIds } from './middleware/observe.ts'
+import { accessLog, requestIds } from './middleware/observe.ts'
 import { blobHandlers } from './routes/blobs.ts'
-import { backupHandlers } from './routes/backup.ts'
 import { clusterHandlers } from './routes/cluster.ts'
+import { consoleHandlers } from './routes/console.ts'
 import { entityHandlers } from './routes/entities.ts'
 import { eventHandlers } from './routes/events.ts'
 import { nodeHandlers } from './routes/node.ts'
-import { consoleHandlers } from './routes/console.ts'
 import { dataHandlers } from './routes/store.ts'
 import { transactionHandlers } from './routes/transactions.ts'
-import { watchHandlers } from './routes/watches.ts'
 import { HttpServer } from './server.ts'
 
 /** How long event stream clients wait before they reconnect: a minimum plus a random time. */
@@ -45,11 +41,9 @@ export function createHttp(deps: HttpDeps): HttpListeners {
   const handlers: Handlers = {
     ...dataHandlers(deps),
     ...blobHandlers(deps),
-    ...watchHandlers(deps),
     ...transactionHandlers(deps),
     ...entityHandlers(deps),
     ...clusterHandlers(deps),
-    ...backupHandlers(deps),
     ...eventHandlers(deps),
     ...consoleHandlers(deps),
     ...nodeHandlers(deps),

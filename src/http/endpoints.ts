@@ -3,15 +3,12 @@ import { Router } from '@koa/router'
 import { assert, must } from '../base/assert.ts'
 import type { Config } from '../config/config.ts'
 import { CACHE, VALUES } from '../contract/data-routes.ts'
+import { insiError } from '../contract/errors.ts'
+import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
-import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax } from '../contract/limits.ts'
-import { insiError } from '../contract/errors.ts'
-import type { Endpoint, Handler, Middleware, RequestState } from './context.ts'
+import type { Endpoint, Handlers, Middleware, RequestState } from './context.ts'
 import { pathOf } from './query.ts'
-
-/** The handlers by route name. */
-export type Handlers = Readonly<Record<string, Handler>>
 
 /** Values and cache entries skip the router, because comparing a path with one route after another takes a tenth of the time for a get. */
 const HOT_ROUTES: ReadonlySet<Route> = new Set([...Object.values(VALUES), ...Object.values(CACHE)])

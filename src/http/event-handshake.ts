@@ -3,7 +3,6 @@ import type { IncomingMessage } from 'node:http'
 import { insiError } from '../contract/errors.ts'
 import { ROUTES } from '../contract/routes.ts'
 import { queryText } from './fields.ts'
-import { isOriginAllowed } from './middleware/cors.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
 
 /** The content of an event stream as text messages. insi-client uses this in browsers, which allow only six event stream connections. */
@@ -56,13 +55,6 @@ export function checkHandshake(request: IncomingMessage): void {
 
 export function upgradeRequired(): Error {
   return insiError('UPGRADE_REQUIRED', undefined, { version: PROTOCOL_VERSION })
-}
-
-/** Checks the origin of requests from browsers. Other clients do not send an origin and are not restricted. */
-export function checkOrigin({ headers }: IncomingMessage, allowed: readonly string[]): void {
-  const { origin } = headers
-  if (origin === undefined || isOriginAllowed(origin, allowed)) return
-  throw insiError('ORIGIN_NOT_ALLOWED')
 }
 
 /** The key of a stream request: either the subprotocol `insi.bearer.<token>` or the `token` query parameter. */

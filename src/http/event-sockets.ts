@@ -50,7 +50,7 @@ const SOCKET_OPTIONS = {
   perMessageDeflate: false,
   maxPayload: SUBSCRIBER_MESSAGE_BYTES_MAX,
   closeTimeout: SOCKET_CLOSE_TIMEOUT_MS,
-  handleProtocols: (offered: ReadonlySet<string>) => chosenProtocol(offered),
+  handleProtocols: chosenProtocol,
 }
 
 interface Stream {

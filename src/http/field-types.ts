@@ -1,38 +1,36 @@
 // Parses each type of field, or throws an error that says what is expected.
+import { parseAddress } from '../base/address.ts'
 import { parseInt64 } from '../base/int64.ts'
 import { isDeeperThan } from '../base/json-values.ts'
 import { LOG_LEVELS } from '../base/log.ts'
 import type { LogLevel } from '../base/log.ts'
 import { decodeBase64 } from '../contract/encoded-value.ts'
 import { insiError } from '../contract/errors.ts'
+import type { FieldType } from '../contract/field-schemas.ts'
+import { PERMISSIONS, SPACES } from '../contract/grant.ts'
+import type { GrantSpace, Permission } from '../contract/grant.ts'
 import {
   EVENT_LEVELS_MAX,
-  ITERATE_LIMIT_MAX,
-  ITERATE_OFFSET_MAX,
-  NAME_CHARS_MAX,
-  REVISION_MAX,
   GRANT_PATTERNS_BYTES_MAX,
   GRANT_PATTERNS_MAX,
+  ITERATE_LIMIT_MAX,
+  ITERATE_OFFSET_MAX,
   KEY_OVERLAP_MS_MAX,
   KEY_RATE_MAX,
+  NAME_CHARS_MAX,
+  REVISION_MAX,
   TTL_MS_MAX,
 } from '../contract/limits.ts'
-import type { FieldType } from '../contract/field-schemas.ts'
 import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
-import { checkedKey, checkedTopic, checkedValue } from '../services/names.ts'
-import { parseAddress } from '../base/address.ts'
-import { PERMISSIONS, SPACES } from '../contract/grant.ts'
-import type { Permission, GrantSpace } from '../contract/grant.ts'
 import { arePatternsSmall } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
+import { checkedKey, checkedTopic, checkedValue } from '../services/names.ts'
 import type { RequestContext } from './context.ts'
-import { invalidField, queryText } from './fields.ts'
+import { invalidField, isObject, queryText } from './fields.ts'
 import type { Fields } from './fields.ts'
 
 const LEAVE_TIMEOUT_MS_MAX = 600_000
-/** Largest value for limits and usage: the largest integer that JSON can represent exactly. */
-const LIMIT_VALUE_MAX = Number.MAX_SAFE_INTEGER
 /** Longest node name, incarnation or address in a cluster request. */
 const MEMBER_CHARS_MAX = 512
 
@@ -165,22 +163,20 @@ function nameField(fields: Fields, name: string): string {
 /** A subset of the limits: integers, or null for unlimited. */
 function limitsField(fields: Fields, name: string, shape: Shape | undefined): unknown {
   const value = fields.get(name)
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw invalidField(fields, name, 'must be an object')
-  }
+  if (!isObject(value)) throw invalidField(fields, name, 'must be an object')
   const wireNames = Object.keys(shape?.schema['properties'] ?? {})
   const limits = Object.entries(value).map(([member, limit]) => {
     const wireName = member.toLowerCase()
     if (!wireNames.includes(wireName)) {
       throw insiError('INVALID_LIMITS', `"${member}" is not a limit. The limits are ${wireNames.join(', ')}`)
     }
-    if (limit !== null && !isLimit(limit)) throw insiError('INVALID_LIMITS', `"${member}" must be an integer or null`)
+    if (limit !== null && !Number.isSafeInteger(limit))
+      throw insiError('INVALID_LIMITS', `"${member}" must be an integer or null`)
     return [wireName, limit] as const
   })
   return shape?.fromWire(Object.fromEntries(limits))
 }
 
-/** A log level. */
 function levelField(fields: Fields, name: string): LogLevel {
   const level = LOG_LEVELS.find((one) => one === fields.get(name))
   if (level === undefined) throw invalidField(fields, name, `must be one of ${LOG_LEVELS.join(', ')}`)
@@ -229,10 +225,6 @@ function integerField(fields: Fields, name: string): number | undefined {
 export function keyBytes(text: string): Buffer {
   if (!text.isWellFormed()) throw insiError('INVALID_KEY', 'The key contains lone surrogates')
   return checkedKey(Buffer.from(text, 'utf8'))
-}
-
-function isLimit(value: unknown): value is number {
-  return Number.isSafeInteger(value) && Math.abs(value as number) <= LIMIT_VALUE_MAX
 }
 
 const PRINTABLE = /^[\x21-\x7e]+$/

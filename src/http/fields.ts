@@ -151,6 +151,6 @@ function parseObject(body: Buffer, words: FieldWords): Readonly<Record<string, u
   throw insiError('INVALID_JSON', `${words.invalid}: expected a JSON object`)
 }
 
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

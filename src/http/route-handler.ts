@@ -1,14 +1,15 @@
 // Turns a route of the contract into a request handler: parses the fields, calls the given function, and sends its result.
+import { insiError } from '../contract/errors.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
+import { takesIdempotencyKey } from '../contract/route.ts'
 import type { Consistency, OutputOf, Route } from '../contract/route.ts'
 import type { Caller } from '../services/caller.ts'
+import { fingerprintOf } from '../services/idempotency.ts'
 import { sendEmpty, sendJson } from './answers.ts'
-import type { RequestContext } from './context.ts'
-import type { Handlers } from './endpoints.ts'
+import type { Handlers, RequestContext } from './context.ts'
 import { consistencyOf } from './field-types.ts'
 import { REQUEST_WORDS, bodyFields, readFields } from './fields.ts'
 import type { FieldWords } from './fields.ts'
-import { writerOf } from './idempotency-key.ts'
 import { requireNoIgnored } from './ignored-restrictions.ts'
 import { parseInput } from './input.ts'
 import { callerOf } from './middleware/authenticate.ts'
@@ -73,4 +74,20 @@ class Call {
     else this.#response.once('close', abort)
     return controller.signal
   }
+}
+
+/** A UUID version 7 (RFC 9562), with or without the double quotes of a structured field. */
+const UUID_7 = /^("?)([\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12})\1$/i
+
+/** The caller of a write, with the Idempotency-Key that lets it repeat the request safely, if any. Throws INVALID_IDEMPOTENCY_KEY. */
+export function writerOf(ctx: RequestContext, route: Route): Caller {
+  const caller = callerOf(ctx)
+  const header = ctx.req.headers['idempotency-key']
+  if (header === undefined) return caller
+  if (!takesIdempotencyKey(route) && route.repeatable !== true) throw insiError('IDEMPOTENCY_KEY_UNSUPPORTED')
+  const uuid = UUID_7.exec(String(header))?.[2]
+  if (uuid === undefined) throw insiError('INVALID_IDEMPOTENCY_KEY')
+  if (route.repeatable === true) return caller
+  const key = Buffer.from(uuid.replaceAll('-', ''), 'hex')
+  return { ...caller, idempotency: { key, fingerprint: fingerprintOf(route.name, ctx.state.body) } }
 }

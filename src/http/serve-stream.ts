@@ -1,14 +1,14 @@
 // Answers requests for a stream of events or changes, over a WebSocket or as an event stream.
-import type { AttachSink, EventSink } from '../services/events/subscriber.ts'
 import type { Clock } from '../base/clock.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
-import type { RequestContext } from './context.ts'
-import type { HttpDeps } from './deps.ts'
-import { checkHandshake, checkOrigin, upgradeRequired, wantsEventStream } from './event-handshake.ts'
+import type { AttachSink, EventSink } from '../services/events/subscriber.ts'
+import type { HttpDeps, RequestContext } from './context.ts'
+import { checkHandshake, upgradeRequired, wantsEventStream } from './event-handshake.ts'
 import { upgradeOf } from './event-sockets.ts'
 import { acceptStream, afterEarlierAnswer, sendStreamHead } from './event-stream.ts'
 import { callerOf } from './middleware/authenticate.ts'
+import { checkOrigin } from './middleware/host-and-origin.ts'
 
 /** Permission to open a stream. Either attach() or cancel() is called, exactly once. */
 interface StreamAdmission {

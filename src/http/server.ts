@@ -1,4 +1,5 @@
 // An HTTP or HTTPS listener with timeouts and a graceful shutdown.
+import { once } from 'node:events'
 import http from 'node:http'
 import https from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
@@ -12,6 +13,7 @@ import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX } from '../contract/limits.ts'
 import { ConnectionGuard } from './connection-guard.ts'
+import type { HttpDeps } from './context.ts'
 import { errorBody } from './middleware/errors.ts'
 
 export interface HttpServerOptions {
@@ -30,11 +32,6 @@ export interface HttpServerOptions {
   readonly isLeaving: () => boolean
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
   readonly upgrades?: (request: http.IncomingMessage) => boolean
-}
-
-export interface HttpServerDeps {
-  readonly clock: Clock
-  readonly log: Log
 }
 
 const EXPECTATION_FAILED = 417
@@ -85,7 +82,7 @@ export class HttpServer {
   readonly #guard: ConnectionGuard
   #crowdCheck: Timer | undefined
 
-  constructor(callback: http.RequestListener, deps: HttpServerDeps, options: HttpServerOptions) {
+  constructor(callback: http.RequestListener, deps: Pick<HttpDeps, 'clock' | 'log'>, options: HttpServerOptions) {
     this.#clock = deps.clock
     this.#log = deps.log
     this.#options = options
@@ -110,9 +107,7 @@ export class HttpServer {
       if (guard.admit(request, response)) response.writeHead(EXPECTATION_FAILED).end()
     })
     this.server.on('clientError', (error, socket) => answerClientError(error, socket, deps.clock, guard))
-    this.server.on('connection', (socket: Socket) => {
-      this.#hold(socket)
-    })
+    this.server.on('connection', (socket: Socket) => this.#hold(socket))
     this.server.on(options.tls === null ? 'connection' : 'secureConnection', (socket: Socket) => guard.watch(socket))
     this.server.on('upgrade', (_request, socket: Duplex) => {
       this.#silent.delete(peerOf(socket as Socket))
@@ -120,7 +115,6 @@ export class HttpServer {
     })
   }
 
-  /** Number of open connections. */
   get connectionCount(): number {
     return this.#sockets.size
   }
@@ -128,15 +122,9 @@ export class HttpServer {
   /** Starts listening. Resolves with the port, which the system chooses if the configured one is 0. Rejects if the port is in use. */
   async start(): Promise<number> {
     const { host, port } = this.#options
-    await new Promise<void>((resolve, reject) => {
-      this.server.once('error', reject)
-      this.server.listen({ host, port }, () => {
-        this.server.off('error', reject)
-        // Accepting a connection can fail later, for example if no file descriptors are left. The listener keeps running.
-        this.server.on('error', (error) => this.#log.error({ reason: error.message }, 'failed to accept a connection'))
-        resolve()
-      })
-    })
+    await once(this.server.listen({ host, port }), 'listening')
+    // Accepting a connection can fail later, for example if no file descriptors are left. The listener keeps running.
+    this.server.on('error', (error) => this.#log.error({ reason: error.message }, 'failed to accept a connection'))
     this.#guard.start()
     this.#crowdCheck = this.#clock.every(CROWD_CHECK_INTERVAL_MS, () => this.#makeRoom(), { unref: true })
     return (this.server.address() as AddressInfo).port
@@ -197,7 +185,7 @@ function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }
 
-function createServer(callback: http.RequestListener, options: HttpServerOptions): http.Server {
+function createServer(callback: http.RequestListener, options: Required<HttpServerOptions>): http.Server {
   const settings = {
     maxHeaderSize: HEADER_BYTES_MAX,
     headersTimeout: options.headersTimeoutMs,
@@ -207,7 +195,7 @@ function createServer(callback: http.RequestListener, options: HttpServerOptions
     noDelay: true,
     // The application rejects requests without this header. If Node.js did, the guard would not count them.
     requireHostHeader: false,
-    shouldUpgradeCallback: options.upgrades ?? (() => false),
+    shouldUpgradeCallback: options.upgrades,
   }
   if (options.tls === null) return http.createServer(settings, callback)
   return https.createServer(

@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import { UNFINISHED_HEADERS_BYTES_MAX } from '../../src/http/connection-guard.ts'
 import { JSON_VALUES_MAX } from '../../src/http/fields.ts'
-import { LOGGED_PATH_CHARS_MAX } from '../../src/http/access-log.ts'
+import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
 
 const MIB = 1024 * 1024
 

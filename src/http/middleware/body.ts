@@ -1,6 +1,7 @@
 // Reads the request body up to its size limit. This happens after authentication, so that unknown callers cannot use up the memory of
 // the node.
 import type { IncomingHttpHeaders } from 'node:http'
+import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import {
@@ -10,12 +11,10 @@ import {
   WAITING_MS_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
-import { Turns } from '../../services/turns.ts'
 import { ByteBudget } from '../../services/byte-budget.ts'
 import type { HeldBytes } from '../../services/byte-budget.ts'
+import { Turns } from '../../services/turns.ts'
 import type { Middleware, RequestContext } from '../context.ts'
-import { parsePacer } from '../parse-pacer.ts'
-import type { ParsePacer } from '../parse-pacer.ts'
 
 /**
  * Size of the bodies that a node processes at a time for one entity. Without this, one busy entity could delay all others. A larger body is
@@ -39,7 +38,7 @@ const CHUNKS_MAX = 1_000
 interface Limits {
   readonly arriving: ByteBudget
   readonly turns: Turns
-  readonly paced: ParsePacer
+  readonly paced: ReturnType<typeof parsePacer>
 }
 
 export function readBody({ clock }: { readonly clock: Clock }): Middleware {
@@ -153,4 +152,29 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
 
 function bodyTooLarge(bytesMax: number): Error {
   return insiError('BODY_TOO_LARGE', `The request body is too large. The limit is ${bytesMax} bytes`)
+}
+
+/** If the process was suspended in the meantime, the duration says nothing about the parsing. */
+const PAUSE_MS_MAX = 50
+
+/**
+ * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
+ * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
+ */
+export function parsePacer(clock: Clock): (work: () => Promise<void>) => Promise<void> {
+  let latest = Promise.resolve()
+  let nextMs = 0
+  const pause = (): Promise<void> => {
+    const waitMs = nextMs - clock.monotonicMs()
+    return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
+  }
+  return async (work) => {
+    latest = latest.then(pause)
+    await latest
+    const startedMs = clock.monotonicMs()
+    const done = work()
+    const endedMs = clock.monotonicMs()
+    nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
+    return done
+  }
 }

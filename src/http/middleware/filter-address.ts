@@ -1,10 +1,9 @@
 // Rejects clients whose address is not permitted, before doing anything else with the request.
 import { isIP } from 'node:net'
+import { NetworkList, plainAddress } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Listener } from '../../contract/route.ts'
-import { NetworkList, plainAddress } from '../../base/network-list.ts'
-import type { Middleware, RequestContext } from '../context.ts'
-import type { AppDeps } from '../deps.ts'
+import type { AppDeps, Middleware, RequestContext } from '../context.ts'
 
 /** An empty list permits everyone. `*` does so only on the public listener, so that a wildcard never opens administration to everyone. */
 export function filterAddress({ config, trustedProxies }: AppDeps, listener: Listener): Middleware {

@@ -1,13 +1,12 @@
 // Rejects requests over a rate limit: first that of the client's address, then those of its key and entity, which count across all nodes.
+import type { RateClass } from '../../base/service-messages.ts'
 import { insiError } from '../../contract/errors.ts'
 import { TRANSACTIONS } from '../../contract/operations.ts'
 import type { Route } from '../../contract/route.ts'
-import type { RateClass } from '../../base/service-messages.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/caller.ts'
-import type { RateVerdict, RateDenial } from '../../services/rates/limiter.ts'
-import type { Middleware } from '../context.ts'
-import type { HttpDeps, AppDeps } from '../deps.ts'
+import type { RateDenial, RateVerdict } from '../../services/rates/limiter.ts'
+import type { AppDeps, HttpDeps, Middleware } from '../context.ts'
 import { presentedToken } from './authenticate.ts'
 import { clientAddressOf } from './filter-address.ts'
 

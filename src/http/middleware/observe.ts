@@ -1,9 +1,12 @@
-// The beginning and the end of every request: sets up its ID and state, and reports its result to the metrics, the access log, the load
+// Observes every request: sets up its ID and state, measures its time, and reports its result to the metrics, the access log, the load
 // history and the list of slow requests.
-import { UNREAD_BYTES_MAX, UNREAD_BYTES_PER_KEY_MAX } from '../../contract/limits.ts'
+import { LineBudget } from '../../base/log.ts'
+import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
+import { RequestTrace, runTraced } from '../../base/request-trace.ts'
+import { FAILURE_LINES_PER_SECOND_MAX, UNREAD_BYTES_MAX, UNREAD_BYTES_PER_KEY_MAX } from '../../contract/limits.ts'
 import { ByteBudget } from '../../services/byte-budget.ts'
-import type { Middleware } from '../context.ts'
-import type { AppDeps } from '../deps.ts'
+import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
+import { pathOf, queryOf, queryValue } from '../query.ts'
 
 /** Longest X-Request-Id accepted from a client. */
 const REQUEST_ID_CHARS_MAX = 128
@@ -24,7 +27,7 @@ export function requestIds(prefix: string): () => string {
 }
 
 /** Uses the client's X-Request-Id if it is valid, otherwise generates one. */
-export function observe({ clock, logAccess, metrics, nextRequestId, node, services }: AppDeps): Middleware {
+export function observeRequests({ clock, logAccess, metrics, nextRequestId, node, services }: AppDeps): Middleware {
   const { admission } = services
   const unread = new ByteBudget({ totalBytesMax: UNREAD_BYTES_MAX, keyBytesMax: UNREAD_BYTES_PER_KEY_MAX })
   return async (ctx, next) => {
@@ -60,4 +63,79 @@ export function observe({ clock, logAccess, metrics, nextRequestId, node, servic
 
 function isSane(id: string): boolean {
   return id.length <= REQUEST_ID_CHARS_MAX && SANE_REQUEST_ID.test(id)
+}
+
+/** Requests a trace. Can also be sent in the query. */
+const EXPLAIN_HEADER = 'x-insi-explain'
+const EXPLAIN_QUERY = 'explain'
+const EXPLAIN_ON = '1'
+
+/** Measures where a request spends its time, so that slow ones can be explained later, or immediately if the client asks. */
+export function traceRequests({ clock }: HttpDeps): Middleware {
+  return (ctx, next) => {
+    const { state } = ctx
+    state.isExplained = wantsTrace(ctx)
+    const kind = state.endpoint?.route.kind
+    if (!state.isExplained && kind !== 'write' && kind !== 'read') return next()
+    state.trace = new RequestTrace(clock, 'route', state.startedMs)
+    // Following a request into the services is slow compared with a short read. For most reads, only the HTTP phases are measured.
+    return state.isExplained || kind === 'write' ? runTraced(state.trace, next) : next()
+  }
+}
+
+function wantsTrace({ req }: RequestContext): boolean {
+  if (req.headers[EXPLAIN_HEADER] === EXPLAIN_ON) return true
+  const { url = '' } = req
+  if (!url.includes(EXPLAIN_QUERY)) return false
+  try {
+    return queryValue(queryOf(url), EXPLAIN_QUERY) === EXPLAIN_ON
+  } catch {
+    return false
+  }
+}
+
+/** Lines in the access log: for successful requests, and for all requests at debug level. */
+export const ACCESS_LINES_PER_SECOND_MAX = 20
+const DEBUG_ACCESS_LINES_PER_SECOND_MAX = 1_000
+/** Paths are truncated in the access log, so that requests for nonexistent paths cannot fill the disk. */
+export const LOGGED_PATH_CHARS_MAX = 200
+
+/**
+ * The access log has one line per request as long as there are few requests. At higher rates, only a limited number of lines per second is
+ * written, and the next line says how many were skipped. Logging every request would cost more than serving it.
+ */
+export function accessLog(log: Log, control: LogLevelControl): AppDeps['logAccess'] {
+  const budgets = {
+    warn: new LineBudget(FAILURE_LINES_PER_SECOND_MAX),
+    info: new LineBudget(ACCESS_LINES_PER_SECOND_MAX),
+    debug: new LineBudget(DEBUG_ACCESS_LINES_PER_SECOND_MAX),
+  }
+  return (ctx, durationMs, nowMs) => {
+    const level = levelOf(ctx, control.level)
+    const skipped = level === null ? null : budgets[level].take(nowMs)
+    if (level === null || skipped === null) return
+    const fields = fieldsOf(ctx, durationMs)
+    log[level](skipped === 0 ? fields : { ...fields, skipped }, level === 'warn' ? 'request failed' : 'request')
+  }
+}
+
+/** Null if the request is not logged. Probes and scrapes are only logged at debug level. */
+function levelOf({ res, state }: RequestContext, enabled: LogLevel): 'warn' | 'info' | 'debug' | null {
+  if (res.statusCode >= SERVER_ERROR) return 'warn'
+  if (enabled === 'debug') return 'debug'
+  return enabled === 'info' && state.endpoint?.route.listener !== 'ops' ? 'info' : null
+}
+
+/** The query, the body and the token are never logged, because they contain the caller's data. */
+function fieldsOf(ctx: RequestContext, durationMs: number) {
+  const { caller, requestId } = ctx.state
+  return {
+    requestId,
+    method: ctx.req.method,
+    path: pathOf(ctx.req.url ?? '').slice(0, LOGGED_PATH_CHARS_MAX),
+    status: ctx.res.statusCode,
+    durationMs: Math.round(durationMs * 1000) / 1000,
+    client: ctx.req.socket.remoteAddress,
+    entity: caller === null ? undefined : caller.kind === 'root' ? 'root' : caller.keyUuid,
+  }
 }

@@ -9,11 +9,9 @@ import type { BlobService } from '../../services/blobs/blobs.ts'
 import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
 import { fileHeaders, sendEmpty, sendJson } from '../answers.ts'
-import { contentHeaders, typeOf, typeOfBody } from '../blob-type.ts'
-import type { RequestContext } from '../context.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handlers } from '../endpoints.ts'
-import { consistencyOf, booleanField, keyBytes, keyField } from '../field-types.ts'
+import { contentHeaders, fileAnswer, typeOf, typeOfBody } from '../blob-headers.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { booleanField, consistencyOf, keyBytes, keyField } from '../field-types.ts'
 import {
   PARAMETER_WORDS,
   REQUEST_WORDS,
@@ -23,14 +21,12 @@ import {
   queryText,
   readFields,
 } from '../fields.ts'
-import { fileAnswer } from '../file-request.ts'
-import { writerOf } from '../idempotency-key.ts'
 import { requireNoIgnored } from '../ignored-restrictions.ts'
 import { parseInput } from '../input.ts'
 import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
 import { requireNoEncoding } from '../middleware/body.ts'
 import { whileReceiving } from '../receiving.ts'
-import { routeHandler } from '../route-handler.ts'
+import { routeHandler, writerOf } from '../route-handler.ts'
 import { readForm } from '../upload-form.ts'
 import { keysHandler } from './store.ts'
 

@@ -6,9 +6,7 @@ import { CONSOLE_SESSION_LIFETIME_MS } from '../../contract/limits.ts'
 import { API_PREFIX } from '../../contract/route.ts'
 import { sendEmpty, sendPage } from '../answers.ts'
 import { sessionCookieName } from '../console-session.ts'
-import type { RequestContext } from '../context.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handlers } from '../endpoints.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 
 const NO_CONTENT = 204

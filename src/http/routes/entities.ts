@@ -1,13 +1,15 @@
-// The routes for entities: their keys and aliases, usage and limits.
-import { ALIASES, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
-import { INSIGHT, AUDIT } from '../../contract/insight-routes.ts'
+// The routes for entities: their keys and aliases, usage and limits, and restoring one from a backup.
+import { ALIASES, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
+import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import type { EntityLimits } from '../../state/commands.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handlers } from '../endpoints.ts'
-import { REQUEST_WORDS } from '../fields.ts'
+import { sendJson } from '../answers.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { REQUEST_WORDS, queryFields } from '../fields.ts'
 import type { FieldWords } from '../fields.ts'
-import { routeHandler } from '../route-handler.ts'
+import { parseInput } from '../input.ts'
+import { whileReceiving } from '../receiving.ts'
+import { routeHandler, writerOf } from '../route-handler.ts'
 
 const KEY_WORDS: FieldWords = {
   invalid: 'Bad Request',
@@ -18,8 +20,8 @@ const LIMIT_WORDS: FieldWords = {
   missing: (name) => REQUEST_WORDS.missing(name === 'limits' ? 'limits object' : name),
 }
 
-export function entityHandlers({ services }: HttpDeps): Handlers {
-  const { aliases, audit, entities, apiKeys, insight, limits, operations, ping } = services
+export function entityHandlers(deps: HttpDeps): Handlers {
+  const { aliases, audit, entities, apiKeys, insight, limits, operations, ping } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
     ...routeHandler(ALIASES.add, async (_input, { caller }) => ({ alias: await aliases.create(caller) })),
@@ -47,6 +49,7 @@ export function entityHandlers({ services }: HttpDeps): Handlers {
       ({ apiKey, limits: changes }, { caller }) => limits.set(apiKey, changes as Partial<EntityLimits>, caller),
       LIMIT_WORDS,
     ),
+    [ENTITY_RESTORE.name]: (ctx) => restore(ctx, deps),
     ...routeHandler(INSIGHT.entity, async ({ rootApiKey }, { caller, consistency }) => ({
       entity: await insight.entity(caller, rootApiKey, consistency),
     })),
@@ -57,4 +60,16 @@ export function entityHandlers({ services }: HttpDeps): Handlers {
     ...routeHandler(INSIGHT.operations, () => operations.rates()),
     ...routeHandler(AUDIT, (page, { caller, consistency }) => audit.list(caller, page, consistency)),
   }
+}
+
+/** The body of the request is a backup. */
+async function restore(ctx: RequestContext, { clock, services: { entityRestores } }: HttpDeps): Promise<void> {
+  const { req } = ctx
+  const caller = writerOf(ctx, ENTITY_RESTORE)
+  const fields = queryFields(req)
+  const { as, entity, into } = parseInput(fields, ENTITY_RESTORE)
+  const request = { entity: entity.trim(), newName: as?.trim() ?? null, replacedKeyUuid: into }
+  const chunks = req.iterator({ destroyOnReturn: false })
+  const restored = await whileReceiving(req, clock, () => entityRestores.restore(request, chunks, caller))
+  sendJson(ctx, JSON.stringify(ENTITY_RESTORE.output.toWire(restored)))
 }

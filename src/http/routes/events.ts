@@ -1,9 +1,7 @@
 // The routes that publish events and manage subscriptions.
 import { insiError } from '../../contract/errors.ts'
 import { EVENTS } from '../../contract/event-routes.ts'
-import type { RequestContext } from '../context.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handlers } from '../endpoints.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { topicField } from '../field-types.ts'
 import { eachValue, payloadWords, queryText } from '../fields.ts'
 import type { Fields } from '../fields.ts'

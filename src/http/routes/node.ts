@@ -1,12 +1,10 @@
 // The routes about the node itself: health checks, metrics, its version and log level, an overview, and the OpenAPI documents.
 import { insiError } from '../../contract/errors.ts'
-import { VERSION, LOGGING, OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
-import type { Readiness } from '../../services/health.ts'
+import { LOGGING, OVERVIEW, REQUESTS, VERSION } from '../../contract/node-routes.ts'
 import { ROUTES } from '../../contract/routes.ts'
+import type { Readiness } from '../../services/health.ts'
 import { sendJson, sendText } from '../answers.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handler, RequestContext } from '../context.ts'
-import type { Handlers } from '../endpoints.ts'
+import type { Handler, Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { queryText } from '../fields.ts'
 import { routeHandler } from '../route-handler.ts'
 

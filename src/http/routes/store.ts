@@ -6,14 +6,14 @@ import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import type { KeyValueService } from '../../services/key-values.ts'
+import type { Space } from '../../state/commands.ts'
 import { sendJson } from '../answers.ts'
-import type { RequestContext } from '../context.ts'
-import type { HttpDeps } from '../deps.ts'
-import type { Handlers } from '../endpoints.ts'
-import { consistencyOf, booleanField, keyField } from '../field-types.ts'
-import { PARAMETER_WORDS, payloadWords, readFields } from '../fields.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { booleanField, consistencyOf, keyField, prefixField, uint48Field } from '../field-types.ts'
+import { PARAMETER_WORDS, eachValue, payloadWords, queryFields, readFields } from '../fields.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { routeHandler } from '../route-handler.ts'
+import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
 
 /** The name of each write in error messages. Fixed for compatibility with the Go client. */
 const VALUE_WRITES = {
@@ -35,13 +35,18 @@ const CACHE_WRITES: typeof VALUE_WRITES = {
   deleteRange: 'delete cache range',
 }
 
-export function dataHandlers({ services: { cache, values } }: HttpDeps): Handlers {
+const REVISION = /^\d{1,15}$/
+
+export function dataHandlers(deps: HttpDeps): Handlers {
+  const { cache, values } = deps.services
   return {
     ...readHandlers(VALUES, values),
     ...writeHandlers(VALUES, values, VALUE_WRITES),
     ...readHandlers(CACHE, cache),
     ...writeHandlers(CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),
+    'value.watch': (ctx) => watch(ctx, deps, 'value'),
+    'cache.watch': (ctx) => watch(ctx, deps, 'cache'),
   }
 }
 
@@ -153,4 +158,23 @@ function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeo
 /** RFC 3339, or null if the key never expires. */
 function timeOf(expiresAtMs: number): string | null {
   return expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString()
+}
+
+/** Watches keys, over a WebSocket or an event stream. */
+function watch(ctx: RequestContext, deps: HttpDeps, space: Space): Promise<void> {
+  checkStream(ctx, deps)
+  const since = sinceOf(ctx)
+  return serveStream(ctx, deps, async () =>
+    deps.services.watches.admit(callerOf(ctx), { space, prefixes: eachValue(ctx, 'prefix', prefixField), since }),
+  )
+}
+
+/** The revision after which to start: the Last-Event-ID header that browsers send when they reconnect to an event stream, or `since`. */
+function sinceOf(ctx: RequestContext): number | null {
+  const header = lastEventId(ctx)
+  if (header === undefined) {
+    return uint48Field(queryFields(ctx.req), 'since') ?? null
+  }
+  if (REVISION.test(header)) return Number(header)
+  throw insiError('INVALID_PARAMETER', 'Invalid Last-Event-ID header: must be a revision')
 }
