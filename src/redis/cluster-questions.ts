@@ -1,6 +1,6 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, who has subscribed, and to run scripts.
-import type { PeerChannel } from '../services/replicator.ts'
 import { RecentMap } from '../services/recent-map.ts'
+import type { PeerChannel } from '../services/replicator.ts'
 import type { EntityId, Space } from '../state/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './scripts/loaded-scripts.ts'

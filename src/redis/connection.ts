@@ -10,8 +10,8 @@ import {
   REDIS_COMMANDS_AT_ONCE_MAX,
   SMALL_RESPONSE_BYTES_MAX,
 } from '../contract/limits.ts'
-import type { Caller } from '../services/caller.ts'
 import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
+import type { Caller } from '../services/caller.ts'
 import { hasLostAccess } from '../services/stream-access.ts'
 import type { Compare, Space } from '../state/commands.ts'
 import { word } from './arguments.ts'
@@ -24,7 +24,7 @@ import { NO_AUTH, RedisError, WRONG_PASS, errorText, wrongCount } from './errors
 import type { PlanContext } from './plan.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
-import type { Received } from './request-parser.ts'
+import type { ReceivedCommand } from './request-parser.ts'
 import type { Scripts } from './scripts/scripts.ts'
 import { Subscriptions } from './subscriptions.ts'
 
@@ -93,7 +93,7 @@ export class RedisConnection {
   #token: string | null = null
   #caller: Caller | null = null
   /** Received after a command that had to run first. */
-  #next: Received | undefined
+  #next: ReceivedCommand | undefined
   /** What the client sent after the last complete command cannot be understood. */
   #protocolError: ProtocolError | null = null
   #arriving: HeldBytes
@@ -274,7 +274,7 @@ export class RedisConnection {
     }
   }
 
-  #take(): Received | undefined {
+  #take(): ReceivedCommand | undefined {
     const next = this.#next
     this.#next = undefined
     if (next !== undefined || this.#protocolError !== null) return next
@@ -294,7 +294,7 @@ export class RedisConnection {
     return sizeBytes <= SMALL_RESPONSE_BYTES_MAX || held.add(sizeBytes)
   }
 
-  async #answer(request: Received): Promise<void> {
+  async #answer(request: ReceivedCommand): Promise<void> {
     const name = word(request?.[0])
     if (HTTP_WORDS.has(name)) {
       this.quit()

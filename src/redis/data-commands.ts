@@ -11,8 +11,8 @@ import { channelOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, wo
 import type { Expiry, TimeOption } from './arguments.ts'
 import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, wrongCount } from './errors.ts'
 import { toEventData } from './messages.ts'
-import { applied, recordOf, routesOf, updateOf } from './plan.ts'
-import type { DataCommand, Plan, PlanContext, Replies } from './plan.ts'
+import { applied, foundRecord, routesOf, updateOf } from './plan.ts'
+import type { CommandPlan, DataCommand, PlanContext, Replies } from './plan.ts'
 
 const MS_PER_SECOND = 1_000
 const [EXISTS, MISSING] = [{ type: 'exists' }, { type: 'missing' }] as const
@@ -39,14 +39,14 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   MGET: command(-2, READ, ([, ...keys], context) => ({
     operations: keys.map((key) => updateOf(keyOf(key), context, { withValue: true })),
     reply: (out, results) => {
-      const values = results.map((found) => recordOf(found)?.value)
+      const values = results.map((found) => foundRecord(found)?.value)
       out.array(values.length)
       for (const value of values) out.bytes(value)
     },
   })),
   STRLEN: command(2, READ, ([, key], context) => ({
     operations: [updateOf(keyOf(key), context)],
-    reply: (out, [found]) => out.integer(recordOf(found)?.sizeBytes ?? 0),
+    reply: (out, [found]) => out.integer(foundRecord(found)?.sizeBytes ?? 0),
   })),
   GETRANGE: command(4, READ, rangeOf),
   SUBSTR: command(4, READ, rangeOf),
@@ -54,7 +54,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   TOUCH: command(-2, READ, countOf),
   TYPE: command(2, READ, ([, key], context) => ({
     operations: [updateOf(keyOf(key), context)],
-    reply: (out, [found]) => out.status(recordOf(found) === undefined ? 'none' : 'string'),
+    reply: (out, [found]) => out.status(foundRecord(found) === undefined ? 'none' : 'string'),
   })),
   TTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND)),
   PTTL: timeOf((atMs, nowMs) => atMs - nowMs),
@@ -101,7 +101,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     const added = valueOf(value, context)
     return {
       operations: [updateOf(keyOf(key), context, { change: { type: 'append', value: added } })],
-      reply: (out, [found]) => out.integer((recordOf(found)?.sizeBytes ?? 0) + added.length),
+      reply: (out, [found]) => out.integer((foundRecord(found)?.sizeBytes ?? 0) + added.length),
     }
   }),
   SETRANGE: command(4, WRITE, ([, key, offsetText, value], context) => {
@@ -113,7 +113,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     return {
       operations: [updateOf(keyOf(key), context, { change })],
       reply: (out, [found]) => {
-        const sizeBytes = recordOf(found)?.sizeBytes ?? 0
+        const sizeBytes = foundRecord(found)?.sizeBytes ?? 0
         out.integer(added.length === 0 ? sizeBytes : Math.max(sizeBytes, offset + added.length))
       },
     }
@@ -139,7 +139,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
       ],
       reply: (out, [found]) => {
         if (found?.ok === false && found.code === 'NOT_AN_INTEGER') throw new RedisError(NOT_A_FLOAT)
-        out.bytes(addDecimals(recordOf(found)?.value?.toString('latin1') ?? '0', delta))
+        out.bytes(addDecimals(foundRecord(found)?.value?.toString('latin1') ?? '0', delta))
       },
     }
   }),
@@ -165,7 +165,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
       { op: 'copy', space: context.space, key: keyOf(key), target: keyOf(target), isMove: true, isNew: true },
     ],
     reply: (out, [found, result]) => {
-      if (recordOf(found) === undefined) throw new RedisError('ERR no such key')
+      if (foundRecord(found) === undefined) throw new RedisError('ERR no such key')
       out.integer(applied(result).succeeded === true ? 1 : 0)
     },
   })),
@@ -229,7 +229,7 @@ function pairsOf([name, ...words]: readonly Buffer[]): [Buffer | undefined, Buff
 const isRevealing = (args: readonly Buffer[]): boolean =>
   args.length > 3 && args.slice(3).some((one) => ['GET', 'IFEQ'].includes(word(one)))
 
-function planSet([, key, value, ...options]: readonly Buffer[], context: PlanContext): Plan {
+function planSet([, key, value, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
   const conditions: UpdateCondition[] = []
   let expiry: Expiry | undefined
   let withValue = false
@@ -269,14 +269,14 @@ function planSet([, key, value, ...options]: readonly Buffer[], context: PlanCon
   return {
     operations: [updateOf(fields.key, context, { conditions, change, expiry: expiry ?? standard, withValue })],
     reply: (out, [result]) => {
-      if (withValue) out.bytes(recordOf(result)?.value)
+      if (withValue) out.bytes(foundRecord(result)?.value)
       else if (applied(result).succeeded === true) out.status('OK')
       else out.null()
     },
   }
 }
 
-function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], context: PlanContext): Plan {
+function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], context: PlanContext): CommandPlan {
   const { ms } = requestedExpiry(option, ttl, { command: word(name), nowMs: context.nowMs() })
   return {
     operations: [{ op: 'set', ...stored(key, value, context), ttlMs: ms }],
@@ -284,7 +284,7 @@ function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], 
   }
 }
 
-function planGetEx([, key, option, time, ...more]: readonly Buffer[], context: PlanContext): Plan {
+function planGetEx([, key, option, time, ...more]: readonly Buffer[], context: PlanContext): CommandPlan {
   const name = word(option)
   const isPersist = name === 'PERSIST' && time === undefined
   if (more.length > 0 || (option !== undefined && !isPersist && !isTimeOption(name))) throw new RedisError(SYNTAX_ERROR)
@@ -299,29 +299,29 @@ function planGetEx([, key, option, time, ...more]: readonly Buffer[], context: P
   }
 }
 
-function planBump(key: Buffer | undefined, value: bigint, { space }: PlanContext): Plan {
+function planBump(key: Buffer | undefined, value: bigint, { space }: PlanContext): CommandPlan {
   return {
     operations: [{ op: 'bump', space, key: keyOf(key), value, min: null }],
     reply: (out, [result]) => out.integer(String(applied(result).value)),
   }
 }
 
-function planDelete([, ...keys]: readonly Buffer[], context: PlanContext): Plan {
+function planDelete([, ...keys]: readonly Buffer[], context: PlanContext): CommandPlan {
   return {
     operations: keys.map((key) => updateOf(keyOf(key), context, { change: { type: 'delete' } })),
     reply: replyCount,
   }
 }
 
-function countOf([, ...keys]: readonly Buffer[], context: PlanContext): Plan {
+function countOf([, ...keys]: readonly Buffer[], context: PlanContext): CommandPlan {
   return { operations: keys.map((key) => updateOf(keyOf(key), context)), reply: replyCount }
 }
 
-type Results = Parameters<Plan['reply']>[1]
+type Results = Parameters<CommandPlan['reply']>[1]
 
 /** How many of the keys exist, or did. */
 function replyCount(out: Replies, results: Results): void {
-  out.integer(results.filter((result) => recordOf(result) !== undefined).length)
+  out.integer(results.filter((result) => foundRecord(result) !== undefined).length)
 }
 
 function replyOk(out: Replies, results: Results): void {
@@ -336,15 +336,15 @@ function replySuccess(out: Replies, [result]: Results): void {
 
 /** The value before the command. */
 function replyValue(out: Replies, [found]: Results): void {
-  out.bytes(recordOf(found)?.value)
+  out.bytes(foundRecord(found)?.value)
 }
 
-function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanContext): Plan {
+function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanContext): CommandPlan {
   const [start, end] = [integerOf(startText), integerOf(endText)]
   return {
     operations: [updateOf(keyOf(key), context, { withValue: true })],
     reply: (out, [found]) => {
-      const value = recordOf(found)?.value ?? Buffer.alloc(0)
+      const value = foundRecord(found)?.value ?? Buffer.alloc(0)
       const from = start < 0 ? Math.max(0, value.length + start) : start
       // Redis moves an end before the value to its first byte.
       const last = end < 0 ? Math.max(start < 0 && start > end ? -1 : 0, value.length + end) : end
@@ -358,7 +358,7 @@ function timeOf(convert: (atMs: number, nowMs: number) => number): DataCommand {
   return command(2, READ, ([, key], context) => ({
     operations: [updateOf(keyOf(key), context)],
     reply: (out, [found]) => {
-      const record = recordOf(found)
+      const record = foundRecord(found)
       if (record === undefined) out.integer(-2)
       else out.integer(record.expiresAtMs === 0 ? -1 : Math.max(0, convert(record.expiresAtMs, context.nowMs())))
     },

@@ -2,23 +2,23 @@
 import { delay } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { LineBudget } from '../base/log.ts'
+import type { RateClass } from '../base/service-messages.ts'
+import { insiError } from '../contract/errors.ts'
 import {
   FAILURE_LINES_PER_SECOND_MAX,
   PROCESSED_OPERATIONS_PER_ENTITY_MAX,
   REDIS_COMMANDS_AT_ONCE_MAX,
   SESSION_CHECK_INTERVAL_MS,
 } from '../contract/limits.ts'
-import { insiError } from '../contract/errors.ts'
 import type { Route } from '../contract/route.ts'
-import type { RateClass } from '../base/service-messages.ts'
 import type { Caller } from '../services/caller.ts'
 import type { RateVerdict } from '../services/rates/limiter.ts'
 import { hasLostAccess } from '../services/stream-access.ts'
 import type { CommandResult, Compare } from '../state/commands.ts'
-import { authorize, isRead } from './plan.ts'
 import type { RedisDeps } from './deps.ts'
 import { RedisError, errorText, isServerError, isUnavailable } from './errors.ts'
-import type { Plan, UpdateOperation } from './plan.ts'
+import { authorize, isRead } from './plan.ts'
+import type { CommandPlan, UpdateOperation } from './plan.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
 /** The client must read replies of this size before more commands are processed. */
@@ -30,7 +30,7 @@ const REDIS_READ_BYTES_MAX = 64 * 1024 * 1024
 export interface Prepared {
   readonly name: string
   readonly route: Route
-  readonly plan: Plan | Error
+  readonly plan: CommandPlan | Error
 }
 
 /** Values that a commit can return are limited in size, so few commands that return one run together. */

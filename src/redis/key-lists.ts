@@ -87,7 +87,7 @@ export async function keysMatching(lists: KeyLists, pattern: string): Promise<re
   return found
 }
 
-export async function countKeys({ caller, store }: KeyLists): Promise<number> {
+export async function permittedKeyCount({ caller, store }: KeyLists): Promise<number> {
   let count = 0
   for (const prefix of permittedPrefixes(caller, NO_BYTES)) count += await store.count(caller, prefix, 'linearizable')
   return count
@@ -95,7 +95,7 @@ export async function countKeys({ caller, store }: KeyLists): Promise<number> {
 
 export async function randomKey(lists: KeyLists, random: Random): Promise<Buffer | null> {
   const { caller, store } = lists
-  const count = await countKeys(lists)
+  const count = await permittedKeyCount(lists)
   if (count === 0) return null
   let offset = random.int(count)
   for (const prefix of permittedPrefixes(caller, NO_BYTES)) {

@@ -2,12 +2,12 @@
 import { CACHE, VALUES } from '../contract/data-routes.ts'
 import type { StoreRoutes } from '../contract/data-routes.ts'
 import type { Route } from '../contract/route.ts'
-import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands.ts'
-import type { StoreOperation } from '../services/operation-commands.ts'
-import type { Update } from '../state/update-codec.ts'
 import { requireAccess, requireKeys, requireTopic } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
+import type { StoreOperation } from '../services/operation-commands.ts'
 import type { AppliedResult } from '../services/proposer.ts'
+import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands.ts'
+import type { Update } from '../state/update-codec.ts'
 import { RedisError, codeText } from './errors.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
@@ -28,7 +28,7 @@ export const routesOf = (space: Space): StoreRoutes => (space === 'value' ? VALU
 /** What the replies to data commands consist of. */
 export type Replies = Pick<ReplyWriter, 'array' | 'bytes' | 'integer' | 'null' | 'status'>
 
-export interface Plan {
+export interface CommandPlan {
   readonly operations: readonly StoreOperation[]
   /** All operations take effect, or none, and only if the comparisons are true. Not possible within a transaction. */
   readonly together?: { readonly compare: readonly Compare[] }
@@ -41,7 +41,7 @@ export interface DataCommand {
   readonly arity: number
   /** The route whose rules apply: permissions, limits, and how it is counted. */
   readonly route: (space: Space, args: readonly Buffer[]) => Route
-  readonly plan: (args: readonly Buffer[], context: PlanContext) => Plan
+  readonly plan: (args: readonly Buffer[], context: PlanContext) => CommandPlan
 }
 
 export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }>
@@ -77,12 +77,12 @@ export function applied(result: CommandResult | undefined): AppliedResult {
 }
 
 /** The record that the operation found. Undefined if there was none. */
-export function recordOf(result: CommandResult | undefined): FoundRecord | undefined {
+export function foundRecord(result: CommandResult | undefined): FoundRecord | undefined {
   return applied(result).record
 }
 
 /** Throws PERMISSION_DENIED. */
-export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operations }: Plan): void {
+export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operations }: CommandPlan): void {
   if (caller.grants.length === 0) return
   requireAccess(caller, route)
   for (const operation of operations) {

@@ -23,7 +23,7 @@ const ARGUMENT_BYTES = 64
 const CHUNKS_MAX = 1_000
 
 /** A command and its arguments. Null if it was too large, and has been discarded. */
-export type Received = readonly Buffer[] | null
+export type ReceivedCommand = readonly Buffer[] | null
 
 export class RequestParser {
   /** Largest command in bytes. Larger ones are discarded while they arrive. */
@@ -58,7 +58,7 @@ export class RequestParser {
   }
 
   /** The next complete command, or undefined if more data is needed. Its arguments share memory with the chunks. */
-  next(): Received | undefined {
+  next(): ReceivedCommand | undefined {
     for (;;) {
       const left = this.#data.length - this.#at
       if (left < this.#neededBytes) {
@@ -79,7 +79,7 @@ export class RequestParser {
     this.#chunksBytes = 0
   }
 
-  #parse(): Received | undefined {
+  #parse(): ReceivedCommand | undefined {
     for (;;) {
       if (this.#at >= this.#data.length) return this.#need(1)
       if (this.#missingCount === 0) {

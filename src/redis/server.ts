@@ -1,12 +1,13 @@
 // The listener for the Redis protocol.
+import { once } from 'node:events'
 import net from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import tls from 'node:tls'
+import type { Address } from '../base/address.ts'
 import type { Timer } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
 import { TLS_SETTINGS } from '../base/tls-material.ts'
 import type { TlsMaterial } from '../base/tls-material.ts'
-import type { Address } from '../base/address.ts'
 import {
   ARRIVING_BYTES_MAX,
   ARRIVING_BYTES_PER_KEY_MAX,
@@ -71,16 +72,10 @@ export class RedisServer {
 
   /** Resolves with the port. Rejects if it is in use. */
   async start(): Promise<number> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen({ ...this.#address }, () => {
-        this.#server.off('error', reject)
-        this.#server.on('error', (error) =>
-          this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'),
-        )
-        resolve()
-      })
-    })
+    await once(this.#server.listen({ ...this.#address }), 'listening')
+    this.#server.on('error', (error) =>
+      this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'),
+    )
     this.#checks = this.#deps.clock.every(SESSION_CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
     return (this.#server.address() as AddressInfo).port
   }

@@ -3,6 +3,7 @@ import { InsiError } from '../base/errors.ts'
 import type { StoreRoutes } from '../contract/data-routes.ts'
 import { EVENTS } from '../contract/event-routes.ts'
 import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
+import type { Route } from '../contract/route.ts'
 import { mayReceive, requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { integerOf, keyOf, word } from './arguments.ts'
@@ -10,7 +11,7 @@ import type { RedisConnection, SessionCommand } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { RedisError, SYNTAX_ERROR, errorText } from './errors.ts'
 import { globOf } from './glob.ts'
-import { countKeys, flush, keysMatching, randomKey, scan } from './key-lists.ts'
+import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
 import { routesOf } from './plan.ts'
 import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
 import type { SubscriptionKind } from './subscriptions.ts'
@@ -95,7 +96,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     list(connection, 'iterate', async (lists) => connection.out.list(await keysMatching(lists, String(pattern)))),
   ),
   DBSIZE: command(1, (connection) =>
-    list(connection, 'count', async (lists) => connection.out.integer(await countKeys(lists))),
+    list(connection, 'count', async (lists) => connection.out.integer(await permittedKeyCount(lists))),
   ),
   RANDOMKEY: command(1, (connection) =>
     list(connection, 'iterate', async (lists) => connection.out.bytes(await randomKey(lists, connection.deps.random))),
@@ -242,18 +243,24 @@ async function revisionOf(connection: RedisConnection, caller: Caller, key: Buff
   }
 }
 
+/** Resolves with the caller when its permissions and rate limits allow a request to `route`. */
+async function admittedTo(connection: RedisConnection, route: Route): Promise<Caller> {
+  const caller = await connection.authenticated()
+  requireAccess(caller, route)
+  await connection.runner.admit(caller, [{ route }])
+  return caller
+}
+
 /** Runs a command for many keys under the rules of a route. */
 async function list(
   connection: RedisConnection,
   name: keyof StoreRoutes,
-  run: (lists: Parameters<typeof countKeys>[0]) => Promise<void>,
+  run: (lists: Parameters<typeof permittedKeyCount>[0]) => Promise<void>,
   space = connection.space,
 ): Promise<void> {
   const { deps, runner } = connection
   const route = routesOf(space)[name]
-  const caller = await connection.authenticated()
-  requireAccess(caller, route)
-  await runner.admit(caller, [{ route }])
+  const caller = await admittedTo(connection, route)
   const startedMs = deps.clock.monotonicMs()
   const audited = deps.services.admission.audited(caller, route, () => {
     return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
@@ -287,9 +294,7 @@ async function subscribe(
   [, ...names]: readonly Buffer[],
 ): Promise<void> {
   const { out, subscriptions } = connection
-  const caller = await connection.authenticated()
-  requireAccess(caller, EVENTS.subscribe)
-  await connection.runner.admit(caller, [{ route: EVENTS.subscribe }])
+  const caller = await admittedTo(connection, EVENTS.subscribe)
   const before = subscriptions.count
   try {
     await subscriptions.add(caller, kind, names)
@@ -325,9 +330,7 @@ function unsubscribe(
 
 async function pubsub(connection: RedisConnection, [, kind, ...names]: readonly Buffer[]): Promise<void> {
   const { deps, out } = connection
-  const caller = await connection.authenticated()
-  requireAccess(caller, EVENTS.subscribe)
-  await connection.runner.admit(caller, [{ route: EVENTS.subscribe }])
+  const caller = await admittedTo(connection, EVENTS.subscribe)
   const asked = word(kind)
   if (asked.startsWith('SHARD')) {
     // There are no sharded channels, so they have no subscribers.

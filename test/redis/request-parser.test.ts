@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { ProtocolError, RequestParser } from '../../src/redis/request-parser.ts'
-import type { Received } from '../../src/redis/request-parser.ts'
+import type { ReceivedCommand } from '../../src/redis/request-parser.ts'
 import { encoded } from '../support/redis-client.ts'
 
 const SIZE_MAX = 1_000
@@ -20,7 +20,7 @@ function parse(input: string | Buffer, size = Infinity): unknown[] {
   }
   return found
 }
-const shown = (received: Received): unknown => received?.map((one) => one.toString('latin1')) ?? null
+const shown = (received: ReceivedCommand): unknown => received?.map((one) => one.toString('latin1')) ?? null
 
 describe('commands', () => {
   test('arrive unchanged, whatever they contain and however they are split', () => {

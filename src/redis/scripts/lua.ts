@@ -5,8 +5,6 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { PRELUDE } from './prelude.ts'
 import type { ScriptValue } from './script-messages.ts'
-import { Wasm } from './web-assembly.ts'
-import type { Imports, Memory, Table, WasmFunction } from './web-assembly.ts'
 
 /** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
 type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
@@ -359,3 +357,36 @@ function errorOf(...parts: readonly Buffer[]): ScriptValue {
   // Copied, because a message to another thread contains all the memory of a buffer.
   return { err: Buffer.from(Buffer.concat(parts).subarray(0, ERROR_BYTES_MAX)) }
 }
+
+// The parts of WebAssembly that we use. The types of Node.js do not describe them.
+type WasmFunction = (...args: number[]) => number | void
+
+interface Module {
+  /** Tells it from other objects. */
+  readonly [Symbol.toStringTag]: string
+}
+
+interface Memory {
+  readonly buffer: ArrayBuffer
+  grow(pageCount: number): number
+}
+
+interface Table {
+  get(entry: number): WasmFunction
+  set(entry: number, f: unknown): void
+  /** Returns the first new entry. */
+  grow(count: number): number
+}
+
+type Imports = Readonly<Record<string, Readonly<Record<string, WasmFunction>>>>
+
+interface WasmApi {
+  readonly Module: {
+    new (bytes: Uint8Array): Module
+    imports(module: Module): readonly { readonly module: string; readonly name: string }[]
+  }
+  readonly Instance: new (module: Module, imports: Imports) => { readonly exports: Readonly<Record<string, unknown>> }
+  readonly RuntimeError: new () => Error
+}
+
+const { WebAssembly: Wasm } = globalThis as unknown as { readonly WebAssembly: WasmApi }
