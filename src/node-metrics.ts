@@ -1,21 +1,24 @@
-// Reads the current values of a running node for a scrape of its metrics. The catalog in metrics/ explains each of them.
+// Reads the current values of a running node, for a scrape of its metrics and for its load report. The catalog in metrics/ explains them.
 import type { Clock } from './base/clock.ts'
 import type { HttpListeners } from './http/create-http.ts'
 import { QUOTA_RESOURCES, ROLES } from './metrics/catalog.ts'
 import { by } from './metrics/metrics.ts'
 import type { MetricsSources, Readings } from './metrics/metrics.ts'
 import type { Samples } from './metrics/plain-reports.ts'
+import type { RedisServer } from './redis/server.ts'
 import { clusterViewOf } from './replication/membership/cluster-view.ts'
 import { nodeIdOf } from './replication/membership/peers.ts'
-import type { RedisServer } from './redis/server.ts'
 import type { Replica } from './replication/replica/replica.ts'
 import type { TlsPeerTransport } from './replication/transport/peer-transport.ts'
+import type { MachineLoad } from './services/node-reports.ts'
 import type { Services } from './services/services.ts'
 import type { StateMachine } from './state/state-machine.ts'
 import type { StateReader } from './state/state-reader.ts'
 import { diskSpaceOf } from './storage/disk-space.ts'
 
 const MS_PER_SECOND = 1_000
+const MICROS_PER_MS = 1_000
+const CPU_PERIOD_MS_MIN = 1_000
 
 export interface NodeParts {
   readonly clock: Clock
@@ -184,4 +187,20 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
 async function diskReadings({ directory }: NodeParts): Promise<Readings> {
   const space = await diskSpaceOf(directory)
   return { insi_disk_free_bytes: space?.freeBytes ?? null, insi_disk_size_bytes: space?.sizeBytes ?? null }
+}
+
+/** Returns a function that measures the processor time since it was last called, and the free space on the disk of `directory`. */
+export function machineLoadOf(directory: string, clock: Clock): () => Promise<MachineLoad> {
+  let cpuCores = 0
+  let last = { timeMs: clock.monotonicMs(), cpu: process.cpuUsage() }
+  return async () => {
+    const now = { timeMs: clock.monotonicMs(), cpu: process.cpuUsage() }
+    const periodMs = now.timeMs - last.timeMs
+    if (periodMs >= CPU_PERIOD_MS_MIN) {
+      const { system, user } = process.cpuUsage(last.cpu)
+      cpuCores = Number(((system + user) / MICROS_PER_MS / periodMs).toFixed(2))
+      last = now
+    }
+    return { cpuCores, diskFreeBytes: (await diskSpaceOf(directory))?.freeBytes ?? null }
+  }
 }

@@ -1,15 +1,10 @@
 // Collects the metrics of a node. Components report events synchronously and cheaply. Current values are read on each scrape.
-import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
-import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
-import { SERIES } from './catalog.ts'
+import { PROPOSAL_OUTCOMES, SERIES } from './catalog.ts'
 import type { SeriesName } from './catalog.ts'
 import { CommandReports, PhaseReports, RouteReports, metricsText } from './plain-reports.ts'
 import type { Samples } from './plain-reports.ts'
-import { rateReports, replicaReports } from './reports.ts'
-import type { RateReports, ReplicaReports } from './reports.ts'
-import { MetricsRegistry } from './registry.ts'
-import type { NodeRegistry } from './registry.ts'
+import { MetricsRegistry } from './series.ts'
 
 const MS_PER_SECOND = 1_000
 
@@ -21,6 +16,8 @@ const RENDERED_ELSEWHERE = [
   'insi_redis_command_duration_seconds',
   'insi_write_phase_duration_seconds',
 ]
+
+type NodeRegistry = MetricsRegistry<typeof SERIES>
 
 /** Null is shown as NaN, which no alert matches. */
 type Value = number | boolean | null
@@ -41,13 +38,13 @@ export interface MetricsSources {
 export class Metrics {
   readonly contentType: string
   /** Receives the replica's reports. Pass this to the replica as its observer. */
-  readonly replica: ReplicaReports
+  readonly replica: ReturnType<typeof replicaReports>
   /** Receives the rate limiters' reports. */
-  readonly rates: RateReports
+  readonly rates: ReturnType<typeof rateReports>
   /** Receives the commands of Redis clients. */
   readonly redis = new CommandReports()
   readonly #series = new MetricsRegistry(SERIES, RENDERED_ELSEWHERE)
-  readonly #routes: RouteReports
+  readonly #routes = new RouteReports()
   readonly #phases = new PhaseReports()
   #sources: MetricsSources | null = null
   #inFlightCount = 0
@@ -56,9 +53,6 @@ export class Metrics {
     this.contentType = this.#series.registry.contentType
     this.replica = replicaReports(this.#series, this.#phases)
     this.rates = rateReports(this.#series)
-    const isTimed = (route: Route): boolean => route.listener !== 'ops' && !CONSOLE_ROUTES.includes(route)
-    const routes = ROUTES.map((route) => ({ name: route.name, isTimed: isTimed(route) }))
-    this.#routes = new RouteReports([...routes, { name: 'none', isTimed: true }])
     const { version, runtimeVersion: runtime, nodeId: node } = build
     this.#series.gauge('insi_build_info').set({ version, runtime, node }, 1)
     this.#series.gauge('insi_tls_certificate_not_after_timestamp_seconds').set(Number.NaN)
@@ -123,5 +117,91 @@ function writeReadings(series: NodeRegistry, readings: Readings): void {
         counter.inc(labels, Number(value))
       }
     }
+  }
+}
+
+/** The replica declares a matching interface, so neither imports the other. All methods are synchronous and cheap, and never throw. */
+function replicaReports(series: NodeRegistry, phases: PhaseReports) {
+  /** Counted here and copied on each scrape, because the library's counter costs more than the rest of the report. */
+  const outcomes = new Map<string, number>(PROPOSAL_OUTCOMES.map((outcome) => [outcome, 0]))
+  let leaderSeen: string | null = null
+  series.counter('insi_peer_messages_dropped_total').inc({ reason: 'overloaded' }, 0)
+  for (const result of ['confirmed', 'failed']) series.counter('insi_read_rounds_total').inc({ result }, 0)
+  for (const direction of ['sent', 'installed']) {
+    series.counter('insi_snapshot_bytes_total').inc({ direction }, 0)
+    series.histogram('insi_snapshot_duration_seconds').zero({ direction })
+    for (const result of ['ok', 'failed']) series.counter('insi_snapshots_total').inc({ direction, result }, 0)
+  }
+  return {
+    onRole({ leader }: { readonly leader: string | null }): void {
+      series.counter('insi_raft_role_changes_total').inc()
+      if (leader === null || leader === leaderSeen) return
+      if (leaderSeen !== null) series.counter('insi_raft_leader_changes_total').inc()
+      leaderSeen = leader
+    },
+    onElection(): void {
+      series.counter('insi_raft_elections_total').inc()
+    },
+    onFlush({ durationMs }: { readonly durationMs: number }): void {
+      series.histogram('insi_log_fsync_duration_seconds').observe(durationMs / MS_PER_SECOND)
+    },
+    onApply({ entryCount, durationMs }: { readonly entryCount: number; readonly durationMs: number }): void {
+      series.histogram('insi_state_apply_duration_seconds').observe(durationMs / MS_PER_SECOND)
+      series.counter('insi_state_applied_entries_total').inc(entryCount)
+    },
+    onProposalBatch({ entryCount, sizeBytes }: { readonly entryCount: number; readonly sizeBytes: number }): void {
+      series.histogram('insi_proposal_batch_entries').observe(entryCount)
+      series.counter('insi_proposal_batch_bytes_total').inc(sizeBytes)
+    },
+    onProposalOutcome(outcome: string): void {
+      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
+    },
+    onReadRound(round: { readonly readCount: number; readonly confirmed: boolean; readonly durationMs: number }): void {
+      series.counter('insi_read_rounds_total').inc({ result: round.confirmed ? 'confirmed' : 'failed' })
+      series.counter('insi_read_round_reads_total').inc(round.readCount)
+      series.histogram('insi_read_round_duration_seconds').observe(round.durationMs / MS_PER_SECOND)
+    },
+    onLogCut({ entryCount }: { readonly entryCount: number }): void {
+      series.counter('insi_log_cut_entries_total').inc(entryCount)
+    },
+    onMessageDropped(): void {
+      series.counter('insi_peer_messages_dropped_total').inc({ reason: 'overloaded' })
+    },
+    onForwarded(proposalCount: number): void {
+      series.counter('insi_forwarded_proposals_total').inc(proposalCount)
+    },
+    onSnapshot(snapshot: Readonly<{ direction: string; ok: boolean; sizeBytes: number; durationMs: number }>): void {
+      const { direction, durationMs, ok, sizeBytes } = snapshot
+      series.counter('insi_snapshots_total').inc({ direction, result: ok ? 'ok' : 'failed' })
+      series.counter('insi_snapshot_bytes_total').inc({ direction }, sizeBytes)
+      if (ok) series.histogram('insi_snapshot_duration_seconds').observe({ direction }, durationMs / MS_PER_SECOND)
+    },
+    onWritePhase: phases.onPhase.bind(phases),
+    /** Copies the counts into the registry. Call this before a scrape. */
+    takeOver(): void {
+      for (const [outcome, count] of outcomes) {
+        series.counter('insi_proposals_total').inc({ outcome }, count)
+        outcomes.set(outcome, 0)
+      }
+    },
+  }
+}
+
+/** The same for the rate limiters. */
+function rateReports(series: NodeRegistry) {
+  const limited = series.counter('insi_rate_limited_total')
+  const tokenRequests = series.counter('insi_rate_token_requests_total')
+  for (const { addressLimiter, keyLimiter } of ROUTES) {
+    if (addressLimiter !== 'none') limited.inc({ limiter: 'address', class: addressLimiter }, 0)
+    if (keyLimiter !== 'none') limited.inc({ limiter: 'key', class: keyLimiter }, 0)
+  }
+  for (const result of ['answered', 'refused', 'lost']) tokenRequests.inc({ result }, 0)
+  return {
+    onLimited(limiter: 'address' | 'key', rateClass: string): void {
+      limited.inc({ limiter, class: rateClass })
+    },
+    onTokenRequest(result: string): void {
+      tokenRequests.inc({ result })
+    },
   }
 }

@@ -1,6 +1,8 @@
 // Counts and latencies of requests, of the commands of Redis clients, and of the phases of writes. They are kept in plain arrays and rendered on
 // each scrape. With a library, each observation would cost a tenth as much as a read.
 import { must } from '../base/assert.ts'
+import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
+import { ROUTES } from '../contract/routes.ts'
 import { ENTITY_SERIES, SERIES, STATUS_CLASSES, WRITE_PHASES } from './catalog.ts'
 
 const MS_PER_SECOND = 1_000
@@ -72,26 +74,16 @@ const CLASS_OF_DIGIT = Array.from({ length: 10 }, (_, digit) => {
   return at === -1 ? STATUS_CLASSES.indexOf('other') : at
 })
 
-interface RouteCounts {
-  readonly byClass: number[]
-  readonly durations: PlainHistogram | null
+/** Only routes that are timed have a latency histogram. */
+function countsOf(isTimed: boolean) {
+  const durations = isTimed ? new PlainHistogram(SERIES.insi_http_request_duration_seconds.buckets) : null
+  return { byClass: STATUS_CLASSES.map(() => 0), durations }
 }
 
 export class RouteReports {
-  readonly #routes: ReadonlyMap<string, RouteCounts>
-
-  /** `isTimed`: whether to keep a latency histogram for the route. */
-  constructor(routes: readonly { readonly name: string; readonly isTimed: boolean }[]) {
-    this.#routes = new Map(
-      routes.map(({ name, isTimed }) => [
-        name,
-        {
-          byClass: STATUS_CLASSES.map(() => 0),
-          durations: isTimed ? new PlainHistogram(SERIES.insi_http_request_duration_seconds.buckets) : null,
-        },
-      ]),
-    )
-  }
+  readonly #routes = new Map(
+    ROUTES.map((route) => [route.name, countsOf(route.listener !== 'ops' && !CONSOLE_ROUTES.includes(route))]),
+  ).set('none', countsOf(true))
 
   onRequest(route: string, status: number, durationMs: number): void {
     const { byClass, durations } = must(this.#routes.get(route), 'every route is known beforehand')

@@ -1,6 +1,5 @@
 // Collects the metrics that insi-reconciler serves on its ops port.
-import { MetricsRegistry } from './registry.ts'
-import { seriesTable } from './series.ts'
+import { MetricsRegistry, seriesTable } from './series.ts'
 
 /** Label values that are known in advance. Their series start at 0 instead of being absent. */
 const RECONCILER_LABELS = {
