@@ -1,10 +1,10 @@
 // Renders docs/CLI.md from the command table.
-import type { Command } from '../src/cli/command.ts'
+import type { CliCommand } from '../src/cli/command.ts'
 import { nameOf, EXIT } from '../src/cli/command.ts'
 import { GROUPS } from '../src/cli/commands.ts'
 import { flagWord } from '../src/cli/flags.ts'
 import type { FlagSpec } from '../src/cli/flags.ts'
-import { GLOBAL_FLAGS } from '../src/cli/global-flags.ts'
+import { GLOBAL_FLAGS } from '../src/cli/command-line.ts'
 import { MODES, PRECEDENCE, SCHEME_RULE, SHELL, VARIABLES, usageLine } from '../src/cli/usage.ts'
 import { code, markdownFile, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
@@ -61,7 +61,7 @@ export function renderCliDocs(): Promise<GeneratedFile> {
   return markdownFile('docs/CLI.md', parts.join('\n\n'))
 }
 
-function renderCommand(command: Command): string[] {
+function renderCommand(command: CliCommand): string[] {
   const parts = [`#### insic ${nameOf(command)}`, escape(command.summary), fenced(usageLine(command))]
   if (command.details !== undefined) parts.push(escape(command.details))
   if (command.args.length > 0) {

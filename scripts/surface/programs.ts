@@ -1,14 +1,14 @@
 // The commands, arguments, flags and exit codes of all programs.
 import type { Command, Option } from 'commander'
-import { EXIT as FWIT_T_EXIT, buildProgram as buildFwitT } from '../../src/bin/fwit-t/flags.ts'
+import { EXIT as FWIT_T_EXIT, buildProgram as buildFwitT } from '../../src/bin/fwit-t/main.ts'
 import { buildProgram as buildInsid } from '../../src/bin/insid/main.ts'
 import { EXIT as RECONCILER_EXIT, buildProgram as buildReconciler } from '../../src/bin/reconciler/flags.ts'
 import { nameOf, EXIT } from '../../src/cli/command.ts'
-import type { Command as InsicCommand } from '../../src/cli/command.ts'
+import type { CliCommand } from '../../src/cli/command.ts'
 import { COMMANDS } from '../../src/cli/commands.ts'
 import { flagWord } from '../../src/cli/flags.ts'
 import type { FlagSpec } from '../../src/cli/flags.ts'
-import { GLOBAL_FLAGS } from '../../src/cli/global-flags.ts'
+import { GLOBAL_FLAGS } from '../../src/cli/command-line.ts'
 import { textOf } from './surface.ts'
 import type { Surface, SurfaceMap } from './surface.ts'
 
@@ -29,7 +29,7 @@ export const programSurface = (): SurfaceMap => ({
 const exitCodes = (codes: Readonly<Record<string, number>>): SurfaceMap =>
   Object.fromEntries(Object.entries(codes).map(([reason, code]) => [reason, String(code)]))
 
-function insicCommand({ access, args, flags = [] }: InsicCommand): SurfaceMap {
+function insicCommand({ access, args, flags = [] }: CliCommand): SurfaceMap {
   return {
     ...argumentSurface(
       args.map(({ usage }) => usage),

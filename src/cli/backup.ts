@@ -1,25 +1,27 @@
-// cluster backup, backups and prune-backups: backs up the whole cluster without downtime, and lists and deletes backups.
+// The commands for backups: make one of the whole cluster without downtime, list and delete them, and restore an entity from one.
 import { createHash } from 'node:crypto'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { ArchiveError, backupName, parseBackupName } from '../archive/archive.ts'
 import type { Archive, StoredBackup } from '../archive/archive.ts'
-import { compressor } from '../archive/compression.ts'
+import { compressor, decompressed } from '../archive/compression.ts'
 import { IncomingBackup } from '../archive/incoming-backup.ts'
-import { newestBackup, openLocation, removeSurplus } from '../archive/location.ts'
-import type { Location } from '../archive/location.ts'
+import { newestBackup, openLocation, openSource, removeSurplus } from '../archive/location.ts'
+import type { Location, Source } from '../archive/location.ts'
 import { systemClock } from '../base/clock.ts'
+import { durationText } from '../base/duration-text.ts'
 import { messageOf, InsiError } from '../base/errors.ts'
 import { Cluster } from '../client/cluster.ts'
-import type { BackupManifest } from '../contract/backup-stream.ts'
-import { OVERVIEW } from '../contract/node-routes.ts'
-import { durationText } from '../base/duration-text.ts'
-import { ArchiveError, backupName, parseBackupName } from '../archive/archive.ts'
 import type { ClientError } from '../client/errors.ts'
-import { CommandFailure, argument, invalidArgument } from './command.ts'
+import type { BackupManifest } from '../contract/backup-stream.ts'
+import { ENTITY_RESTORE } from '../contract/entity-routes.ts'
+import type { RestoredEntity } from '../contract/entity-routes.ts'
+import { OVERVIEW } from '../contract/node-routes.ts'
+import { CommandFailure, argument, invalidArgument, integerFlag, textFlag } from './command.ts'
 import type { CommandContext } from './command.ts'
-import type { Line, Console } from './console.ts'
 import { showingProgress, orRemark } from './console.ts'
-import { integerFlag, textFlag } from './arguments.ts'
+import type { Line, Console } from './console.ts'
+import { STDIO } from './file-input.ts'
 
 const BYTES_PER_MIB = 2 ** 20
 const MS_PER_SECOND = 1_000
@@ -186,12 +188,12 @@ function jsonOf({ name, backup: made, storedSizeBytes, sha256, durationMs, remov
   }
 }
 
-const OUTCOME = 'nothing was listed'
+const NOT_LISTED = 'nothing was listed'
 
 export async function backups(context: CommandContext): Promise<void> {
   const place = argument(context, 0)
-  const archive = await archiveAt(place, OUTCOME)
-  const found = await tellBackupFailure(() => archive.list(), OUTCOME)
+  const archive = await archiveAt(place, NOT_LISTED)
+  const found = await tellBackupFailure(() => archive.list(), NOT_LISTED)
   const nowMs = systemClock.nowMs()
   const json = found.map(({ name, cluster, createdAt, sizeBytes }) => ({
     name,
@@ -235,11 +237,78 @@ function linesOfAll(found: readonly StoredBackup[], nowMs: number): string[] {
 const ageSeconds = (createdAt: string, nowMs: number): number =>
   Math.max(0, Math.round((nowMs - Date.parse(createdAt)) / MS_PER_SECOND))
 
+const NOT_RESTORED = 'nothing was restored'
+
+export async function restoreEntity(context: CommandContext): Promise<void> {
+  const [entity, place] = [argument(context, 0), argument(context, 1)]
+  const as = textFlag(context, 'as')
+  const source = await tellBackupFailure(() => openSource(place, textFlag(context, 'cluster') ?? null), NOT_RESTORED)
+  if (as === undefined && context.flags.yes !== true) await confirm(context, entity, source)
+  const signal = context.interruption()
+  let sentBytes = 0
+  const stream = async function* (): AsyncGenerator<Uint8Array> {
+    sentBytes = 0
+    for await (const chunk of await tellBackupFailure(() => source.open(), NOT_RESTORED)) {
+      yield chunk as Buffer
+      sentBytes += (chunk as Buffer).length
+    }
+  }
+  const restored = await showingProgress(
+    context.console,
+    () => `${(sentBytes / BYTES_PER_MIB).toFixed(1)} MiB of the backup processed`,
+    () =>
+      new Cluster(context.http()).restoreEntity(
+        entity,
+        { size: null, isRepeatable: source.name !== STDIO, stream },
+        { signal, as, into: textFlag(context, 'into') },
+      ),
+  )
+  context.result(restoredLines(restored), ENTITY_RESTORE.output.toWire(restored))
+}
+
+/** Opens the backup to show the user how old it is. */
+async function confirm({ console, input }: CommandContext, entity: string, source: Source): Promise<void> {
+  if (!input.isTerminal || source.name === STDIO) {
+    throw new CommandFailure([
+      `Error: this would replace the data of ${entity}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
+    ])
+  }
+  const createdAt = await tellBackupFailure(async () => {
+    const file = await source.open()
+    try {
+      return (await IncomingBackup.begin(decompressed(file))).manifest.createdAt
+    } finally {
+      file.destroy()
+    }
+  }, NOT_RESTORED)
+  console.complain(
+    `This replaces the data of ${entity} with the backup from ${createdAt}. Everything written since then is lost. Type yes to confirm:`,
+  )
+  if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${NOT_RESTORED}.`])
+}
+
+function restoredLines(restored: RestoredEntity): Line[] {
+  const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
+    restored
+  const warn = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
+  return [
+    `Entity:  ${name}`,
+    ...(key === null ? [] : [{ text: `API Key: ${key}`, color: 'green' as const }]),
+    `Backup:  ${restored.backupCreatedAt}`,
+    `Values:  ${values}`,
+    `Cached:  ${cacheEntries}`,
+    `Files:   ${files}`,
+    `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
+    ...warn(
+      lostValues + lostFiles > 0,
+      `Lost:    values: ${lostValues}, files: ${lostFiles} (damaged before the backup)`,
+    ),
+    ...warn(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
+  ]
+}
+
 /** Runs `work` and turns its errors into a CommandFailure. `outcome` tells the user what was not done. */
-export async function tellBackupFailure<Result>(
-  work: () => Promise<Result>,
-  outcome = 'no backup was made',
-): Promise<Result> {
+async function tellBackupFailure<Result>(work: () => Promise<Result>, outcome = 'no backup was made'): Promise<Result> {
   try {
     return await work()
   } catch (error) {

@@ -11,8 +11,7 @@ import { systemRandom } from '../base/random.ts'
 import { Blobs } from '../client/blobs.ts'
 import type { FileBody, StreamBody } from '../client/transport.ts'
 import { BLOBS } from '../contract/blob-routes.ts'
-import { pageOf } from './arguments.ts'
-import { CommandFailure, argument, invalidArgument, succeed } from './command.ts'
+import { pageOf, CommandFailure, argument, invalidArgument, succeed } from './command.ts'
 import type { CommandContext } from './command.ts'
 import { row } from './columns.ts'
 import { STDIO, fileName, readChunks } from './file-input.ts'
@@ -115,11 +114,10 @@ export async function download(context: CommandContext): Promise<void> {
   if (isFile) succeed(context)
 }
 
-async function remove(context: CommandContext): Promise<void> {
+export async function remove(context: CommandContext): Promise<void> {
   await new Blobs(context.http()).delete(argument(context, 0))
   succeed(context)
 }
-export { remove as delete }
 
 export async function iterate(context: CommandContext): Promise<void> {
   const keys = await new Blobs(context.http()).keys(argument(context, 0), pageOf(context.args.slice(1)))

@@ -1,7 +1,6 @@
 // The interface between insic and its process.
 import type { Clock } from '../base/clock.ts'
 import type { Environment } from '../config/overrides.ts'
-import type { Input } from './command.ts'
 import type { Sink } from './console.ts'
 
 /** The user's terminal. */
@@ -12,13 +11,24 @@ export interface Terminal {
   readonly leave: () => void
 }
 
+export interface Stdin {
+  /** Whether a person is typing. */
+  readonly isTerminal: boolean
+  /** The whole input, in chunks. Fails when `signal` aborts. */
+  chunks(signal?: AbortSignal): AsyncIterable<Buffer>
+  /** The next line, or undefined at the end. */
+  readLine(): Promise<string | undefined>
+  /** The same, but a terminal does not show what is typed. `ask` runs once the input is hidden. */
+  readHiddenLine(ask: () => void): Promise<string | undefined>
+}
+
 /** The parts of the process that insic uses. */
 export interface CliProcess {
   /** Undefined if stdin or stdout is not a terminal. */
   readonly terminal?: Terminal | undefined
   readonly stdout: Sink
   readonly stderr: Sink
-  readonly input: Input
+  readonly input: Stdin
   readonly isColored: boolean
   readonly environment: Environment
   /** Returns a signal that aborts on Ctrl-C or SIGTERM, or when the user presses `key`. Until this is called, they end the process immediately. */

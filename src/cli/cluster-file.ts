@@ -23,7 +23,7 @@ const CLIENT_FAILED = 'Failed to initialize API client from config'
 /** The same as the server's default. A test compares them. */
 export const INSI_HOME_DEFAULT = 'data/insi'
 
-export interface ClusterFile {
+export interface ConfiguredCluster {
   /** Empty if neither the file nor the environment has one, or if it is generated and this user cannot read it. */
   readonly instanceSecret: string
   /** The secret in the file itself. Whoever wrote the file knows it. */
@@ -40,7 +40,7 @@ export interface ClusterFile {
 }
 
 /** Reads the file. Environment variables override it, as in the server. Throws StartFailure. */
-export async function readClusterFile(filePath: string, environment: Environment): Promise<ClusterFile> {
+export async function readClusterFile(filePath: string, environment: Environment): Promise<ConfiguredCluster> {
   const text = await read(filePath)
   const root = parse(filePath, text)
   const setting = (...names: readonly string[]): string => {

@@ -4,9 +4,8 @@ import type { ClusterStep } from '../client/cluster.ts'
 import { CLUSTER } from '../contract/cluster-routes.ts'
 import { CLUSTER_STATUS, STEP_OUTCOME } from '../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, Quorum } from '../contract/cluster-view.ts'
-import { textFlag } from './arguments.ts'
+import { textFlag, CommandFailure, UsageFailure, argument, succeed, EXIT } from './command.ts'
 import { tableLines } from './columns.ts'
-import { CommandFailure, UsageFailure, argument, succeed, EXIT } from './command.ts'
 import type { CommandContext, Run } from './command.ts'
 import type { Line } from './console.ts'
 import { OK_LINE, wrapped } from './console.ts'
@@ -62,7 +61,7 @@ export function stepCommand(action: Action): Run {
   }
 }
 
-export async function plan(context: CommandContext): Promise<void> {
+export async function planStep(context: CommandContext): Promise<void> {
   const word = argument(context, 0)
   const action = STEP_ACTIONS.find((one) => one === word)
   if (action === undefined) throw new UsageFailure('cluster plan: unknown step', { given: word })

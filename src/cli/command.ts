@@ -1,8 +1,9 @@
-// Types for commands: their entries in the command table, their context and their failures.
+// What a command is made of: its definition in the table, the context in which it reads its arguments and prints, and its failures.
 import type { HttpClient } from '../client/http.ts'
-import type { Environment } from '../config/overrides.ts'
+import { parseTypedDurationMs } from '../config/amounts.ts'
+import type { CliProcess } from './cli-process.ts'
 import { OK_LINE } from './console.ts'
-import type { Console, LogFields, Format, Line } from './console.ts'
+import type { Console, ConsoleFields, Format, Line } from './console.ts'
 import type { FlagSpec, FlagValues } from './flags.ts'
 
 export interface Argument {
@@ -36,7 +37,7 @@ export function parameter(
  */
 export type Access = 'nothing' | 'configuration' | 'key' | 'root' | 'implied-root'
 
-export interface Command {
+export interface CliCommand {
   /** The words of its name, such as `cache` and `get`. */
   readonly path: readonly string[]
   readonly summary: string
@@ -64,16 +65,19 @@ export interface Command {
 type Defaulted = 'access' | 'args' | 'failure'
 
 /** A command without its name. By default, it takes no arguments, and its failure message contains its name. */
-export type Entry = Omit<Command, Defaulted | 'path'> & Partial<Pick<Command, Defaulted>>
+export type CommandDefinition = Omit<CliCommand, Defaulted | 'path'> & Partial<Pick<CliCommand, Defaulted>>
 
-/** Creates commands from their entries, by name. `access` is what most of them need. */
-export function commandsOf(access: Access, entries: Readonly<Record<string, Entry>>): readonly Command[] {
-  return Object.entries(entries).map(([name, entry]) => ({
+/** Creates commands from their definitions, by name. `access` is what most of them need. */
+export function commandsOf(
+  access: Access,
+  definitions: Readonly<Record<string, CommandDefinition>>,
+): readonly CliCommand[] {
+  return Object.entries(definitions).map(([name, definition]) => ({
     path: name.split(' '),
     access,
     args: [],
     failure: failureText(name),
-    ...entry,
+    ...definition,
   }))
 }
 
@@ -82,35 +86,21 @@ export const failureText = (name: string): string => `${name.charAt(0).toUpperCa
 
 export type Run = (context: CommandContext) => Promise<void>
 
-/** Standard input. */
-export interface Input {
-  /** Whether a person is typing. */
-  readonly isTerminal: boolean
-  /** The whole input, in chunks. Fails when `signal` aborts. */
-  chunks(signal?: AbortSignal): AsyncIterable<Buffer>
-  /** The next line, or undefined at the end. */
-  readLine(): Promise<string | undefined>
-  /** The same, but a terminal does not show what is typed. `ask` runs once the input is hidden. */
-  readHiddenLine(ask: () => void): Promise<string | undefined>
-}
-
-export interface CommandContext {
-  readonly command: Command
+export interface CommandContext extends Pick<CliProcess, 'input' | 'environment' | 'interruption'> {
+  readonly command: CliCommand
   /** The arguments in the order of the table. Missing optional ones are undefined. */
   readonly args: readonly string[]
   /** The command's own flags. */
   readonly flags: FlagValues
   readonly format: Format
   readonly console: Console
-  readonly input: Input
-  readonly environment: Environment
   readonly isRoot: boolean
   /** Help about a command or a group, or about everything if `words` is empty. Undefined if there is no such command. */
   help(words: readonly string[]): Promise<string | undefined>
   /** Prints the result: `lines` for people, or `json` on one line for scripts. */
   result(lines: readonly Line[], json: unknown): void
   /** Logs something that scripts with -o json do not need. */
-  inform(message: string, fields?: LogFields): void
+  inform(message: string, fields?: ConsoleFields): void
   /** The client. Only for commands whose access is not `nothing` or `configuration`. */
   http(): HttpClient
   /** Creates a client for an API key that was passed as an argument. */
@@ -123,8 +113,6 @@ export interface CommandContext {
   exitWith(code: number): void
   /** The root key, from the configuration or the environment. */
   rootKey(): Promise<string>
-  /** Returns a signal that aborts on Ctrl-C or SIGTERM, or when the user presses `key`. Until this is called, they end the process immediately. */
-  interruption(key?: string): AbortSignal
 }
 
 /** An error with the lines to print on stderr. */
@@ -140,7 +128,7 @@ export class CommandFailure extends Error {
   constructor(
     lines: readonly string[],
     options: {
-      readonly log?: { readonly level: 'WARN' | 'ERROR'; readonly message: string } | undefined
+      readonly log?: CommandFailure['log']
       readonly outputLines?: readonly string[]
       readonly cause?: unknown
       readonly code?: 'INVALID_ARGUMENT'
@@ -178,15 +166,8 @@ export class StartFailure extends Error {
 }
 
 /** The name of a command as users type it. */
-export function nameOf({ path }: Pick<Command, 'path'>): string {
+export function nameOf({ path }: Pick<CliCommand, 'path'>): string {
   return path.join(' ')
-}
-
-/** Returns a required argument. */
-export function argument(context: CommandContext, index: number): string {
-  const value = context.args[index]
-  if (value === undefined) throw new UsageFailure(`${nameOf(context.command)}: an argument is missing`)
-  return value
 }
 
 /** An argument, or a file that it names, cannot be used. */
@@ -217,3 +198,54 @@ export const EXIT = {
   /** cluster status. */
   noQuorum: 4,
 } as const
+
+/** Returns a required argument. */
+export function argument(context: CommandContext, index: number): string {
+  const value = context.args[index]
+  if (value === undefined) throw new UsageFailure(`${nameOf(context.command)}: an argument is missing`)
+  return value
+}
+
+/** The value of a text flag, if it is set. */
+export function textFlag({ flags }: CommandContext, name: string): string | undefined {
+  const value = flags[name]
+  return typeof value === 'string' ? value : undefined
+}
+
+/** The value of an integer flag, if it is set. */
+export function integerFlag({ flags }: CommandContext, name: string): number | undefined {
+  const value = flags[name]
+  return typeof value === 'number' ? value : undefined
+}
+
+/** The value of a duration flag in milliseconds, if it is set. */
+export function durationFlag(context: CommandContext, name: string): number | undefined {
+  const text = textFlag(context, name)
+  return text === undefined ? undefined : parseDuration(text)
+}
+
+/** Converts `30s` or `1h30m` to milliseconds. Rejects numbers without a unit, because they are ambiguous. */
+export function parseDuration(text: string): number {
+  const durationMs = parseTypedDurationMs(text)
+  if (durationMs !== undefined) return durationMs
+  throw invalidArgument(`'${text}' is not a duration. Examples: 500ms, 30s, 15m, 1h30m.`)
+}
+
+/** Parses the optional arguments `offset` and `limit`. */
+export function pageOf([offset, limit]: readonly string[]): { offset: number | undefined; limit: number | undefined } {
+  return { offset: parseInteger('offset', offset), limit: parseInteger('limit', limit) }
+}
+
+function parseInteger(name: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(value)) return value
+  const reason = Number.isNaN(value) ? 'not an integer' : 'value out of range'
+  throw invalidArgument(`Invalid ${name} '${text}': ${reason}`)
+}
+
+export function parseRevision(text: string): number {
+  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(value)) return value
+  throw invalidArgument(`Invalid revision '${text}': not a whole number`)
+}

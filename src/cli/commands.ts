@@ -1,19 +1,23 @@
 // The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
-import type { Command } from './command.ts'
+import type { CliCommand } from './command.ts'
 import { ADMIN_COMMANDS, ALIAS_COMMANDS, KEY_COMMANDS, OWN_KEY_COMMANDS } from './table/admin.ts'
-import { BLOB_COMMANDS } from './table/blobs.ts'
-import { CONTEXT_COMMANDS, SESSION_COMMANDS } from './table/session.ts'
-import { CLUSTER_COMMANDS } from './table/cluster.ts'
-import { CACHE_COMMANDS, VALUE_COMMANDS, LOCK_COMMANDS, TRANSACTION_COMMANDS } from './table/data.ts'
-import { EVENT_COMMANDS } from './table/events.ts'
-import { OBSERVING_COMMANDS } from './table/observing.ts'
+import {
+  BLOB_COMMANDS,
+  CACHE_COMMANDS,
+  VALUE_COMMANDS,
+  LOCK_COMMANDS,
+  TRANSACTION_COMMANDS,
+  EVENT_COMMANDS,
+} from './table/data.ts'
+import { CONTEXT_COMMANDS, INSIC_COMMANDS } from './table/session.ts'
+import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
 
 export interface CommandGroup {
   readonly title: string
-  readonly commands: readonly Command[]
+  readonly commands: readonly CliCommand[]
 }
 
-const TABLE: Readonly<Record<string, readonly Command[]>> = {
+const TABLE: Readonly<Record<string, readonly CliCommand[]>> = {
   Values: VALUE_COMMANDS,
   Cache: CACHE_COMMANDS,
   Blobs: BLOB_COMMANDS,
@@ -27,21 +31,21 @@ const TABLE: Readonly<Record<string, readonly Command[]>> = {
   Cluster: CLUSTER_COMMANDS,
   Monitoring: OBSERVING_COMMANDS,
   Contexts: CONTEXT_COMMANDS,
-  'Connection and shell': SESSION_COMMANDS,
+  'Connection and shell': INSIC_COMMANDS,
 }
 
 export const GROUPS: readonly CommandGroup[] = Object.entries(TABLE).map(([title, commands]) => ({ title, commands }))
 
-export const COMMANDS: readonly Command[] = GROUPS.flatMap((group) => group.commands)
+export const COMMANDS: readonly CliCommand[] = GROUPS.flatMap((group) => group.commands)
 
 /** What the user typed: a command with the words after its name, a group of commands, or something unknown. */
-export type Found =
-  | { readonly type: 'command'; readonly command: Command; readonly rest: readonly string[] }
+export type FoundCommand =
+  | { readonly type: 'command'; readonly command: CliCommand; readonly rest: readonly string[] }
   | { readonly type: 'group'; readonly path: readonly string[]; readonly rest: readonly string[] }
   | { readonly type: 'unknown' }
 
 /** Finds the command at the start of `words`. */
-export function findCommand(words: readonly string[]): Found {
+export function findCommand(words: readonly string[]): FoundCommand {
   const command = COMMANDS.find((candidate) => startsWith(words, candidate.path))
   if (command !== undefined) return { type: 'command', command, rest: words.slice(command.path.length) }
   let depth = 0

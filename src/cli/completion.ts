@@ -1,10 +1,10 @@
 // Shell completion for insic and insid. The scripts only ask the program for completions, so they are short and all behave the same.
-import type { Argument, Command } from './command.ts'
+import type { Argument, CliCommand } from './command.ts'
 import { flagWord } from './flags.ts'
 import type { FlagSpec } from './flags.ts'
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const
-export type Shell = (typeof SHELLS)[number]
+export type ShellName = (typeof SHELLS)[number]
 
 /** The first argument when a shell asks for completions. It is followed by the words typed after the program's name. */
 export const OFFERS_COMMAND = '__complete'
@@ -12,7 +12,7 @@ export const OFFERS_COMMAND = '__complete'
 /** Printed instead of completions when the shell should complete file names. */
 const FILES = ':files'
 
-type CompletedCommand = Pick<Command, 'path' | 'summary' | 'flags'> & {
+type CompletedCommand = Pick<CliCommand, 'path' | 'summary' | 'flags'> & {
   readonly args: readonly Pick<Argument, 'choices'>[]
 }
 
@@ -75,8 +75,8 @@ function matching(offers: readonly Offer[], current: string): string {
 }
 
 /** The script that a shell loads. It runs the program as it was typed, so that several installations do not get mixed up. */
-export function completionScript(program: string, shell: Shell): string {
-  const scripts: Readonly<Record<Shell, string>> = {
+export function completionScript(program: string, shell: ShellName): string {
+  const scripts: Readonly<Record<ShellName, string>> = {
     bash: `# bash completion for ${program}
 _${program}() {
   local IFS=$'\\n' word="\${COMP_WORDS[COMP_CWORD]}"

@@ -1,7 +1,7 @@
 // Prints results on stdout, and logs and errors on stderr. Uses colors only on terminals.
 import type { Clock } from '../base/clock.ts'
-import { visibleText } from '../base/visible-text.ts'
 import { systemClock } from '../base/clock.ts'
+import { visibleText } from '../base/visible-text.ts'
 
 /** `table` is for people. `json` prints one line of JSON. */
 export type Format = 'table' | 'json'
@@ -22,9 +22,7 @@ export interface Sink {
   readonly columns?: number
 }
 
-export type Level = 'INFO' | 'WARN' | 'ERROR'
-
-export type LogFields = Readonly<Record<string, string | number | undefined>>
+export type ConsoleFields = Readonly<Record<string, string | number | undefined>>
 
 export const COLOR_CODES: Readonly<Record<Color, string>> = {
   'bright-green': '\u001B[92m',
@@ -115,7 +113,7 @@ export class Console {
   }
 
   /** A diagnostic on stderr: `time=… level=… msg="…" name=value …`. Never pass a complete API key (see abbreviateKey). */
-  log(level: Level, message: string, fields: LogFields = {}): void {
+  log(level: 'INFO' | 'WARN' | 'ERROR', message: string, fields: ConsoleFields = {}): void {
     const time = new Date(this.#options.clock.nowMs()).toISOString()
     const parts = [`time=${time}`, `level=${level}`, `msg=${JSON.stringify(message)}`]
     for (const [name, value] of Object.entries(fields)) {

@@ -1,12 +1,116 @@
-// context add, use, list, remove.
+// The user's contexts, which are named clusters with an address and an API key: their file, and the commands that change it.
+import { mkdir, readFile, realpath, rename, stat, writeFile } from 'node:fs/promises'
+import path from 'node:path'
+import { messageOf } from '../base/errors.ts'
+import type { Environment } from '../config/overrides.ts'
 import { apiKeyIn } from '../config/secret-text.ts'
-import { CommandFailure, argument, succeed } from './command.ts'
+import type { GlobalOptions } from './command-line.ts'
+import { CommandFailure, argument, succeed, textFlag } from './command.ts'
 import type { CommandContext } from './command.ts'
-import { textFlag } from './arguments.ts'
 import { orRemark } from './console.ts'
-import { contextNamed, overridingVariable, readContexts, writeContexts } from './context-file.ts'
 
-export async function add(context: CommandContext): Promise<void> {
+const FILE_MODE = 0o600
+const FOLDER_MODE = 0o700
+/** The permissions of everyone except the owner. */
+const OTHERS = 0o077
+
+interface SavedContext {
+  readonly public: string
+  readonly private?: string | undefined
+  readonly api_key: string
+}
+
+interface Contexts {
+  /** The name of the context that is used by default. */
+  readonly current?: string | undefined
+  readonly contexts: Readonly<Record<string, SavedContext>>
+}
+
+const NONE: Contexts = { contexts: {} }
+
+/** Where insic keeps the user's files. Undefined if there is no home directory. */
+export function configFolder({ HOME: home, XDG_CONFIG_HOME: configHome }: Environment): string | undefined {
+  const folder = configHome || (home && path.join(home, '.config'))
+  return folder ? path.join(folder, 'insi') : undefined
+}
+
+function pathOf(environment: Environment): string | undefined {
+  const folder = configFolder(environment)
+  return folder && path.join(folder, 'contexts.json')
+}
+
+/** Throws CommandFailure if other users can read the file, or if it is damaged. */
+async function readContexts(environment: Environment): Promise<Contexts> {
+  const file = pathOf(environment)
+  if (file === undefined) return NONE
+  try {
+    const { mode } = await stat(file)
+    if ((mode & OTHERS) !== 0) {
+      throw new CommandFailure([`Error: other users can read the API keys in ${file}. Run: chmod 600 '${file}'`])
+    }
+    return JSON.parse(await readFile(file, 'utf8')) as Contexts
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return NONE
+    throw error instanceof CommandFailure
+      ? error
+      : new CommandFailure([`Error: cannot read ${file}: ${messageOf(error)}`])
+  }
+}
+
+async function writeContexts(environment: Environment, contexts: Contexts): Promise<void> {
+  const file = pathOf(environment)
+  if (file === undefined) throw new CommandFailure(['Error: HOME is not set, so contexts cannot be saved'])
+  await mkdir(path.dirname(file), { recursive: true, mode: FOLDER_MODE })
+  // The file may be a link into a folder with dotfiles.
+  const target = await realpath(file).catch(() => file)
+  const draft = `${target}.${process.pid}`
+  await writeFile(draft, `${JSON.stringify(contexts, null, 2)}\n`, { mode: FILE_MODE })
+  await rename(draft, target)
+}
+
+/** The context with this name. Throws CommandFailure if there is none. */
+function contextNamed({ contexts }: Contexts, name: string): SavedContext {
+  const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined
+  if (context !== undefined) return context
+  const names = Object.keys(contexts).join(', ')
+  throw new CommandFailure([
+    `Error: there is no context '${name}'.`,
+    names === '' ? 'Add one with insic context add' : `Available: ${names}`,
+  ])
+}
+
+/** The environment variable that takes precedence over the current context, if one is set. */
+function overridingVariable(environment: Environment): string | undefined {
+  return ['INSI_API_KEY', 'INSI_PUBLIC_ADDRESS', 'INSI_PRIVATE_ADDRESS'].find((name) => environment[name])
+}
+
+/** The context in --context, or else the current one. Undefined if there is none, or if other flags or variables take precedence. */
+export async function findContext(
+  globals: GlobalOptions,
+  environment: Environment,
+): Promise<(SavedContext & { readonly name: string }) | undefined> {
+  const { configPath, contextName, privateAddress, publicAddress } = globals
+  const isElsewhere = configPath !== undefined || publicAddress !== '' || privateAddress !== ''
+  if (contextName === '' && (isElsewhere || overridingVariable(environment) !== undefined)) return undefined
+  if (isElsewhere) throw new CommandFailure(['Error: Cannot use --context flag with --config, --public or --private'])
+  const all = await readContexts(environment)
+  const name = contextName || all.current
+  return name === undefined ? undefined : { name, ...contextNamed(all, name) }
+}
+
+/** The environment with the context's address and key. A key that is already set belongs to another cluster. */
+export async function applyContext(globals: GlobalOptions, environment: Environment): Promise<Environment> {
+  const context = await findContext(globals, environment)
+  if (context === undefined) return environment
+  return {
+    ...environment,
+    INSI_PUBLIC_ADDRESS: context.public,
+    INSI_PRIVATE_ADDRESS: context.private,
+    INSI_API_KEY: context.api_key,
+  }
+}
+
+export async function addContext(context: CommandContext): Promise<void> {
   const { environment } = context
   const name = argument(context, 0)
   const { contexts, current = name } = await readContexts(environment)
@@ -45,7 +149,7 @@ async function textWithKey(chunks: AsyncIterable<Buffer>): Promise<string> {
   return text
 }
 
-export async function use(context: CommandContext): Promise<void> {
+export async function useContext(context: CommandContext): Promise<void> {
   const name = argument(context, 0)
   const all = await readContexts(context.environment)
   contextNamed(all, name)
@@ -55,7 +159,7 @@ export async function use(context: CommandContext): Promise<void> {
   if (variable !== undefined) context.console.log('WARN', `The context is not used while ${variable} is set`)
 }
 
-export async function remove(context: CommandContext): Promise<void> {
+export async function removeContext(context: CommandContext): Promise<void> {
   const name = argument(context, 0)
   const all = await readContexts(context.environment)
   contextNamed(all, name)
@@ -64,7 +168,7 @@ export async function remove(context: CommandContext): Promise<void> {
   succeed(context)
 }
 
-export async function list(context: CommandContext): Promise<void> {
+export async function listContexts(context: CommandContext): Promise<void> {
   const { contexts, current } = await readContexts(context.environment)
   const all = Object.entries(contexts).map(([name, { public: address }]) => ({
     name,

@@ -6,9 +6,8 @@ import { KEY_ID_CHARS } from '../contract/limits.ts'
 import { LimitsClient } from '../client/entities.ts'
 import { USAGE_AND_LIMITS } from '../contract/entity-routes.ts'
 import type { Limits, UsageAndLimits } from '../contract/entity-routes.ts'
-import { pageOf } from './arguments.ts'
+import { pageOf, argument, invalidArgument, requireRoot, succeed } from './command.ts'
 import { singleLine } from './columns.ts'
-import { argument, invalidArgument, requireRoot, succeed } from './command.ts'
 import type { CommandContext } from './command.ts'
 import { orRemark, abbreviateKey } from './console.ts'
 import type { Line } from './console.ts'
@@ -18,7 +17,7 @@ const SEPARATOR: Line = { text: '--------------------', color: 'green' }
 
 const RATE_COLUMN = 16
 const COUNTER_COLUMN = 23
-const COUNTER_LABELS: readonly (readonly [wireName: string, label: string])[] = [
+const COUNTER_LABELS: Labels = [
   ['bytes_on_disk', 'Bytes on Disk:'],
   ['bytes_in_memory', 'Bytes in Memory:'],
   ['events_emitted', 'Events Emitted:'],
@@ -90,7 +89,7 @@ function entityLines({ console }: CommandContext, found: EntityInsight): Line[] 
 const NUMBER_COLUMN = 21
 
 /** Keyed by the API's names, which are the same for limits and usage. */
-const LABELS: readonly (readonly [wireName: string, label: string])[] = [
+const LABELS: Labels = [
   ['bytes_on_disk', 'Bytes on Disk:'],
   ['bytes_in_memory', 'Bytes in Memory:'],
   ['events_emitted', 'Events per Day:'],
@@ -111,7 +110,7 @@ const FLAG_MEMBERS: Readonly<Record<string, keyof Limits>> = {
 /** The value of a flag that is not set. */
 const UNCHANGED = -1
 
-export async function show(context: CommandContext): Promise<void> {
+export async function showLimits(context: CommandContext): Promise<void> {
   const [key] = context.args
   if (key !== undefined) requireRoot(context.isRoot, 'api limits <key_value>')
   const client = new LimitsClient(context.http())
@@ -119,7 +118,7 @@ export async function show(context: CommandContext): Promise<void> {
   context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
 }
 
-export async function set(context: CommandContext): Promise<void> {
+export async function setLimits(context: CommandContext): Promise<void> {
   const limits: Partial<Record<keyof Limits, number>> = {}
   for (const [flag, member] of Object.entries(FLAG_MEMBERS)) {
     const value = context.flags[flag]
@@ -147,15 +146,11 @@ function limitLines(found: UsageAndLimits, key: string | undefined): Line[] {
   ]
 }
 
+type Labels = readonly (readonly [wireName: string, label: string])[]
 type WireCounters = Readonly<Record<string, number>>
 
 /** One line for each counter, with the numbers aligned at `column`. */
-function counterLines(
-  counters: WireCounters = {},
-  labels: readonly (readonly [wireName: string, label: string])[],
-  indent: string,
-  column: number,
-): Line[] {
+function counterLines(counters: WireCounters = {}, labels: Labels, indent: string, column: number): Line[] {
   return labels.flatMap(([wireName, label]) => {
     const value = counters[wireName]
     return value === undefined ? [] : [(indent + label).padEnd(column) + String(value)]

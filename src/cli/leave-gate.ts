@@ -5,9 +5,8 @@ import { delay, systemClock } from '../base/clock.ts'
 import { Cluster } from '../client/cluster.ts'
 import type { LeaveOutcome } from '../client/cluster.ts'
 import type { HttpClient } from '../client/http.ts'
-import { textFlag } from './arguments.ts'
+import { textFlag, EXIT } from './command.ts'
 import type { CommandContext } from './command.ts'
-import { EXIT } from './command.ts'
 import type { Line } from './console.ts'
 
 const POLL_MS = 200
@@ -125,7 +124,8 @@ class Gate {
       if (!answer.ok || typeof body !== 'object' || body === null || !('verdict' in body)) return null
       return VERDICTS.find((known) => known === body.verdict) ?? null
     } catch (error) {
-      return codeOf(error) === 'ENOTFOUND' ? 'uninstalled' : null
+      const { cause } = error as { readonly cause?: NodeJS.ErrnoException }
+      return cause?.code === 'ENOTFOUND' ? 'uninstalled' : null
     }
   }
 
@@ -160,11 +160,6 @@ class Gate {
       return null
     }
   }
-}
-
-function codeOf(error: unknown): unknown {
-  const cause: unknown = error instanceof Error ? error.cause : undefined
-  return typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : undefined
 }
 
 function sleep(durationMs: number): Promise<void> {

@@ -5,21 +5,19 @@ import { messageOf } from '../base/errors.ts'
 import { ClientError } from '../client/errors.ts'
 import type { HttpClient } from '../client/http.ts'
 import { expandHome } from '../config/file-path.ts'
-import { HELP_WORDS, parseCommandWords, requireCount } from './command-words.ts'
-import type { CommandWords } from './command-words.ts'
+import { HELP_WORDS, parseCommandWords, requireCount, GLOBAL_FLAGS, parseGlobalFlags } from './command-line.ts'
+import type { CommandWords, GlobalOptions } from './command-line.ts'
 import { CommandFailure, StartFailure, UsageFailure, invalidArgument, nameOf, requireRoot, EXIT } from './command.ts'
-import type { Command, CommandContext } from './command.ts'
+import type { CliCommand, CommandContext } from './command.ts'
 import type { Format } from './console.ts'
 import { COMMANDS, findCommand } from './commands.ts'
 import { OFFERS_COMMAND, offersFor } from './completion.ts'
 import type { CliProcess } from './cli-process.ts'
-import { Connection } from './connection.ts'
-import { applyContext } from './context-file.ts'
+import { Connector } from './connector.ts'
+import { applyContext } from './contexts.ts'
 import { Console } from './console.ts'
 import { errorJson, errorText } from './error-text.ts'
 import { FlagFailure } from './flags.ts'
-import { GLOBAL_FLAGS, parseGlobalFlags } from './global-flags.ts'
-import type { GlobalOptions } from './global-flags.ts'
 
 const WRONG_SECRET_HINT = 'the instance secret belongs to another cluster'
 const CONTEXT_KEY_HINT = 'the API key of the context is not valid for its cluster'
@@ -65,7 +63,7 @@ export async function runCli(words: readonly string[], process: CliProcess): Pro
     return EXIT.success
   }
   if (found.type !== 'command') {
-    const { complainUnknown } = await import('./unknown-command.ts')
+    const { complainUnknown } = await import('./usage.ts')
     complainUnknown(globals.rest, found, { console, format: globals.options.format })
     return EXIT.failure
   }
@@ -74,7 +72,7 @@ export async function runCli(words: readonly string[], process: CliProcess): Pro
 
 /** Expands `~`, which the shell does not do in `--file=~/a`, and which nothing else does in the interactive shell. */
 function withPaths(
-  { args: expected, flags: specs = [] }: Command,
+  { args: expected, flags: specs = [] }: CliCommand,
   { args, flags }: CommandWords,
 ): Pick<CommandWords, 'args' | 'flags'> {
   const paths = specs.flatMap(({ name, placeholder }) => {
@@ -97,16 +95,16 @@ function expandedPath(written: string): string {
 
 /** A running command. */
 class Call {
-  readonly #command: Command
+  readonly #command: CliCommand
   readonly #globals: GlobalOptions
   readonly #process: CliProcess
   readonly #console: Console
   readonly #clients: HttpClient[] = []
-  #connection: Connection | undefined
+  #connector: Connector | undefined
   #format: Format
   #exitCode: number = EXIT.success
 
-  constructor(command: Command, globals: GlobalOptions, process: CliProcess, console: Console) {
+  constructor(command: CliCommand, globals: GlobalOptions, process: CliProcess, console: Console) {
     this.#command = command
     this.#globals = globals
     this.#process = process
@@ -123,12 +121,11 @@ class Call {
       }
       this.#format = parsed.format ?? this.#format
       requireCount(this.#command, parsed)
-      const run = this.#command.load()
+      const loading = this.#command.load()
       const { args, flags } = withPaths(this.#command, parsed)
       const context = await this.#context(args, flags)
-      await (
-        await run
-      )(context)
+      const run = await loading
+      await run(context)
       return this.#exitCode
     } catch (error) {
       await this.#complain(error)
@@ -140,12 +137,12 @@ class Call {
 
   async #context(args: readonly string[], flags: CommandContext['flags']): Promise<CommandContext> {
     const { access } = this.#command
-    const connection = access === 'nothing' ? undefined : await this.#connect()
-    this.#connection = connection
-    const isClientNeeded = connection !== undefined && access !== 'configuration'
-    const http = isClientNeeded ? this.#keep(await connection.client(access)) : undefined
+    const connector = access === 'nothing' ? undefined : await this.#connect()
+    this.#connector = connector
+    const isClientNeeded = connector !== undefined && access !== 'configuration'
+    const http = isClientNeeded ? this.#keep(await connector.client(access)) : undefined
     if (access === 'root') requireRoot(this.#globals.isRoot, this.#command.rootName ?? nameOf(this.#command))
-    const connected = (): Connection => must(connection, `${nameOf(this.#command)} has no connection`)
+    const connected = (): Connector => must(connector, `${nameOf(this.#command)} has no connection`)
     return {
       command: this.#command,
       args,
@@ -175,10 +172,10 @@ class Call {
     }
   }
 
-  async #connect(): Promise<Connection> {
+  async #connect(): Promise<Connector> {
     const environment = await applyContext(this.#globals, this.#process.environment)
     const showPhases = (serverTiming: string): void => this.#console.printPhases(phasesOf(serverTiming))
-    return new Connection(this.#globals, environment, {
+    return new Connector(this.#globals, environment, {
       isPatient: this.#command.isPatient === true,
       hasContext: environment !== this.#process.environment,
       onServerTiming: this.#globals.isExplained ? showPhases : undefined,
@@ -248,7 +245,7 @@ class Call {
   #keyHint(): string | undefined {
     const { access } = this.#command
     if (access === 'configuration') return undefined
-    if (this.#connection?.hasContext === true) return CONTEXT_KEY_HINT
+    if (this.#connector?.hasContext === true) return CONTEXT_KEY_HINT
     return this.#globals.isRoot || access === 'implied-root' ? WRONG_SECRET_HINT : UNKNOWN_KEY_HINT
   }
 
@@ -258,7 +255,7 @@ class Call {
     // The API's hint is about the Authorization header, which insic always sends.
     if (error.code === 'AUTHENTICATION_FAILED') return this.#keyHint()
     if (error.facts.status !== undefined) return error.facts.hint?.replace('overwrite=true', '--overwrite')
-    return error.facts.url === undefined ? undefined : this.#connection?.schemeHint()
+    return error.facts.url === undefined ? undefined : this.#connector?.schemeHint()
   }
 }
 

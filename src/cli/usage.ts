@@ -1,11 +1,13 @@
-// Generates usage and help from the command table.
-import { argumentsText } from './command-words.ts'
-import type { Command } from './command.ts'
+// Tells users how to use insic: generates usage and help from the command table, and suggests the right command for an unknown one.
+import { nearestName } from '../config/spelling.ts'
+import { argumentsText, GLOBAL_FLAGS } from './command-line.ts'
 import { nameOf } from './command.ts'
-import { GROUPS } from './commands.ts'
+import type { CliCommand } from './command.ts'
+import { GROUPS, COMMANDS, wordsAfter } from './commands.ts'
+import type { FoundCommand } from './commands.ts'
+import type { Console, Format } from './console.ts'
 import { describeFlags, flagUsage } from './flags.ts'
 import type { FlagSpec } from './flags.ts'
-import { GLOBAL_FLAGS } from './global-flags.ts'
 
 export const MODES: Readonly<Record<string, string>> = {
   'Config mode':
@@ -40,7 +42,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
 const FLAGS_LISTED_MAX = 4
 
 /** The first line of a command's help. */
-export function usageLine(command: Command): string {
+export function usageLine(command: CliCommand): string {
   const { flags = [] } = command
   const shown = flags.length > FLAGS_LISTED_MAX ? ['[flags]'] : flags.map((flag) => `[${flagUsage(flag)}]`)
   const flag = command.access === 'root' ? ['--root'] : []
@@ -117,7 +119,7 @@ export function usageText(path: readonly string[] = []): string {
 }
 
 /** Help for one command. */
-export function commandHelp(command: Command): string {
+export function commandHelp(command: CliCommand): string {
   const lines = [`Usage: ${usageLine(command)}`, '', command.summary]
   if (command.details !== undefined) lines.push('', command.details)
   if (command.args.length > 0) {
@@ -136,4 +138,71 @@ export function commandHelp(command: Command): string {
 /** The list of flags of insic or a command, for errors. */
 export function flagList(name: string, flags: readonly FlagSpec[] = []): string {
   return [`Usage of ${name}:`, ...describeFlags(flags)].join('\n')
+}
+
+/** What our commands are called in Redis, etcd, NATS and shells. */
+const NAMES_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
+  get: ['cat', 'fetch', 'read'],
+  set: ['put', 'setex', 'psetex', 'write', 'store'],
+  setnx: ['add', 'create'],
+  delete: ['del', 'rm', 'remove', 'unlink', 'unset'],
+  getdel: ['pop', 'take'],
+  bump: ['incr', 'incrby', 'decr', 'decrby', 'inc'],
+  'iterate prefix': ['keys', 'ls', 'list', 'scan'],
+  'iterate entries': ['mget', 'entries', 'dump'],
+  count: ['dbsize', 'exists', 'len'],
+  'delete-range': ['flushdb', 'flushall', 'clear'],
+  ttl: ['pttl'],
+  expire: ['pexpire', 'touch'],
+  watch: ['monitor', 'tail'],
+  batch: ['mset', 'pipeline'],
+  txn: ['multi', 'exec', 'transaction'],
+  publish: ['pub', 'emit'],
+  subscribe: ['sub', 'psubscribe', 'listen'],
+  'cluster status': ['info', 'health'],
+  'cluster members': ['member', 'nodes'],
+  'cluster backup': ['save', 'bgsave', 'snapshot'],
+}
+
+/** The command name that the user probably meant by `word` after `path`. */
+function suggestionFor(path: readonly string[], word: string): string | undefined {
+  const names = COMMANDS.map(nameOf)
+  const prefix = path.map((one) => `${one} `).join('')
+  const typed = word.toLowerCase()
+  const same = Object.entries(NAMES_ELSEWHERE).find(([, others]) => others.includes(typed))?.[0]
+  if (same !== undefined && names.includes(prefix + same)) return prefix + same
+  const inGroup = names.find((name) => path.length === 0 && name.endsWith(` ${typed}`))
+  if (inGroup !== undefined) return inGroup
+  if (path.at(-1) === 'iterate') return `${prefix}prefix`
+  const next = nearestName(typed, path.length === 0 ? names : wordsAfter(path))
+  return next === undefined ? undefined : prefix + next
+}
+
+/** On a terminal and in JSON, the explanation is short. Other scripts get a log line and the usage. */
+export function complainUnknown(
+  words: readonly string[],
+  found: Exclude<FoundCommand, { readonly type: 'command' }>,
+  { console, format }: { readonly console: Console; readonly format: Format },
+): void {
+  const path = found.type === 'group' ? found.path : []
+  const given = words[path.length]
+  const suggestion = given === undefined ? undefined : suggestionFor(path, given)
+  const group = path.join(' ')
+  const isType = path.at(-1) === 'iterate'
+  if (console.isTerminal || format === 'json') {
+    const what =
+      given === undefined ? `${group} is not a complete command` : `there is no command '${[...path, given].join(' ')}'`
+    const meant = COMMANDS.find((command) => nameOf(command) === suggestion)
+    const choice = path.length === 0 ? undefined : `Use ${group} with one of: ${wordsAfter(path).join(', ')}`
+    const advice = meant === undefined ? choice : `Did you mean: ${usageLine(meant)}`
+    if (format === 'json') {
+      console.complain(JSON.stringify({ error_type: 'INVALID_ARGUMENT', message: what, hint: advice }))
+    } else console.explain(`${what}.`, advice, `For all commands, run insic ${[...path, '--help'].join(' ')}`)
+    return
+  }
+  const hint = suggestion === undefined ? undefined : `did you mean ${suggestion}?`
+  if (found.type === 'unknown') console.log('ERROR', 'Unknown command', { command: given, hint })
+  else if (given === undefined) console.log('ERROR', `${group}: requires ${isType ? 'a type' : 'a sub-command'}`)
+  else console.log('ERROR', `${group}: ${isType ? 'unknown type' : 'unknown sub-command'}`, { given, hint })
+  console.complain(usageText(path))
 }

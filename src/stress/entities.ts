@@ -1,15 +1,36 @@
-// Creates the entities of a run, and deletes them at the end.
+// The entities of a run: what their parts share, and how they are created and deleted.
 import type { Random } from '../base/random.ts'
+import type { RealTimeOrder } from '../check/real-time-order.ts'
 import type { LimitChanges } from '../client/entities.ts'
 import { UNLIMITED } from '../contract/limits.ts'
-import type { Caller } from './caller.ts'
+import type { Sender } from './sender.ts'
+import type { ValueTexts } from './load.ts'
+import type { Operation } from './operation.ts'
 
 /** What the parts of a run share. */
 export interface RunContext {
-  readonly caller: Caller
+  readonly sender: Sender
   readonly random: Random
   /** The names of all entities of the run start with this. */
   readonly prefix: string
+}
+
+export type StoreName = 'values' | 'cache'
+export const STORE_NAMES: readonly StoreName[] = ['values', 'cache']
+
+/** What the parts of a tenant share. */
+export interface TenantContext {
+  readonly name: string
+  readonly apiKey: string
+  readonly sender: Sender
+  readonly random: Pick<Random, 'int'>
+  readonly texts: ValueTexts
+  /** The content of files. */
+  readonly fileTexts: ValueTexts
+  /** The order of all writes in the cluster. The cache has its own. */
+  readonly writes: Readonly<Record<StoreName, RealTimeOrder<Operation>>>
+  /** The order of all events in the cluster. */
+  readonly events: RealTimeOrder<Operation>
 }
 
 /** Creates an entity with only the given limits, and returns its API key. Null if the cluster did not respond in time. */
@@ -18,25 +39,25 @@ export async function createEntity(
   name: string,
   limits: LimitChanges = {},
 ): Promise<string | null> {
-  const { caller, prefix } = context
-  const created = await caller.call({
-    operation: caller.operation(`create entity ${name}`),
+  const { sender, prefix } = context
+  const created = await sender.call({
+    operation: sender.operation(`create entity ${name}`),
     send: ({ entities }) => entities.create(prefix + name),
     describe: () => 'created',
   })
   if (created.type !== 'ok') return null
   const { key } = created.value
-  const changed = await caller.call({
-    operation: caller.operation(`set limits of ${name}`),
+  const changed = await sender.call({
+    operation: sender.operation(`set limits of ${name}`),
     send: (client) => client.limits.set(key, { ...UNLIMITED, ...limits }),
     describe: () => 'changed',
   })
   return changed.type === 'ok' ? key : null
 }
 
-export async function deleteEntity({ caller }: RunContext, apiKey: string): Promise<void> {
-  await caller.call({
-    operation: caller.operation('delete entity'),
+export async function deleteEntity({ sender }: RunContext, apiKey: string): Promise<void> {
+  await sender.call({
+    operation: sender.operation('delete entity'),
     expected: ['API_KEY_NOT_FOUND'],
     send: ({ entities }) => entities.delete(apiKey),
     describe: () => 'deleted',
@@ -50,12 +71,12 @@ export async function deleteEntities(context: RunContext): Promise<boolean> {
 }
 
 /** The API keys of this run's entities, or null if the cluster did not respond. */
-async function listEntities({ caller, prefix }: RunContext): Promise<readonly string[] | null> {
+async function listEntities({ sender, prefix }: RunContext): Promise<readonly string[] | null> {
   const found: string[] = []
   for (let offset: number | null = 0; offset !== null;) {
     const from: number = offset
-    const page = await caller.call({
-      operation: caller.operation('list entities'),
+    const page = await sender.call({
+      operation: sender.operation('list entities'),
       send: ({ insight }) => insight.entities({ offset: from }),
       describe: () => 'listed',
     })

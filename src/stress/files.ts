@@ -1,9 +1,9 @@
 // Uploads, replaces and downloads the files of an entity, and checks that each has the content of its latest upload.
 import { buffer } from 'node:stream/consumers'
-import type { Due } from './caller.ts'
+import type { Due } from './sender.ts'
 import { violation } from './operation.ts'
 import type { Operation, Violation } from './operation.ts'
-import type { TenantContext } from './tenant-context.ts'
+import type { TenantContext } from './entities.ts'
 
 const FILES_PER_TENANT = 8
 
@@ -27,15 +27,15 @@ export class Files {
 
   /** Replaces a random file. Does nothing if it is already being replaced. */
   async upload(due: Due): Promise<void> {
-    const { apiKey, caller, fileTexts, random } = this.#context
+    const { apiKey, sender, fileTexts, random } = this.#context
     const at = random.int(FILES_PER_TENANT)
     const file = this.#files.get(at) ?? { key: `file-${at}-${this.#retired.length}`, candidates: [null], version: 0 }
     if (file.version % 2 === 1) return
     this.#files.set(at, file)
     file.version += 1
-    const operation = caller.operation(`upload ${this.#nameOf(file)}`)
+    const operation = sender.operation(`upload ${this.#nameOf(file)}`)
     const content = fileTexts.of(operation.id)
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
       operation,
       send: ({ blobs }) => blobs.set(file.key, content, { overwrite: true }),
@@ -56,7 +56,7 @@ export class Files {
   }
 
   /** Checks all files, and resolves with their total size. Null if the cluster did not respond. */
-  async audit(): Promise<number | null> {
+  async checkAll(): Promise<number | null> {
     let sizeBytes = 0
     for (const file of [...this.#files.values(), ...this.#retired]) {
       const found = await this.#check(file)
@@ -67,10 +67,10 @@ export class Files {
   }
 
   async #check(file: File, due?: Due): Promise<number | null> {
-    const { apiKey, caller } = this.#context
-    const operation = caller.operation(`download ${this.#nameOf(file)}`)
+    const { apiKey, sender } = this.#context
+    const operation = sender.operation(`download ${this.#nameOf(file)}`)
     const { candidates, version } = file
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
       operation,
       send: async ({ blobs }) => textOf(await blobs.get(file.key)),
@@ -79,7 +79,7 @@ export class Files {
     })
     if (outcome.type !== 'ok') return null
     if (file.version === version)
-      caller.verdict.checked('files', this.#problemWith(outcome.value, candidates, operation))
+      sender.scorecard.checked('files', this.#problemWith(outcome.value, candidates, operation))
     return outcome.value?.length ?? 0
   }
 

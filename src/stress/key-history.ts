@@ -25,7 +25,7 @@ interface State {
 }
 
 /** What a read returned. `writerId` is null if fwit-t did not write the value. Redis clients do not see revisions. */
-export interface Found {
+export interface ReadResult {
   readonly writerId: number | null
   readonly revision?: number
 }
@@ -121,7 +121,7 @@ export class KeyHistory {
   }
 
   /** A read returned `found`, or undefined if the key did not exist. A deletion that found nothing to delete is such a read, too. */
-  saw(call: KeyCall, found: Found | undefined): Violation | null {
+  saw(call: KeyCall, found: ReadResult | undefined): Violation | null {
     this.#open.delete(call.operation.id)
     const revision = found?.revision ?? this.#revisionOf(found?.writerId)
     let anomaly: Violation | null
@@ -138,7 +138,7 @@ export class KeyHistory {
   }
 
   /** The read returned no revision, and no other read has returned this value with one. */
-  #sawOpen({ floor, operation }: KeyCall, { writerId }: Found): Violation | null {
+  #sawOpen({ floor, operation }: KeyCall, { writerId }: ReadResult): Violation | null {
     const writer = writerId === null ? undefined : this.#open.get(writerId)
     if (writer === undefined) {
       const message = 'A read returned a value that had been replaced before it started, or that was never written'
@@ -148,7 +148,7 @@ export class KeyHistory {
     return null
   }
 
-  #sawValue({ floor, operation }: KeyCall, { revision, writerId }: Required<Found>): Violation | null {
+  #sawValue({ floor, operation }: KeyCall, { revision, writerId }: Required<ReadResult>): Violation | null {
     const writer = writerId === null ? undefined : this.#open.get(writerId)
     const state = this.#states.get(revision)
     if (!this.#order.end(operation, revision, { floor, isWrite: false })) {

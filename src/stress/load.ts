@@ -1,5 +1,6 @@
-// Sends requests at a fixed rate, like independent users would, whether or not the cluster keeps up.
+// The load: requests at a fixed rate, whether or not the cluster keeps up, with random operations, keys and values, as from independent users.
 import type { Clock, Timer } from '../base/clock.ts'
+import type { Random } from '../base/random.ts'
 
 /** Requests above this number wait. Their latency includes the wait. */
 const IN_PROGRESS_MAX = 512
@@ -7,7 +8,7 @@ const IN_PROGRESS_MAX = 512
 export const TIMER_SLACK_MS = 2
 const MS_PER_SECOND = 1_000
 
-export interface LoadOptions {
+interface LoadOptions {
   readonly clock: Clock
   readonly ratePerSecond: number
   /** Sends one request. `dueMs`: when it was due, in monotonic time. */
@@ -49,4 +50,53 @@ export function runLoad({ clock, ratePerSecond, send }: LoadOptions, signal: Abo
     signal.addEventListener('abort', end, { once: true })
     sendDue()
   })
+}
+
+const STEPS = 1 << 30
+/** Exponent of the Zipf distribution. With 1,000 keys, the busiest one gets an eighth of the requests. */
+const SKEW = 0.99
+const FILLER_CHARS = 4_096
+
+/** Returns a function that picks the index of a weight, with a probability proportional to the weight. */
+export function weightedChoice(weights: readonly number[], random: Pick<Random, 'int'>): () => number {
+  let sum = 0
+  const sums = Float64Array.from(weights, (weight) => (sum += weight))
+  return () => {
+    const at = (random.int(STEPS) / STEPS) * sum
+    let [low, high] = [0, sums.length - 1]
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if ((sums[middle] ?? 0) > at) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+}
+
+export function keyWeights(count: number, distribution: 'uniform' | 'skewed'): number[] {
+  return Array.from({ length: count }, (_, at) => (distribution === 'uniform' ? 1 : 1 / (at + 1) ** SKEW))
+}
+
+/** Texts that start with the ID of the operation that writes them, so that a read can tell which write it has seen. */
+export class ValueTexts {
+  readonly sizeBytes: number
+  readonly #filler: string
+
+  constructor(sizeBytes: number, random: Pick<Random, 'bytes'>) {
+    this.sizeBytes = sizeBytes
+    const filler = Buffer.from(random.bytes(FILLER_CHARS)).toString('base64url')
+    this.#filler = filler.repeat(Math.ceil(sizeBytes / FILLER_CHARS) + 1)
+  }
+
+  of(id: number): string {
+    const head = `${id}.`
+    const from = id % FILLER_CHARS
+    return head + this.#filler.slice(from, from + Math.max(0, this.sizeBytes - head.length))
+  }
+
+  /** Returns the ID at the start of a text, or null if the rest does not belong to that ID. */
+  idOf(text: string): number | null {
+    const id = Number.parseInt(text, 10)
+    return Number.isSafeInteger(id) && this.of(id) === text ? id : null
+  }
 }

@@ -2,7 +2,7 @@
 import { createHistogram } from 'node:perf_hooks'
 import type { RecordableHistogram } from 'node:perf_hooks'
 
-export const KINDS = [
+export const OPERATION_KINDS = [
   'get',
   'set',
   'cas',
@@ -15,23 +15,25 @@ export const KINDS = [
   'download',
 ] as const
 /** The operations that can be part of the mix. */
-export type Kind = (typeof KINDS)[number]
+export type OperationKind = (typeof OPERATION_KINDS)[number]
 /** `deliver`: the time from when an event was due until its subscriber received it. */
-export type Measured = Kind | 'deliver'
+export type Measured = OperationKind | 'deliver'
 
 const MICROS_PER_MS = 1_000
 const LATENCY_MICROS_MAX = 3_600_000_000
 /** How many seconds of throughput are kept for the chart. */
 const CHART_SECONDS = 60
 
-export type Row = ReturnType<Measurements['rows']>[number]
+export type LatencyRow = ReturnType<Measurements['rows']>[number]
 
 export class Measurements {
+  /** Number of responses so far. */
+  count = 0
+  /** Number of responses per second, oldest first. */
+  readonly perSecond: number[] = []
   readonly #histograms = new Map<Measured, RecordableHistogram>()
   readonly #failures = new Map<string, number>()
-  readonly #perSecond: number[] = []
   #second = 0
-  #count = 0
 
   /** `latencyMs` starts when the request was due, not when it was sent. Otherwise, a stall would delay requests instead of showing up. */
   record(operation: Measured, latencyMs: number): void {
@@ -41,7 +43,7 @@ export class Measurements {
       this.#histograms.set(operation, histogram)
     }
     histogram.record(Math.min(LATENCY_MICROS_MAX, Math.max(1, Math.round(latencyMs * MICROS_PER_MS))))
-    if (operation !== 'deliver') this.#count += 1
+    if (operation !== 'deliver') this.count += 1
   }
 
   failed(code: string): void {
@@ -50,18 +52,9 @@ export class Measurements {
 
   /** Call this once a second. */
   tick(): void {
-    this.#perSecond.push(this.#count - this.#second)
-    this.#second = this.#count
-    if (this.#perSecond.length > CHART_SECONDS) this.#perSecond.shift()
-  }
-
-  get count(): number {
-    return this.#count
-  }
-
-  /** Number of responses per second, oldest first. */
-  get perSecond(): readonly number[] {
-    return this.#perSecond
+    this.perSecond.push(this.count - this.#second)
+    this.#second = this.count
+    if (this.perSecond.length > CHART_SECONDS) this.perSecond.shift()
   }
 
   /** Failed operations by error code. */
@@ -71,7 +64,7 @@ export class Measurements {
 
   /** Count and latencies in ms of each kind of operation. */
   rows() {
-    return ([...KINDS, 'deliver'] as const).flatMap((operation) => {
+    return ([...OPERATION_KINDS, 'deliver'] as const).flatMap((operation) => {
       const histogram = this.#histograms.get(operation)
       if (histogram === undefined) return []
       const at = (percentile: number): number => histogram.percentile(percentile) / MICROS_PER_MS

@@ -35,18 +35,18 @@ export class MemoryDisks {
   /** Functions that stop keeping a disk full. */
   readonly #stops = new Map<string, () => Promise<void>>()
 
-  private constructor(parts: {
-    readonly command: readonly string[]
-    readonly directory: string
-    readonly sizeBytes: number
-    readonly shell: ChildProcess
-    readonly answers: AsyncIterator<string>
-  }) {
-    this.command = parts.command
-    this.#directory = parts.directory
-    this.#sizeBytes = parts.sizeBytes
-    this.#shell = parts.shell
-    this.#answers = parts.answers
+  private constructor(
+    command: readonly string[],
+    directory: string,
+    sizeBytes: number,
+    shell: ChildProcess,
+    answers: AsyncIterator<string>,
+  ) {
+    this.command = command
+    this.#directory = directory
+    this.#sizeBytes = sizeBytes
+    this.#shell = shell
+    this.#answers = answers
   }
 
   /** Resolves with null if this machine does not let its users mount disks, or if it has too little memory. */
@@ -62,7 +62,7 @@ export class MemoryDisks {
     const nsenter = (await answers.next()).value
     if (nsenter === undefined) return null
     const command = [nsenter, `--target=${shell.pid}`, '--user', '--mount', '--preserve-credentials', '--']
-    return new MemoryDisks({ command, directory, sizeBytes, shell, answers })
+    return new MemoryDisks(command, directory, sizeBytes, shell, answers)
   }
 
   /** Leaves only `freeBytes` on the disk of a node, even if the node deletes files. */

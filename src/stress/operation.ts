@@ -48,7 +48,7 @@ export function violation(
 /** Only the first violations are kept. Later ones are mostly consequences. */
 const KEPT_MAX = 10
 
-export class Verdict {
+export class Scorecard {
   readonly violations: Violation[] = []
   violationCount = 0
   /** How often each promise was checked and broken. */

@@ -19,7 +19,7 @@ const RATE_TOLERANCE = 2
 
 /** Fills new entities up to their quota. Each write must be accepted if it fits, and rejected if it does not. */
 export async function probeQuotas(context: RunContext, signal: AbortSignal): Promise<void> {
-  const { clock } = context.caller
+  const { clock } = context.sender
   while (!signal.aborted) {
     await fillOnce(context)
     await delay(clock, QUOTA_PAUSE_MS, signal).catch(() => {})
@@ -27,7 +27,7 @@ export async function probeQuotas(context: RunContext, signal: AbortSignal): Pro
 }
 
 async function fillOnce(context: RunContext): Promise<void> {
-  const { caller, random } = context
+  const { sender, random } = context
   const apiKey = await createEntity(context, 'quota', { diskBytes: QUOTA_BYTES })
   if (apiKey === null) return
   const writes: Operation[] = []
@@ -36,9 +36,9 @@ async function fillOnce(context: RunContext): Promise<void> {
     const key = `key-${number}`
     const value = 'x'.repeat(1 + random.int(QUOTA_VALUE_BYTES_MAX))
     const sizeBytes = key.length + value.length
-    const operation = caller.operation(`set quota/${key} (${sizeBytes} bytes)`)
+    const operation = sender.operation(`set quota/${key} (${sizeBytes} bytes)`)
     writes.push(operation)
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
       operation,
       expected: ['DISK_LIMIT_EXCEEDED'],
@@ -50,7 +50,7 @@ async function fillOnce(context: RunContext): Promise<void> {
     const fits = usedBytes + sizeBytes <= QUOTA_BYTES
     const isAccepted = outcome.type === 'ok'
     const message = `A write of ${sizeBytes} bytes was ${isAccepted ? 'accepted' : 'rejected'}, with ${usedBytes} of ${QUOTA_BYTES} bytes in use`
-    caller.verdict.checked('quotas', fits === isAccepted ? null : violation('quotas', message, ...writes))
+    sender.scorecard.checked('quotas', fits === isAccepted ? null : violation('quotas', message, ...writes))
     if (!isAccepted || !fits) break
     usedBytes += sizeBytes
   }
@@ -65,16 +65,16 @@ export async function probeRates(context: RunContext, signal: AbortSignal): Prom
   }
   if (created === null) return
   const apiKey = created
-  const { caller } = context
-  const { clock, verdict } = caller
+  const { sender } = context
+  const { clock, scorecard } = sender
   const limit = RATE_TOLERANCE * RATE_LIMIT
   const excess = new RateExcess(limit, limit + RATE_CALLERS - 1)
   let isBroken = false
   const flood = async (): Promise<void> => {
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs()
-      const operation = caller.operation('get rate/key')
-      const outcome = await caller.call({
+      const operation = sender.operation('get rate/key')
+      const outcome = await sender.call({
         apiKey,
         isRetried: false,
         operation,
@@ -85,7 +85,7 @@ export async function probeRates(context: RunContext, signal: AbortSignal): Prom
       if (outcome.type === 'ok') excess.allowed(startedMs, clock.monotonicMs())
       const message = `With a limit of ${RATE_LIMIT} requests/s, more than ${RATE_TOLERANCE} · (${RATE_LIMIT} · t + ${RATE_LIMIT}) were allowed in t seconds`
       const isExceeded = excess.worst > 0 && !isBroken
-      verdict.checked('rates', isExceeded ? violation('rates', message, operation) : null)
+      scorecard.checked('rates', isExceeded ? violation('rates', message, operation) : null)
       isBroken ||= isExceeded
       await delay(clock, RATE_PAUSE_MS, signal).catch(() => {})
     }

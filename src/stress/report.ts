@@ -1,6 +1,6 @@
-// The output of a run: the live screen, a line for logs, and the summary. Lines contain colors, which textOf() removes if necessary.
+// The output of a run: the live screen, a line for logs, and the summary. Lines contain colors, which printable() removes if necessary.
 import { styleText, stripVTControlCharacters } from 'node:util'
-import type { Row } from './measurements.ts'
+import type { LatencyRow } from './measurements.ts'
 import { PROMISES } from './operation.ts'
 import type { Operation, PromiseName, Violation } from './operation.ts'
 import type { Phase, StressRun } from './run.ts'
@@ -34,19 +34,19 @@ export function screenOf(run: StressRun): string[] {
   ])
 }
 
-function footOf({ phase, verdict }: StressRun): string {
+function footOf({ phase, scorecard }: StressRun): string {
   if (phase !== 'running') return styled('cyan', PHASES[phase])
-  if (verdict.violationCount === 0) return styled('dim', PHASES[phase])
+  if (scorecard.violationCount === 0) return styled('dim', PHASES[phase])
   return styled('red', 'Ctrl-C ends the run, and shows the operations that broke a promise')
 }
 
 /** One line for logs. */
 export function progressOf(run: StressRun): string {
-  const { elapsedMs, measurements, phase, verdict } = run
+  const { elapsedMs, measurements, phase, scorecard } = run
   if (phase !== 'running') return PHASES[phase]
   const faults = [...(run.chaos?.faults ?? [])].map(([nodeId, fault]) => `  ${nodeId} ${fault}`)
   const counts = `${countText(measurements.count)} requests  ${measurements.perSecond.at(-1) ?? 0}/s  ${failedCount(run)} failed`
-  return `${timeText(elapsedMs)}  ${counts}  ${verdict.violationCount} violations${faults.join('')}`
+  return `${timeText(elapsedMs)}  ${counts}  ${scorecard.violationCount} violations${faults.join('')}`
 }
 
 function failedCount({ measurements }: StressRun): number {
@@ -54,15 +54,15 @@ function failedCount({ measurements }: StressRun): number {
 }
 
 export function summaryOf(run: StressRun): string[] {
-  const { chaos, measurements, remains, verdict } = run
-  const hiddenCount = verdict.violationCount - verdict.violations.length
+  const { chaos, measurements, remains, scorecard } = run
+  const hiddenCount = scorecard.violationCount - scorecard.violations.length
   return joined([
     headOf(run),
     tableOf(measurements.rows()),
     [...countsOf('failed', Object.entries(measurements.failures)), ...countsOf('faults', [...(chaos?.counts ?? [])])],
     leftOutOf(run),
     promisesOf(run),
-    ...verdict.violations.map(violationOf),
+    ...scorecard.violations.map(violationOf),
     hiddenCount === 0 ? [] : [`${countText(hiddenCount)} more violations are not shown.`],
     hasRedis(run) ? [] : ['The Redis protocol was not tested. To include it, add --redis.'],
     remains === null ? [] : [styled('yellow', remains)],
@@ -74,8 +74,8 @@ function hasRedis({ options: { target } }: StressRun): boolean {
   return target === null || target.endpoints.some(({ redisUrl }) => redisUrl !== undefined)
 }
 
-function conclusionOf({ isChecked, verdict }: StressRun): string {
-  if (verdict.violationCount > 0) return styled('red', 'The cluster broke its promises.')
+function conclusionOf({ isChecked, scorecard }: StressRun): string {
+  if (scorecard.violationCount > 0) return styled('red', 'The cluster broke its promises.')
   if (isChecked) return styled('green', 'The cluster kept all its promises.')
   return styled('yellow', 'No promise was broken, but the final checks were skipped.')
 }
@@ -97,9 +97,9 @@ function leftOutOf({ chaos }: StressRun): string[] {
 }
 
 export function jsonOf(run: StressRun): unknown {
-  const { elapsedMs, isChecked, measurements, options, remains, verdict } = run
+  const { elapsedMs, isChecked, measurements, options, remains, scorecard } = run
   return {
-    kept: verdict.violationCount === 0,
+    kept: scorecard.violationCount === 0,
     checked: isChecked,
     duration_ms: Math.round(elapsedMs),
     rate: options.ratePerSecond,
@@ -112,8 +112,8 @@ export function jsonOf(run: StressRun): unknown {
     failures: measurements.failures,
     faults: Object.fromEntries(run.chaos?.counts ?? []),
     faults_left_out: run.chaos?.leftOut ?? [],
-    promises: Object.entries(verdict.counts).map(([name, counts]) => ({ name, ...counts })),
-    violations: verdict.violations.map(({ message, operations, promise }) => ({
+    promises: Object.entries(scorecard.counts).map(([name, counts]) => ({ name, ...counts })),
+    violations: scorecard.violations.map(({ message, operations, promise }) => ({
       promise,
       message,
       operations: operations.map(({ endedMs, name, node, outcome, startedMs }) => ({
@@ -162,7 +162,7 @@ function nodesOf({ chaos, status }: StressRun): string {
   return texts.join('')
 }
 
-function tableOf(rows: readonly Row[]): string[] {
+function tableOf(rows: readonly LatencyRow[]): string[] {
   if (rows.length === 0) return []
   const line = (name: string, cells: readonly string[]): string =>
     name.padEnd(NAME_CHARS) + cells.map((cell) => cell.padStart(COLUMN_CHARS)).join('')
@@ -183,9 +183,9 @@ function chartOf(run: StressRun): string {
   return `${styled('cyan', bars.join(''))} ${countText(perSecond.at(-1) ?? 0)}/s${failures}`
 }
 
-function promisesOf({ verdict }: StressRun): string[] {
+function promisesOf({ scorecard }: StressRun): string[] {
   const cells = Object.entries(PROMISES).map(([name, text]) => {
-    const { broken, checked } = verdict.counts[name as PromiseName]
+    const { broken, checked } = scorecard.counts[name as PromiseName]
     const [color, mark] =
       broken > 0 ? (['red', '✘'] as const) : checked > 0 ? (['green', '✔'] as const) : (['dim', '·'] as const)
     const count = checked < COUNT_MAX ? countText(checked) : `${countText(checked / 1_000)}k`
@@ -250,7 +250,7 @@ export class Screen {
   /** Cuts off lines that do not fit. Otherwise, the terminal would wrap or scroll, and the next drawing would be in the wrong place. */
   draw(lines: readonly string[]): void {
     const shown = lines.slice(0, (this.#terminal.rows ?? ROWS_DEFAULT) - 1)
-    const text = shown.map((line) => `${textOf(line, this.#isColored)}${CLEAR_LINE_REST}\n`)
+    const text = shown.map((line) => `${printable(line, this.#isColored)}${CLEAR_LINE_REST}\n`)
     this.#terminal.write(this.#start() + WRAP_OFF + text.join('') + CLEAR_BELOW + WRAP_ON)
     this.#height = shown.length
   }
@@ -267,6 +267,6 @@ export class Screen {
 }
 
 /** Removes the colors unless `isColored`. */
-export function textOf(line: string, isColored: boolean): string {
+export function printable(line: string, isColored: boolean): string {
   return (isColored ? line : stripVTControlCharacters(line)).trimEnd()
 }

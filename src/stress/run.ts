@@ -8,17 +8,16 @@ import type { Random } from '../base/random.ts'
 import { RealTimeOrder } from '../check/real-time-order.ts'
 import { ClientError } from '../client/errors.ts'
 import type { ClusterStatus } from '../contract/cluster-view.ts'
-import { audit } from './audit.ts'
-import { Caller } from './caller.ts'
-import type { Target } from './caller.ts'
+import { finalCheck } from './final-check.ts'
+import { Sender } from './sender.ts'
+import type { TestedCluster } from './sender.ts'
 import { Chaos } from './chaos.ts'
-import { ValueTexts, keyWeights, weightedChoice } from './choice.ts'
+import { ValueTexts, keyWeights, weightedChoice, runLoad } from './load.ts'
 import { createEntity, deleteEntities } from './entities.ts'
 import type { RunContext } from './entities.ts'
-import { runLoad } from './load.ts'
-import { KINDS, Measurements } from './measurements.ts'
-import type { Kind } from './measurements.ts'
-import { violation, Verdict } from './operation.ts'
+import { OPERATION_KINDS, Measurements } from './measurements.ts'
+import type { OperationKind } from './measurements.ts'
+import { violation, Scorecard } from './operation.ts'
 import type { Operation } from './operation.ts'
 import { probeQuotas, probeRates } from './probes.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
@@ -26,13 +25,13 @@ import { Tenant } from './tenant.ts'
 
 export interface RunOptions {
   /** Null: start a temporary cluster with `clusterSize` nodes. */
-  readonly target: Target | null
+  readonly target: TestedCluster | null
   readonly clusterSize: number
   readonly entityCount: number
   readonly keyCount: number
   readonly durationMs: number
   readonly ratePerSecond: number
-  readonly mix: ReadonlyMap<Kind, number>
+  readonly mix: ReadonlyMap<OperationKind, number>
   readonly valueSizeBytes: number
   readonly distribution: 'uniform' | 'skewed'
   readonly isChaotic: boolean
@@ -69,7 +68,7 @@ const A_FEW_AT_A_TIME = { concurrency: 8 }
 export class StressRun {
   readonly options: RunOptions
   readonly measurements = new Measurements()
-  readonly verdict = new Verdict()
+  readonly scorecard = new Scorecard()
   phase: Phase = 'starting'
   /** The latest status of the cluster. Null if it did not respond. */
   status: ClusterStatus | null = null
@@ -104,24 +103,26 @@ export class StressRun {
     setMaxListeners(0, ending, leaving)
     const target = this.options.target ?? (await this.#startCluster())
     const context = this.#connect(target)
-    leaving.addEventListener('abort', () => context.caller.close(), { once: true })
+    leaving.addEventListener('abort', () => context.sender.close(), { once: true })
     try {
       await this.#begin(context, ending)
       if (!ending.aborted) await this.#test(context, { ending, leaving })
     } finally {
       const hasEntities = this.phase !== 'starting'
       this.phase = 'cleaning'
-      context.caller.close()
+      context.sender.close()
       if (this.#cluster !== null) await this.#cluster.destroy()
       else if (hasEntities) await this.#deleteEntities(target)
       this.phase = 'done'
     }
   }
 
-  async #startCluster(): Promise<Target> {
+  async #startCluster(): Promise<TestedCluster> {
     const { insid, random } = this.#parts
     const onExit = (nodeId: string, output: string): void => {
-      this.verdict.broken(violation('recovery', `${nodeId} exited unexpectedly. Its last output:\n${output.trimEnd()}`))
+      this.scorecard.broken(
+        violation('recovery', `${nodeId} exited unexpectedly. Its last output:\n${output.trimEnd()}`),
+      )
     }
     const { clusterSize: nodeCount, isChaotic: hasMemoryDisks } = this.options
     this.#cluster = await TemporaryCluster.start({ nodeCount, insid, random, hasMemoryDisks, onExit })
@@ -129,27 +130,27 @@ export class StressRun {
     return { endpoints, rootKey, skipVerify: false }
   }
 
-  #connect(target: Target): RunContext {
+  #connect(target: TestedCluster): RunContext {
     const { clock, random } = this.#parts
-    const caller = new Caller({ ...target, clock, random, measurements: this.measurements, verdict: this.verdict })
-    return { caller, random, prefix: this.#prefix }
+    const sender = new Sender({ ...target, clock, random, measurements: this.measurements, scorecard: this.scorecard })
+    return { sender, random, prefix: this.#prefix }
   }
 
   /** Checks the key, and waits until the cluster works. */
-  async #begin({ caller }: RunContext, ending: AbortSignal): Promise<void> {
+  async #begin({ sender }: RunContext, ending: AbortSignal): Promise<void> {
     const timeoutMs = this.#cluster === null ? TARGET_TIMEOUT_MS : READY_TIMEOUT_MS
-    const isHealthy = await this.#isHealthy(caller, ending, timeoutMs)
-    const [crash] = this.verdict.violations
+    const isHealthy = await this.#isHealthy(sender, ending, timeoutMs)
+    const [crash] = this.scorecard.violations
     if (crash !== undefined) throw new SetupError(crash.message)
     if (!isHealthy && !ending.aborted) throw new SetupError(`The cluster is not working: ${this.#problem}`)
   }
 
   /** Waits until the cluster works, including all of its nodes if it is temporary. Resolves with false if that takes too long. */
-  async #isHealthy(caller: Caller, signal: AbortSignal, timeoutMs: number = READY_TIMEOUT_MS): Promise<boolean> {
+  async #isHealthy(sender: Sender, signal: AbortSignal, timeoutMs: number = READY_TIMEOUT_MS): Promise<boolean> {
     const { clock } = this.#parts
     const endMs = clock.monotonicMs() + timeoutMs
     while (!signal.aborted && clock.monotonicMs() < endMs) {
-      const seen = await this.#look(caller)
+      const seen = await this.#look(sender)
       const { state = 'no_quorum', quorum } = typeof seen === 'string' ? {} : seen
       const isComplete = this.#cluster === null || quorum?.active === this.#cluster.nodeIds.length
       if (state !== 'no_quorum' && isComplete) return true
@@ -161,9 +162,9 @@ export class StressRun {
   }
 
   /** Resolves with the status of the cluster, or with the reason why there is none. */
-  async #look(caller: Caller): Promise<ClusterStatus | string> {
+  async #look(sender: Sender): Promise<ClusterStatus | string> {
     try {
-      const { client } = caller.connect({ isRetried: false })
+      const { client } = sender.connect({ isRetried: false })
       const status = await client.cluster.status({ timeoutMs: STATUS_TIMEOUT_MS })
       this.status = status
       return status
@@ -188,10 +189,10 @@ export class StressRun {
       await this.#load(context, tenants, { ending, leaving })
       this.#endedMs = clock.monotonicMs()
       this.phase = 'checking'
-      if (!(await this.#isHealthy(context.caller, leaving)) && !leaving.aborted) this.#notRecovered()
+      if (!(await this.#isHealthy(context.sender, leaving)) && !leaving.aborted) this.#notRecovered()
       const check = async (tenant: Tenant): Promise<void> => {
-        if (leaving.aborted || (await audit(tenant)) || leaving.aborted) return
-        this.verdict.broken(violation('recovery', `The final check of ${tenant.context.name} got no response`))
+        if (leaving.aborted || (await finalCheck(tenant)) || leaving.aborted) return
+        this.scorecard.broken(violation('recovery', `The final check of ${tenant.context.name} got no response`))
       }
       await Readable.from(tenants).forEach(check, A_FEW_AT_A_TIME)
       this.isChecked = !leaving.aborted
@@ -203,9 +204,9 @@ export class StressRun {
 
   async #createTenants(context: RunContext): Promise<readonly Tenant[]> {
     const { entityCount, valueSizeBytes } = this.options
-    const { caller, random } = context
+    const { sender, random } = context
     const shared = {
-      caller,
+      sender,
       random,
       texts: new ValueTexts(valueSizeBytes, random),
       fileTexts: new ValueTexts(FILE_BYTES, random),
@@ -229,22 +230,22 @@ export class StressRun {
     const timer = clock.after(durationMs, () => over.abort())
     const second = clock.every(SECOND_MS, () => {
       this.measurements.tick()
-      void this.#look(context.caller).catch(() => {})
+      void this.#look(context.sender).catch(() => {})
     })
     const signal = AbortSignal.any([over.signal, ending])
     setMaxListeners(0, signal)
     const pickKind = weightedChoice(
-      KINDS.map((kind) => mix.get(kind) ?? 0),
+      OPERATION_KINDS.map((kind) => mix.get(kind) ?? 0),
       random,
     )
     const pickKey = weightedChoice(keyWeights(entityCount * keyCount, distribution), random)
     const send = async (dueMs: number): Promise<void> => {
       const at = pickKey()
-      const kind = must(KINDS[pickKind()], 'a kind')
+      const kind = must(OPERATION_KINDS[pickKind()], 'a kind')
       await tenants[at % entityCount]?.run(Math.floor(at / entityCount), { kind, dueMs })
     }
     const recovered = async (): Promise<void> => {
-      if (await this.#isHealthy(context.caller, leaving)) this.verdict.checked('recovery')
+      if (await this.#isHealthy(context.sender, leaving)) this.scorecard.checked('recovery')
       else if (!leaving.aborted) this.#notRecovered()
     }
     if (isChaotic && this.#cluster !== null) {
@@ -266,15 +267,15 @@ export class StressRun {
 
   #notRecovered(): void {
     const message = `The cluster did not recover within ${READY_TIMEOUT_MS / SECOND_MS} seconds: ${this.#problem}`
-    this.verdict.broken(violation('recovery', message))
+    this.scorecard.broken(violation('recovery', message))
   }
 
-  async #deleteEntities(target: Target): Promise<void> {
+  async #deleteEntities(target: TestedCluster): Promise<void> {
     const context = this.#connect(target)
     if (!(await deleteEntities(context))) {
       this.remains = `Some entities could not be deleted. Their names start with ${this.#prefix}`
     }
-    context.caller.close()
+    context.sender.close()
   }
 }
 

@@ -3,15 +3,15 @@ import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { must } from '../base/assert.ts'
 import type { Random } from '../base/random.ts'
 import { rootKeyOf } from '../contract/root-key.ts'
+import type { TestedCluster } from './sender.ts'
 import { CutNetwork } from './cut-network.ts'
-import { freePorts } from './free-ports.ts'
 import { MemoryDisks } from './memory-disks.ts'
-import type { Target } from './caller.ts'
 
 /** Below the range for outgoing connections. */
 const PORTS = { first: 21_000, count: 1_000 } as const
@@ -89,7 +89,7 @@ export class TemporaryCluster {
     return this.#members.map(({ id }) => id)
   }
 
-  get endpoints(): Target['endpoints'] {
+  get endpoints(): TestedCluster['endpoints'] {
     return this.#members.map(({ id, privatePort, publicPort, redisPort }) => ({
       name: id,
       publicUrl: `http://127.0.0.1:${publicPort}`,
@@ -212,4 +212,35 @@ export class TemporaryCluster {
       nodes: Object.fromEntries(nodes) as object,
     })
   }
+}
+
+interface PortRange {
+  readonly first: number
+  readonly count: number
+  /** Offset at which the search starts. */
+  readonly offset: number
+}
+
+/**
+ * Returns `count` free ports on 127.0.0.1, for servers that must know their port before they listen. Use a range below the one for outgoing
+ * connections, so that another process does not take a port while its server is stopped.
+ */
+export async function freePorts(count: number, range: PortRange): Promise<number[]> {
+  const ports: number[] = []
+  for (let tried = 0; ports.length < count; tried += 1) {
+    if (tried === range.count) {
+      throw new Error(`fewer than ${count} ports are free from ${range.first} to ${range.first + range.count - 1}`)
+    }
+    const port = range.first + ((range.offset + tried) % range.count)
+    if (await isFree(port)) ports.push(port)
+  }
+  return ports
+}
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer()
+    server.once('error', () => resolve(false))
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
+  })
 }

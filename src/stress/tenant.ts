@@ -5,11 +5,11 @@ import type { StoredValue } from '../client/stored-entry.ts'
 import { CounterHistory } from './counter-history.ts'
 import { Files } from './files.ts'
 import { KeyHistory } from './key-history.ts'
-import type { Found, KeyCall } from './key-history.ts'
-import type { Due } from './caller.ts'
+import type { ReadResult, KeyCall } from './key-history.ts'
+import type { Due } from './sender.ts'
 import { violation } from './operation.ts'
 import type { Operation, PromiseName, Violation } from './operation.ts'
-import type { StoreName, TenantContext } from './tenant-context.ts'
+import type { StoreName, TenantContext } from './entities.ts'
 import { Topic } from './topic.ts'
 
 const INCREMENT_MAX = 9
@@ -83,10 +83,10 @@ export class Tenant {
   judge(history: KeyHistory | CounterHistory, promise: PromiseName, found: Violation | null): void {
     if (this.#broken.has(history)) return
     if (found !== null) this.#broken.add(history)
-    this.context.caller.verdict.checked(promise, found)
+    this.context.sender.scorecard.checked(promise, found)
   }
 
-  foundOf({ revision, value }: Pick<StoredValue, 'revision' | 'value'>): Found {
+  foundOf({ revision, value }: Pick<StoredValue, 'revision' | 'value'>): ReadResult {
     return { revision, writerId: this.context.texts.idOf(value) }
   }
 
@@ -98,13 +98,13 @@ export class Tenant {
   }
 
   #picksRedis(): boolean {
-    const { caller, random } = this.context
-    return caller.hasRedis && random.int(REDIS_SHARE) === 0
+    const { sender, random } = this.context
+    return sender.hasRedis && random.int(REDIS_SHARE) === 0
   }
 
   async #read(space: StoreName, key: string, how: SendOptions): Promise<void> {
     const history = this.#history(space, key)
-    const operation = this.context.caller.operation(`${how.isRedis ? 'redis GET' : 'get'} ${this.#nameOf(space, key)}`)
+    const operation = this.context.sender.operation(`${how.isRedis ? 'redis GET' : 'get'} ${this.#nameOf(space, key)}`)
     const call = history.begin(operation, 'read')
     const outcome = await this.#get(space, key, operation, how)
     if (outcome.type !== 'ok') {
@@ -117,24 +117,24 @@ export class Tenant {
   }
 
   #get(space: StoreName, key: string, operation: Operation, { due, isRedis }: SendOptions) {
-    const { apiKey, caller, texts } = this.context
-    const describe = (found: Found | undefined): string =>
+    const { apiKey, sender, texts } = this.context
+    const describe = (found: ReadResult | undefined): string =>
       found === undefined ? 'not found' : found.revision === undefined ? 'found' : `revision ${found.revision}`
     if (isRedis) {
-      const parse = (value: Reply): Found | undefined =>
+      const parse = (value: Reply): ReadResult | undefined =>
         value === null ? undefined : { writerId: texts.idOf(String(value)) }
-      return caller.callRedis({ apiKey, operation, space, command: ['GET', key], parse, describe, due })
+      return sender.callRedis({ apiKey, operation, space, command: ['GET', key], parse, describe, due })
     }
-    const send = async ({ [space]: store }: AdminClient): Promise<Found | undefined> => {
+    const send = async ({ [space]: store }: AdminClient): Promise<ReadResult | undefined> => {
       const entry = await store.getEntry(key)
       return entry && this.foundOf(entry)
     }
-    return caller.call({ apiKey, operation, send, describe, due })
+    return sender.call({ apiKey, operation, send, describe, due })
   }
 
   /** Reads again, to find out whether an acknowledged write is lost or only one response was wrong. */
   async #explained(space: StoreName, key: string, { floor }: KeyCall, found: Violation): Promise<Violation> {
-    const operation = this.context.caller.operation(`get ${this.#nameOf(space, key)} again`)
+    const operation = this.context.sender.operation(`get ${this.#nameOf(space, key)} again`)
     const outcome = await this.#get(space, key, operation, { isRedis: false })
     if (outcome.type !== 'ok') return found
     const { writerId = null, revision = 0 } = outcome.value ?? {}
@@ -147,15 +147,15 @@ export class Tenant {
 
   async #write(space: StoreName, key: string, kind: 'set' | 'delete' | 'cas', due: Due): Promise<void> {
     if (this.#picksRedis()) return this.#writeWithRedis(space, key, kind, due)
-    const { caller, texts } = this.context
+    const { sender, texts } = this.context
     const writes = this.context.writes[space]
     const history = this.#history(space, key)
     const type = kind !== 'cas' ? kind : typeof history.writerId === 'number' ? 'swap' : 'set'
-    const operation = caller.operation(`${type === 'swap' ? 'cas' : type} ${this.#nameOf(space, key)}`)
+    const operation = sender.operation(`${type === 'swap' ? 'cas' : type} ${this.#nameOf(space, key)}`)
     const call = history.begin(operation, type)
     const { floor } = writes
     const value = texts.of(operation.id)
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey: this.context.apiKey,
       operation,
       expected: type === 'swap' ? ['REVISION_MISMATCH'] : [],
@@ -182,18 +182,18 @@ export class Tenant {
    * revision of the write.
    */
   async #writeWithRedis(space: StoreName, key: string, kind: 'set' | 'delete' | 'cas', due: Due): Promise<void> {
-    const { apiKey, caller, texts } = this.context
+    const { apiKey, sender, texts } = this.context
     const history = this.#history(space, key)
     const { writerId } = history
     const known = typeof writerId === 'number' ? texts.of(writerId) : writerId
     const name = redisWriteOf(kind, known)
-    const operation = caller.operation(`redis ${name} ${this.#nameOf(space, key)}`)
+    const operation = sender.operation(`redis ${name} ${this.#nameOf(space, key)}`)
     const call = history.begin(operation, kind === 'delete' ? kind : name === 'SET IFEQ' ? 'swap' : 'set')
     const command = [...REDIS_WRITES[name](key, texts.of(operation.id), known ?? '')]
     if (space === 'cache') command.push('PX', String(CACHE_TTL_MS))
     const parse = (reply: Reply): boolean => reply !== null && reply !== 0
     const describe = (isDone: boolean): string => (isDone ? 'done' : 'not done')
-    const outcome = await caller.callRedis({ apiKey, space, operation, command, parse, describe, due })
+    const outcome = await sender.callRedis({ apiKey, space, operation, command, parse, describe, due })
     if (outcome.type !== 'ok') return outcome.type === 'unknown' ? history.unknown(call) : history.rejected(call)
     if (outcome.value) this.judge(history, 'writes', history.acknowledged(call))
     else if (name === 'DEL') this.judge(history, 'reads', history.saw(call, undefined))
@@ -202,18 +202,18 @@ export class Tenant {
   }
 
   async #bump(key: string, due: Due): Promise<void> {
-    const { apiKey, caller } = this.context
+    const { apiKey, sender } = this.context
     const history = this.counters.get(key) ?? new CounterHistory()
     this.counters.set(key, history)
     const isRedis = this.#picksRedis()
-    const operation = caller.operation(`${isRedis ? 'redis INCRBY' : 'bump'} ${this.#nameOf('values', key)}`)
+    const operation = sender.operation(`${isRedis ? 'redis INCRBY' : 'bump'} ${this.#nameOf('values', key)}`)
     const increment = 1 + (operation.id % INCREMENT_MAX)
     const call = history.begin(operation, increment)
     const request = { apiKey, operation, describe: (value: number) => `+${increment} = ${value}`, due }
     const command = ['INCRBY', key, String(increment)]
     const outcome = isRedis
-      ? await caller.callRedis({ ...request, space: 'values', command, parse: Number })
-      : await caller.call({ ...request, send: ({ values }) => values.bump(key, increment) })
+      ? await sender.callRedis({ ...request, space: 'values', command, parse: Number })
+      : await sender.call({ ...request, send: ({ values }) => values.bump(key, increment) })
     if (outcome.type === 'ok') this.judge(history, 'counters', history.returned(call, outcome.value))
     else if (outcome.type === 'rejected') history.rejected(call)
     else history.unknown(call)

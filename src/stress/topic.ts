@@ -2,10 +2,10 @@
 import { delay } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
 import type { InsiEvent, Subscription } from '../client/events.ts'
-import type { Due } from './caller.ts'
+import type { Due } from './sender.ts'
 import { EventHistory } from './event-history.ts'
 import type { Violation } from './operation.ts'
-import type { TenantContext } from './tenant-context.ts'
+import type { TenantContext } from './entities.ts'
 
 /**
  * If the subscriber is this far behind, no more events are published. They would fill the memory, and the cluster could delete them before
@@ -36,13 +36,13 @@ export class Topic {
   }
 
   async publish(due: Due): Promise<void> {
-    const { apiKey, caller, name, texts } = this.#context
+    const { apiKey, sender, name, texts } = this.#context
     const openMax = Math.min(OPEN_EVENTS_MAX, OPEN_EVENTS_BYTES_MAX / texts.sizeBytes)
     if (this.#history.openCount >= openMax) return
-    const operation = caller.operation(`publish ${name}`)
+    const operation = sender.operation(`publish ${name}`)
     const call = this.#history.begin(operation, nameOf(operation.id))
     this.#dueMs.set(operation.id, due.dueMs)
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
       operation,
       send: ({ events }) => events.publish(TOPIC, texts.of(operation.id)),
@@ -63,8 +63,8 @@ export class Topic {
    * its own for a while, so that missed events have to be delivered later.
    */
   async subscribe(signal: AbortSignal): Promise<void> {
-    const { caller, random } = this.#context
-    const { clock } = caller
+    const { sender, random } = this.#context
+    const { clock } = sender
     while (!signal.aborted) {
       let awayMs = RECONNECT_PAUSE_MS
       let leaving: Timer | undefined
@@ -85,11 +85,11 @@ export class Topic {
   }
 
   async #connect(signal: AbortSignal): Promise<Subscription | null> {
-    const { apiKey, caller, name } = this.#context
+    const { apiKey, sender, name } = this.#context
     const since = this.#history.resumeAfter
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
-      operation: caller.operation(`subscribe ${name}`),
+      operation: sender.operation(`subscribe ${name}`),
       send: ({ events }) => events.subscribe(TOPIC, { since, signal }),
       describe: () => `after event ${since}`,
     })
@@ -109,7 +109,7 @@ export class Topic {
   }
 
   #receive({ data, gap, id: position = 0 }: InsiEvent): void {
-    const { caller, texts } = this.#context
+    const { sender, texts } = this.#context
     if (gap !== undefined) {
       const { missedAfter: after, missedThrough: through } = gap
       this.#judge(this.#history.received({ type: 'gap', after, through, trimmedThrough: 0 }))
@@ -119,8 +119,8 @@ export class Topic {
     const dueMs = this.#dueMs.get(id ?? 0)
     this.#dueMs.delete(id ?? 0)
     const isMeasured = dueMs !== undefined && dueMs >= this.#awayUntilMs
-    if (isMeasured) caller.measurements.record('deliver', caller.clock.monotonicMs() - dueMs)
-    caller.verdict.checked('events')
+    if (isMeasured) sender.measurements.record('deliver', sender.clock.monotonicMs() - dueMs)
+    sender.scorecard.checked('events')
     const json = id === null ? JSON.stringify(data).slice(0, UNKNOWN_CHARS_MAX) : nameOf(id)
     this.#judge(this.#history.received({ type: 'item', position, json }))
   }
@@ -129,7 +129,7 @@ export class Topic {
   #judge(found: Violation | null): void {
     if (found === null || this.#isBroken) return
     this.#isBroken = true
-    this.#context.caller.verdict.broken(found)
+    this.#context.sender.scorecard.broken(found)
   }
 }
 

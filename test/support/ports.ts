@@ -1,5 +1,5 @@
 // Finds free ports for tests. Each jest worker has its own range, so that two tests do not take the same port.
-import { freePorts as freePortsIn } from '../../src/stress/free-ports.ts'
+import { freePorts as freePortsIn } from '../../src/stress/temporary-cluster.ts'
 
 const FIRST_PORT = 13_000
 const PORTS_OF_A_WORKER = 1_000

@@ -1,15 +1,76 @@
-// The command line of fwit-t: runs the test, shows it live on stderr, and prints the summary on stdout.
-import { CommanderError } from 'commander'
+// The command line of fwit-t: parses the flags, shows the test live on stderr, and prints the summary on stdout.
+import { CommanderError, InvalidArgumentError, Option } from 'commander'
+import type { Command } from 'commander'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
+import { parseTypedDurationMs, parseSizeBytes } from '../../config/amounts.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
-import { jsonOf, progressOf, screenOf, summaryOf, Screen, textOf } from '../../stress/report.ts'
+import { VALUE_BYTES_MAX_DEFAULT } from '../../contract/limits.ts'
+import type { TestedCluster } from '../../stress/sender.ts'
+import { OPERATION_KINDS } from '../../stress/measurements.ts'
+import type { OperationKind } from '../../stress/measurements.ts'
+import { jsonOf, progressOf, screenOf, summaryOf, Screen, printable } from '../../stress/report.ts'
 import { SetupError, StressRun } from '../../stress/run.ts'
-import { ignoreClosedOutput } from '../program.ts'
+import type { RunOptions } from '../../stress/run.ts'
 import { insidProcess } from '../insid/commands.ts'
-import { stopRequested } from '../insid/signals.ts'
-import { EXIT, buildProgram } from './flags.ts'
-import type { Parsed } from './flags.ts'
+import { ignoreClosedOutput, stopRequested, createProgram } from '../program.ts'
+
+const OUTPUTS = ['table', 'json'] as const
+const DISTRIBUTIONS = ['uniform', 'skewed'] as const
+const CLUSTER_SIZE_DEFAULT = 3
+const DURATION_MS_DEFAULT = 60_000
+/** Timers cannot run much longer. */
+const DURATION_MS_MAX = 500 * 3_600_000
+const VALUE_BYTES_DEFAULT = 256
+const REDIS_URL = /^rediss?:\/\/[^/?#@]+$/
+const MIX_DEFAULT = 'get=35,set=20,cas=5,delete=3,bump=7,cache-get=12,cache-set=8,publish=10,upload=1,download=2'
+
+interface Flags {
+  readonly clusterSize?: number
+  readonly chaos?: boolean
+  readonly target?: readonly string[]
+  readonly private?: readonly string[]
+  readonly redis?: readonly string[]
+  readonly key?: string
+  readonly skipVerify?: boolean
+  readonly entities: number
+  readonly keys: number
+  readonly duration?: number
+  readonly rate: number
+  readonly mix?: ReadonlyMap<OperationKind, number>
+  readonly valueSize?: number
+  readonly distribution: (typeof DISTRIBUTIONS)[number]
+  readonly output: (typeof OUTPUTS)[number]
+}
+
+interface Parsed {
+  readonly options: RunOptions
+  readonly isJson: boolean
+}
+
+/** Exit codes. */
+export const EXIT = { kept: 0, broken: 1, unusable: 2, interrupted: 130 } as const
+
+const EXAMPLES = `
+Examples:
+  fwit-t                                      test a temporary cluster of three nodes for a minute
+  fwit-t --chaos --duration 30m               also kill, pause and disconnect its nodes, and fill their disks
+  fwit-t --cluster-size 5 --entities 50 --rate 500 --duration 5m
+  fwit-t --mix get=90,set=10 --distribution skewed --value-size 4KiB
+  fwit-t --duration 30s -o json | jq .operations
+  fwit-t --target http://localhost:8080 --private http://localhost:8081 --key "$(insic root-key)"
+                                              test an existing cluster, using new entities that are deleted at the end
+
+Operations for --mix, each with a weight: ${OPERATION_KINDS.join(', ')}
+
+fwit-t checks every response. Exit codes:
+  ${EXIT.kept}  the cluster kept its promises, even if you ended the run with Ctrl-C
+  ${EXIT.broken}  it broke one; the output shows which one, and the operations involved
+  ${EXIT.unusable}  invalid flags, or the cluster could not be tested
+  ${EXIT.interrupted}  interrupted before there was anything to check
+
+Press Ctrl-C twice to skip the final checks. Nothing is left behind in either case.
+`
 
 const REDRAW_MS = 500
 const LINE_MS = 10_000
@@ -50,9 +111,9 @@ async function test({ isJson, options }: Parsed): Promise<number> {
   }
   if (ending.signal.aborted && run.measurements.count === 0) return EXIT.interrupted
   const isColored = mayColor(processEnvironment(), process.stdout)
-  const text = summaryOf(run).map((line) => `${textOf(line, isColored)}\n`)
+  const text = summaryOf(run).map((line) => `${printable(line, isColored)}\n`)
   process.stdout.write(isJson ? `${JSON.stringify(jsonOf(run))}\n` : text.join(''))
-  return run.verdict.violationCount === 0 ? EXIT.kept : EXIT.broken
+  return run.scorecard.violationCount === 0 ? EXIT.kept : EXIT.broken
 }
 
 /** Shows progress until the returned function is called: redrawn in place on a terminal, otherwise as lines. */
@@ -71,4 +132,103 @@ function show(run: StressRun): () => void {
   print()
   const timer = systemClock.every(LINE_MS, print)
   return () => timer.cancel()
+}
+
+/** Rejects with a CommanderError for invalid flags. */
+export function buildProgram(apiKey: string | undefined, action: (parsed: Parsed) => Promise<void>): Command {
+  return createProgram('fwit-t', 'Load-tests an Insi cluster and verifies its guarantees.', EXAMPLES)
+    .option('--cluster-size <n>', 'nodes of the temporary cluster (default: 3)', countOf(1, 9))
+    .option('--chaos', 'kill, pause and disconnect nodes of the temporary cluster during the run, and fill their disks')
+    .option('--target <url...>', 'test an existing cluster instead: the public URLs of its nodes')
+    .option('--private <url...>', 'the private URLs of the same nodes, to create entities')
+    .option('--redis <url...>', 'the Redis URLs of the same nodes, such as redis://localhost:6379')
+    .option('--key <key>', 'the root key of the existing cluster (default: INSI_API_KEY)')
+    .option('--skip-verify', 'accept any TLS certificate')
+    .option('--duration <duration>', 'how long to run, such as 30s or 5m (default: 1m)', durationOf)
+    .option('--rate <n>', 'requests per second', countOf(1, 100_000), 200)
+    .option('--entities <n>', 'number of entities', countOf(1, 1_000), 10)
+    .option('--keys <n>', 'keys per entity', countOf(1, 100_000), 20)
+    .option('--mix <operations>', `operations with their weights (default: ${MIX_DEFAULT})`, mixOf)
+    .option('--value-size <size>', 'size of values and events (default: 256 bytes)', sizeOf)
+    .addOption(
+      new Option('--distribution <name>', 'how requests are spread across the keys')
+        .choices(DISTRIBUTIONS)
+        .default('uniform'),
+    )
+    .addOption(new Option('-o, --output <format>', 'format of the summary').choices(OUTPUTS).default('table'))
+    .action((_flags: Flags, command: Command) => action(parsedOf(command, apiKey)))
+}
+
+function parsedOf(command: Command, apiKey: string | undefined): Parsed {
+  const flags = command.opts<Flags>()
+  const isTemporary = flags.target === undefined
+  if (!isTemporary && (flags.chaos === true || flags.clusterSize !== undefined)) {
+    command.error('fwit-t: --chaos and --cluster-size cannot be combined with --target')
+  }
+  return {
+    isJson: flags.output === 'json',
+    options: {
+      target: isTemporary ? null : targetOf(flags, command, apiKey),
+      clusterSize: flags.clusterSize ?? CLUSTER_SIZE_DEFAULT,
+      entityCount: flags.entities,
+      keyCount: flags.keys,
+      durationMs: flags.duration ?? DURATION_MS_DEFAULT,
+      ratePerSecond: flags.rate,
+      mix: flags.mix ?? mixOf(MIX_DEFAULT),
+      valueSizeBytes: flags.valueSize ?? VALUE_BYTES_DEFAULT,
+      distribution: flags.distribution,
+      isChaotic: flags.chaos === true,
+    },
+  }
+}
+
+function targetOf(flags: Flags, command: Command, apiKey: string | undefined): TestedCluster {
+  const { target = [], private: privateUrls = [], redis, key: rootKey = apiKey } = flags
+  if (privateUrls.length !== target.length) {
+    command.error('fwit-t: --target needs --private with the private URL of each node, in the same order')
+  }
+  if (redis !== undefined && (redis.length !== target.length || !redis.every((url) => REDIS_URL.test(url)))) {
+    command.error('fwit-t: --redis needs a URL such as redis://localhost:6379 for each node, in the same order')
+  }
+  if (rootKey === undefined || rootKey === '') {
+    command.error('fwit-t: --target needs --key with the root key. `insic root-key` prints it')
+  }
+  const endpoints = target.map((publicUrl, at) => {
+    const redisUrl = redis?.[at]
+    return { publicUrl, privateUrl: privateUrls[at] ?? publicUrl, ...(redisUrl === undefined ? {} : { redisUrl }) }
+  })
+  return { endpoints, rootKey, skipVerify: flags.skipVerify === true }
+}
+
+function countOf(least: number, most: number): (text: string) => number {
+  return (text) => {
+    const count = Number(text)
+    if (Number.isInteger(count) && count >= least && count <= most) return count
+    throw new InvalidArgumentError(`It must be a whole number from ${least} to ${most}.`)
+  }
+}
+
+function durationOf(text: string): number {
+  const durationMs = parseTypedDurationMs(text)
+  if (durationMs !== undefined && durationMs <= DURATION_MS_MAX) return durationMs
+  throw new InvalidArgumentError('Use a duration such as 30s or 5m, up to 500h.')
+}
+
+function sizeOf(text: string): number {
+  const sizeBytes = parseSizeBytes(text)
+  if (sizeBytes !== undefined && sizeBytes >= 1 && sizeBytes <= VALUE_BYTES_MAX_DEFAULT) return sizeBytes
+  throw new InvalidArgumentError(`Use a size such as 4KiB, up to ${VALUE_BYTES_MAX_DEFAULT / 2 ** 20} MiB.`)
+}
+
+function mixOf(text: string): ReadonlyMap<OperationKind, number> {
+  const mix = new Map<OperationKind, number>()
+  for (const part of text.split(',')) {
+    const [name = '', weight = ''] = part.split('=')
+    const kind = OPERATION_KINDS.find((kind) => kind === name)
+    if (kind === undefined) throw new InvalidArgumentError(`${name} is not one of ${OPERATION_KINDS.join(', ')}.`)
+    if (!/^\d{1,6}$/.test(weight)) throw new InvalidArgumentError('Use a format such as get=80,set=20.')
+    mix.set(kind, Number(weight))
+  }
+  if ([...mix.values()].every((weight) => weight === 0)) throw new InvalidArgumentError('A weight must be above 0.')
+  return mix
 }

@@ -39,7 +39,7 @@ export function bannerOf(nodes: readonly ListeningNode[], context: BannerContext
     ...redisLines(first),
     ...(context.hasConsole ? [`Or open the console: ${reachable(first.privateUrl)}/`, ''] : []),
     `insid ${insiVersion()} is listening`,
-    ...nodes.flatMap(linesOf),
+    ...nodes.map(lineOf),
     `  data in ${context.home}`,
     '',
   ].join('\n')
@@ -50,12 +50,10 @@ function reachable(url: string): string {
   return url.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:')
 }
 
-function linesOf(node: ListeningNode): string[] {
+function lineOf(node: ListeningNode): string {
   const ops = node.opsUrl === null ? '' : `  ops ${node.opsUrl}`
   const redis = node.redisAddress === null ? '' : `  redis ${node.redisAddress}`
-  return [
-    `  ${node.nodeId}  public ${node.publicUrl}  private ${node.privateUrl}${ops}  raft ${node.raftAddress}${redis}`,
-  ]
+  return `  ${node.nodeId}  public ${node.publicUrl}  private ${node.privateUrl}${ops}  raft ${node.raftAddress}${redis}`
 }
 
 /** Only for a node for local programs. Others may use TLS or be in a container, whose ports have other numbers outside. */

@@ -3,29 +3,27 @@ import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { CommanderError, InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
+import { formatAddress, parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
-import { formatAddress, parseAddress } from '../../base/address.ts'
-import { CONFIG_PATH_DEFAULT, OWN_CONFIG_PATH, findConfig, expandHome } from '../../config/file-path.ts'
+import { OFFERS_COMMAND, SHELLS, completionScript, offersFor } from '../../cli/completion.ts'
+import type { CompletedProgram, ShellName } from '../../cli/completion.ts'
+import { flag, BOOLEANS } from '../../cli/flags.ts'
+import type { FlagSpec } from '../../cli/flags.ts'
 import { parseTypedDurationMs } from '../../config/amounts.ts'
-import { nearestName } from '../../config/spelling.ts'
 import { processEnvironment } from '../../config/environment.ts'
 import { ConfigError } from '../../config/faults.ts'
+import { CONFIG_PATH_DEFAULT, OWN_CONFIG_PATH, findConfig, expandHome } from '../../config/file-path.ts'
 import type { LoadedConfig } from '../../config/load.ts'
+import type { Setting } from '../../config/overrides.ts'
 import { withOwnSecret } from '../../config/own-secret.ts'
 import { GENERATED_SECRET } from '../../config/secret-strength.ts'
-import type { Setting } from '../../config/overrides.ts'
-import { OFFERS_COMMAND, SHELLS, completionScript, offersFor } from '../../cli/completion.ts'
-import type { CompletedProgram, Shell } from '../../cli/completion.ts'
-import { flag } from '../../cli/flags.ts'
-import type { FlagSpec } from '../../cli/flags.ts'
-import { createProgram, ignoreClosedOutput } from '../program.ts'
+import { nearestName } from '../../config/spelling.ts'
+import { createProgram, ignoreClosedOutput, endBySignals } from '../program.ts'
 import { commandNames, insidProcess } from './commands.ts'
-import { normalizeFlags } from './go-flags.ts'
 import { healthcheck } from './healthcheck.ts'
 import { ensureOwnConfig, writeNewConfig } from './new-config.ts'
-import { endBySignals } from './signals.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
 /** Without a configuration, a node accepts connections only from this machine. */
@@ -159,7 +157,7 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .command('completion')
     .description('print a completion script')
     .addArgument(program.createArgument('<shell>', 'the shell').choices(SHELLS))
-    .action((shell: Shell) => {
+    .action((shell: ShellName) => {
       process.stdout.write(completionScript('insid', shell))
     })
   return program
@@ -232,7 +230,8 @@ async function runHealthcheck(flags: Flags): Promise<number> {
 async function runConfirmed(name: 'recover-alone' | 'repair', flags: Flags): Promise<number> {
   return onNode(flags, async (node) => {
     const command = `${commandNames().insid} ${name} --as ${node.nodeId} --config ${flags.config}`
-    const run = name === 'repair' ? (await import('./repair.ts')).repair : (await import('./recover-alone.ts')).recover
+    const { recover, repair } = await import('./stopped-node.ts')
+    const run = name === 'repair' ? repair : recover
     return run(node, { command, confirmed: flags.confirm })
   })
 }
@@ -259,7 +258,7 @@ async function onNode(flags: Flags, work: (node: StoppedNode) => Promise<number>
 }
 
 async function runVerification(flags: Flags, source: string): Promise<number> {
-  const { verifyBackup } = await import('./verify-backup.ts')
+  const { verifyBackup } = await import('./restore.ts')
   return verifyBackup({
     source,
     cluster: flags.cluster ?? null,
@@ -335,12 +334,6 @@ async function reportValid({ config, warnings }: LoadedConfig, configPath: strin
   return 0
 }
 
-function flagTable(program: Command): Map<string, { takesValue: boolean }> {
-  const options = [...program.options, ...program.commands.flatMap((command) => command.options)]
-  const table = new Map(options.map((option) => [option.long?.slice(2) ?? '', { takesValue: option.required }]))
-  return table.set('help', { takesValue: false })
-}
-
 /** Flags are accepted before and after the command. */
 function completedProgram(program: Command): CompletedProgram {
   const flags = flagsOf(program)
@@ -359,4 +352,33 @@ function completedProgram(program: Command): CompletedProgram {
 
 function flagsOf(command: Command): FlagSpec[] {
   return command.options.filter(({ hidden }) => !hidden).map(({ description, flags }) => flag(flags, description))
+}
+
+/**
+ * Converts Go-style flags (`-config x`, `-host=false`) to the style of the argument parser. `flags` are keyed by their names without dashes.
+ * Unknown flags are not changed, so that the parser can report them.
+ */
+export function normalizeFlags(words: readonly string[], flags: ReturnType<typeof flagTable>): string[] {
+  const normal: string[] = []
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at] ?? ''
+    if (word === '--') return [...normal, ...words.slice(at)]
+    const [, name = '', value] = /^--?([a-z][a-z0-9-]*)(?:=(.*))?$/s.exec(word) ?? []
+    const flag = flags.get(name)
+    if (flag === undefined) normal.push(word)
+    else if (flag.takesValue && value === undefined) {
+      normal.push(`--${name}`, ...words.slice(at + 1, at + 2))
+      at++
+    } else if (flag.takesValue || value === undefined)
+      normal.push(value === undefined ? `--${name}` : `--${name}=${value}`)
+    else if (!BOOLEANS.has(value)) normal.push(word)
+    else if (BOOLEANS.get(value) === true) normal.push(`--${name}`)
+  }
+  return normal
+}
+
+function flagTable(program: Command): Map<string, { takesValue: boolean }> {
+  const options = [...program.options, ...program.commands.flatMap((command) => command.options)]
+  const table = new Map(options.map((option) => [option.long?.slice(2) ?? '', { takesValue: option.required }]))
+  return table.set('help', { takesValue: false })
 }

@@ -12,7 +12,7 @@ import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
 import { formatOf, openLogger } from './open-logger.ts'
 import type { ListeningMessage } from './run-node.ts'
-import { stopRequested } from './signals.ts'
+import { stopRequested } from '../program.ts'
 
 export interface RunEveryNodeOptions {
   readonly loaded: LoadedConfig
@@ -43,16 +43,13 @@ export async function runEveryNode(options: RunEveryNodeOptions): Promise<number
     for (const child of children) child.process.kill(signal)
   }
   process.on('SIGUSR2', () => signalChildren('SIGUSR2'))
-  stopRequested(() => {
+  void stopRequested(() => {
     state.isForced = true
     signalChildren('SIGKILL')
-  }).then(
-    () => {
-      state.isStopping = true
-      signalChildren('SIGTERM')
-    },
-    () => {},
-  )
+  }).then(() => {
+    state.isStopping = true
+    signalChildren('SIGTERM')
+  })
   const endings = await Promise.all(children.map((child) => child.ended))
   return state.isStopping && !state.isForced && endings.every(Boolean) ? 0 : 1
 }
@@ -93,26 +90,17 @@ function startChild(
     })
     child.on('exit', (code, signal) => {
       state.runningCount--
-      if (!state.isStopping) reportEnd(log, nodeId, { code, signal }, state.runningCount, options.insidCommand)
-      output.then(
-        () => resolve(code === 0),
-        () => resolve(code === 0),
-      )
+      if (!state.isStopping) {
+        const running = state.runningCount
+        const how = signal === null ? { code } : { signal }
+        const message = running === 0 ? 'the last node has exited' : 'a node has exited, but the others keep running'
+        log.error({ node: nodeId, ...how, running, restart: `${options.insidCommand} --as ${nodeId}` }, message)
+      }
+      const end = (): void => resolve(code === 0)
+      output.then(end, end)
     })
   })
   return { nodeId, process: child, ended }
-}
-
-function reportEnd(
-  log: Log,
-  nodeId: string,
-  ending: { code: number | null; signal: string | null },
-  runningCount: number,
-  insidCommand: string,
-): void {
-  const how = ending.signal === null ? { code: ending.code } : { signal: ending.signal }
-  const fields = { node: nodeId, ...how, running: runningCount, restart: `${insidCommand} --as ${nodeId}` }
-  log.error(fields, runningCount === 0 ? 'the last node has exited' : 'a node has exited, but the others keep running')
 }
 
 function prefixOf(nodeId: string, at: number): string {

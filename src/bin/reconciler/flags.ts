@@ -80,13 +80,10 @@ export function buildProgram(action: (flags: Flags) => Promise<void>): Command {
     .option('--backup-cron-job <name>', 'backup CronJob whose last success is exported as a metric')
     .addOption(new Option('--log-level <level>', 'level').choices(['debug', 'info', 'warn', 'error']).default('info'))
     .addOption(new Option('--log-format <format>', 'format').choices(['auto', 'json', 'pretty']).default('auto'))
-    .action((_flags: Flags, command: Command) => action(checked(command)))
-}
-
-function checked(command: Command): Flags {
-  const flags = command.opts<Flags>()
-  if (flags.dryRun === true && flags.once !== true) command.error('insi-reconciler: --dry-run needs --once')
-  return flags
+    .action((flags: Flags, command: Command) => {
+      if (flags.dryRun === true && flags.once !== true) command.error('insi-reconciler: --dry-run needs --once')
+      return action(flags)
+    })
 }
 
 /** Throws InvalidArgumentError. */

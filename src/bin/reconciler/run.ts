@@ -18,7 +18,7 @@ import { RaftAccess } from '../../reconciler/raft-access.ts'
 import { hostOf } from '../../reconciler/render.ts'
 import type { Addressing } from '../../reconciler/render.ts'
 import { insiVersion } from '../insid/version.ts'
-import { stopRequested } from '../insid/signals.ts'
+import { stopRequested } from '../program.ts'
 import { Credentials } from './credentials.ts'
 import { describePass } from './describe-pass.ts'
 import type { Flags } from './flags.ts'
@@ -81,7 +81,7 @@ export async function run(flags: Flags): Promise<number> {
       raft.close()
     }
   }
-  await serve(reconciler, { metrics, log, flags, namespace: kube.namespace })
+  await serve(reconciler, metrics, log, flags, kube.namespace)
   return 0
 }
 
@@ -98,15 +98,14 @@ function hooksOf(metrics: ReconcilerMetrics, denials: Denials): KubeHooks {
   }
 }
 
-interface Serving {
-  readonly metrics: ReconcilerMetrics
-  readonly log: Log
-  readonly flags: Flags
-  readonly namespace: string
-}
-
 /** Runs until the process is asked to stop. */
-async function serve(reconciler: Reconciler, { flags, log, metrics, namespace }: Serving): Promise<void> {
+async function serve(
+  reconciler: Reconciler,
+  metrics: ReconcilerMetrics,
+  log: Log,
+  flags: Flags,
+  namespace: string,
+): Promise<void> {
   const ops = new OpsServer(reconciler, metrics)
   const address = parseAddress(flags.listen)
   if (address === undefined) throw new Error(`--listen must be host:port, not ${flags.listen}`)

@@ -2,7 +2,7 @@
 import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Environment } from '../../config/overrides.ts'
-import { configFolder } from '../context-file.ts'
+import { configFolder } from '../contexts.ts'
 import { commandIn } from './typed-command.ts'
 
 const LINES_MAX = 1_000

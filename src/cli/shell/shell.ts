@@ -1,18 +1,17 @@
 // The interactive shell: reads commands with history, completion and hints, and runs them like separate calls to insic.
+import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
 import type { Interface } from 'node:readline'
-import { isUtf8 } from 'node:buffer'
 import type { CliProcess, Terminal } from '../cli-process.ts'
+import { parseGlobalFlags } from '../command-line.ts'
 import { CommandFailure, nameOf } from '../command.ts'
 import { GROUPS } from '../commands.ts'
-import { COLOR_END } from '../console.ts'
+import { COLOR_END, COLOR_CODES } from '../console.ts'
 import type { Sink } from '../console.ts'
-import { findContext } from '../context-file.ts'
-import { parseGlobalFlags } from '../global-flags.ts'
-import { completionsOf, hintFor } from './completion.ts'
+import { findContext } from '../contexts.ts'
+import { parseExactJson } from '../exact-json.ts'
+import { completionsOf, hintFor, wordsOf } from './typed-command.ts'
 import { History } from './history.ts'
-import { highlighted } from './json-colors.ts'
-import { wordsOf } from './typed-command.ts'
 
 const LEAVING: readonly string[] = ['exit', 'quit']
 const SAVE_CURSOR = '\u001B7'
@@ -186,4 +185,32 @@ function overview(): string {
   const titleChars = Math.max(...GROUPS.map(({ title }) => title.length))
   const groups = GROUPS.map(({ title, commands }) => `${title.padEnd(titleChars)}  ${commands.map(nameOf).join(', ')}`)
   return `${groups.join('\n')}\n\nFor details and examples, type help and a command, such as help set.\n`
+}
+
+/** Larger values are printed as they are. */
+const JSON_CHARS_MAX = 100_000
+
+const JSON_TOKEN = /("(?:\\.|[^"\\])*")(\s*:)?|\b(?:true|false|null)\b|-?\d[\d.eE+-]*/gu
+
+/** An object or array, possibly after other fields on the line. */
+const JSON_LINE = /^((?:[^\n]*[\t=])?)([[{].*)\n$/su
+
+/** Colors an object or array at the end of the text, and indents it if there is nothing else. Returns any other text unchanged. */
+function highlighted(text: string, isColored: boolean): string {
+  const [, before = '', json = ''] = (text.length <= JSON_CHARS_MAX && JSON_LINE.exec(text)) || []
+  if (json === '') return text
+  let shown: string
+  try {
+    shown = JSON.stringify(parseExactJson(json), null, before === '' ? 2 : 0)
+  } catch {
+    return text
+  }
+  return `${before}${isColored ? colored(shown) : shown}\n`
+}
+
+function colored(json: string): string {
+  return json.replaceAll(JSON_TOKEN, (token, string?: string, colon?: string) => {
+    if (string === undefined) return COLOR_CODES.yellow + token + COLOR_END
+    return COLOR_CODES[colon === undefined ? 'green' : 'cyan'] + string + COLOR_END + (colon ?? '')
+  })
 }

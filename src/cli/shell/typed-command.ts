@@ -1,10 +1,13 @@
-// Splits a line of the shell into words like sh, with single quotes, double quotes and backslashes, and finds the command in it.
-import { findCommand } from '../commands.ts'
-import type { Found } from '../commands.ts'
-import { parseGlobalFlags } from '../global-flags.ts'
+// Understands what is typed into the shell: splits it into words like sh, finds the command in it, and says what could be typed next.
+import { visibleText } from '../../base/visible-text.ts'
+import { parseGlobalFlags, argumentsText, GLOBAL_FLAGS } from '../command-line.ts'
+import { findCommand, COMMANDS } from '../commands.ts'
+import type { FoundCommand } from '../commands.ts'
+import { offersFor } from '../completion.ts'
+import { flagUsage } from '../flags.ts'
 
 /** Skips the program's name and the global flags. */
-export function commandIn(line: string): Found {
+export function commandIn(line: string): FoundCommand {
   const words = wordsOf(line) ?? []
   try {
     return findCommand(parseGlobalFlags(words[0] === 'insic' ? words.slice(1) : words).rest)
@@ -17,7 +20,7 @@ const WORD = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gsu
 const PIECE = /'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)/gsu
 const PLAIN = /^[\w@%+=:,./*-]+$/u
 
-/** Undefined if a quote is not closed. */
+/** Respects single quotes, double quotes and backslashes. Undefined if a quote is not closed. */
 export function wordsOf(line: string): string[] | undefined {
   if (line.replaceAll(WORD, '').trim() !== '') return undefined
   return (line.match(WORD) ?? []).map((word) =>
@@ -30,6 +33,53 @@ export function wordsOf(line: string): string[] | undefined {
 }
 
 /** The word with quotes, if it needs any. */
-export function quoted(word: string): string {
+function quoted(word: string): string {
   return PLAIN.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
+}
+
+const KEYS_MAX = 100
+
+/** Runs a command and returns its output as JSON, or undefined if it fails. */
+type Ask = (words: readonly string[]) => Promise<unknown>
+
+/** The words that can replace the last word of `line`, and that last word. */
+export async function completionsOf(line: string, ask: Ask): Promise<[string[], string]> {
+  const last = /(?:'[^']*|"(?:\\.|[^"\\])*|(?:\\.|[^\s'"\\])*)$/su.exec(line)?.[0] ?? ''
+  const words = wordsOf(line.slice(0, line.length - last.length))
+  if (words === undefined) return [[], last]
+  const typed = last.replace(/^['"]/u, '').replaceAll(/\\(.)/gsu, '$1')
+  const offered = offersFor({ flags: GLOBAL_FLAGS, commands: COMMANDS }, [...words, typed]).split('\n')
+  const offers = offered.flatMap((offer) => offer.split('\t')[0] || [])
+  const found = commandIn(words.map(quoted).join(' '))
+  if (found.type === 'command' && found.command.args[found.rest.length]?.content === 'key') {
+    const space = found.command.path[0] === 'cache' ? ['cache'] : []
+    const keys = await keysWith(space, typed, ask)
+    // readline prints and inserts them as they are.
+    offers.push(...keys.filter((key) => !/\p{Cc}/u.test(key) && visibleText(key) === key))
+  }
+  return [offers.map((offer) => `${quoted(offer)} `), last]
+}
+
+async function keysWith(space: readonly string[], prefix: string, ask: Ask): Promise<readonly string[]> {
+  const all = prefix === '' ? '*' : prefix
+  const page = (await ask([...space, 'iterate', 'prefix', all, '0', String(KEYS_MAX)])) as Page | undefined
+  const keys = page?.keys ?? []
+  if (keys.length < KEYS_MAX) return keys
+  // readline inserts what all offers have in common, so they must include the last key.
+  const end = (await ask([...space, 'iterate', 'entries', all, '--reverse', '--limit', '1'])) as Page | undefined
+  return [...keys, ...(end?.entries?.map(({ key }) => key) ?? [])]
+}
+
+interface Page {
+  readonly keys?: readonly string[]
+  readonly entries?: readonly { readonly key: string }[]
+}
+
+/** The arguments and flags that can follow, if `line` ends with a space. */
+export function hintFor(line: string): string {
+  const found = commandIn(line)
+  if (found.type !== 'command' || !line.endsWith(' ')) return ''
+  const { args, flags = [] } = found.command
+  const missing = argumentsText({ args: args.slice(found.rest.length) })
+  return [missing, ...flags.map((flag) => `[${flagUsage(flag)}]`)].filter(Boolean).join(' ')
 }

@@ -48,7 +48,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     access: 'key',
     failure: 'Getting limits failed',
     examples: { 'insic api limits': 'your own', 'insic --root api limits insi_...': "another key's" },
-    load: async () => (await import('../insight.ts')).show,
+    load: async () => (await import('../insight.ts')).showLimits,
   },
   'api set-limits': {
     summary: 'Change the limits of a key. They take effect immediately.',
@@ -64,7 +64,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     ],
     failure: 'Setting limits failed',
     examples: { 'insic --root api set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same' },
-    load: async () => (await import('../insight.ts')).set,
+    load: async () => (await import('../insight.ts')).setLimits,
   },
   'entity restore': {
     summary: 'Restore a single entity from a backup of the cluster, without downtime.',
@@ -91,7 +91,7 @@ export const KEY_COMMANDS = commandsOf('root', {
         'to look something up, or to copy some keys back',
       'insic --root entity restore shop s3://backups/insi/': 'asks, then replaces the data of shop',
     },
-    load: async () => (await import('../entity-restore.ts')).restore,
+    load: async () => (await import('../backup.ts')).restoreEntity,
   },
 })
 

@@ -1,6 +1,7 @@
-// The commands for values and the cache, alone or several at once, and for locks. The cache has the same commands as values except `bump`.
+// The commands for an entity's data: values, the cache, transactions, locks, blobs and events. The cache has the same commands as values
+// except `bump`.
 import { commandsOf, failureText, parameter } from '../command.ts'
-import type { Command, Entry, Run } from '../command.ts'
+import type { CliCommand, CommandDefinition, Run } from '../command.ts'
 import { flag } from '../flags.ts'
 
 const KEY = parameter('<key>', 'The key: 1 byte to 32 KiB of text.', { content: 'key' })
@@ -20,7 +21,7 @@ const TARGET = flag(
 const BY_REVISION = flag('--by-revision', 'OLD is a revision instead of a value. 0 means that the key must not exist.')
 
 /** A command without the parts that are derived from its name. `insic` and `cache` are added to its examples. */
-type Definition = Pick<Command, 'summary' | 'details' | 'args' | 'flags' | 'isPatient' | 'examples'> & {
+type StoreDefinition = Pick<CliCommand, 'summary' | 'details' | 'args' | 'flags' | 'isPatient' | 'examples'> & {
   readonly failure?: string
 }
 
@@ -215,7 +216,7 @@ const VALUES = {
       'import redis://localhost user: team:': 'copies strings with these prefixes from Redis',
     },
   },
-} satisfies Readonly<Record<string, Definition>>
+} satisfies Readonly<Record<string, StoreDefinition>>
 
 const { bump: _onlyForValues, get, set, delete: remove, setnx, cas, 'iterate prefix': iterate, ...others } = VALUES
 
@@ -271,16 +272,16 @@ export const CACHE_COMMANDS = storeCommands('cache ', CACHE, async (name) =>
 /** Adds the parts that are derived from the name. `load` returns the function that runs a command. */
 function storeCommands(
   prefix: string,
-  definitions: Readonly<Record<string, Definition>>,
+  definitions: Readonly<Record<string, StoreDefinition>>,
   load: (name: string) => Promise<Run>,
-): readonly Command[] {
+): readonly CliCommand[] {
   const entries = Object.entries(definitions).map(([name, { examples, ...definition }]) => {
     const lines = Object.entries(examples).map(([line, meaning]) => [`insic ${prefix}${line}`, meaning])
-    const entry: Entry = {
+    const entry: CommandDefinition = {
       failure: failureText(`${prefix}${name.replace(/ .*/, '')}`),
       ...definition,
       flagsAround: true,
-      examples: Object.fromEntries(lines) as Command['examples'],
+      examples: Object.fromEntries(lines) as CliCommand['examples'],
       load: () => load(name),
     }
     return [`${prefix}${name}`, entry] as const
@@ -338,5 +339,121 @@ export const LOCK_COMMANDS = commandsOf('key', {
       'insic lock --wait 0s report ./report.sh': 'exits with 1 if another client has the lock',
     },
     load: async () => (await import('../lock.ts')).lock,
+  },
+})
+
+const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
+
+const blobCommand =
+  (name: 'cancel' | 'remove' | 'download' | 'iterate' | 'upload' | 'uploads') => async (): Promise<Run> =>
+    (await import('../blobs.ts'))[name]
+
+export const BLOB_COMMANDS = commandsOf('key', {
+  'blob upload': {
+    summary: 'Upload a file.',
+    details: 'If a large upload is interrupted, run the same command again within 15 minutes to continue it.',
+    args: [BLOB_KEY, parameter('<file>', 'The file to upload, or - for stdin.', { content: 'path' })],
+    flags: [flag('--overwrite', 'Replace the blob if the key exists.')],
+    flagsAround: true,
+    examples: {
+      'insic blob upload photos/1 photo.jpg': 'exits with 1 if the key already exists',
+      'insic blob upload photos/1 photo.jpg --overwrite': 'replaces it in one step',
+      'tar cz photos | insic blob upload photos.tar.gz -': 'uploads what another program writes',
+    },
+    load: blobCommand('upload'),
+  },
+  'blob uploads': {
+    summary: 'List unfinished uploads of large files.',
+    details: 'Prints the key, the ID of the upload, how many bytes have arrived, and the size of the file.',
+    args: [parameter('[prefix]', 'Only keys with this prefix.')],
+    examples: { 'insic blob uploads photos/': 'those to keys that start with photos/' },
+    load: blobCommand('uploads'),
+  },
+  'blob cancel': {
+    summary: 'Remove the unfinished uploads to a key.',
+    args: [BLOB_KEY, parameter('[upload]', 'The ID of one upload. By default, all are removed.')],
+    examples: { 'insic blob cancel photos/1': 'exits with 1 if there are none' },
+    load: blobCommand('cancel'),
+  },
+  'blob download': {
+    summary: 'Download a blob to a file.',
+    args: [
+      BLOB_KEY,
+      parameter(
+        '<out>',
+        'The file to write, or - for stdout. An existing file is replaced only once the download is complete.',
+        { content: 'path' },
+      ),
+    ],
+    failure: 'GetBlob failed',
+    examples: { 'insic blob download photos/1 copy.jpg': 'prints OK' },
+    load: blobCommand('download'),
+  },
+  'blob delete': {
+    summary: 'Delete a blob.',
+    args: [BLOB_KEY],
+    examples: { 'insic blob delete photos/1': 'exits with 1 if the key does not exist' },
+    load: blobCommand('remove'),
+  },
+  'blob iterate': {
+    summary: 'List blob keys in byte order, one per line.',
+    details: 'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\.',
+    args: [
+      parameter('<prefix>', "The prefix of the keys. Use '*' for all keys."),
+      parameter('[offset]', 'How many to skip (default 0).'),
+      parameter('[limit]', 'Maximum number of keys (default 100, up to 10000).'),
+    ],
+    examples: { 'insic blob iterate photos/': 'the first 100' },
+    load: blobCommand('iterate'),
+  },
+})
+
+const TOPIC = parameter('<topic>', 'The topic.')
+
+const SINCE = flag(
+  '--since <id>',
+  'Resume after this event ID. 0 starts with the oldest available event. By default, only new events are printed.',
+  { type: 'integer' },
+)
+
+export const EVENT_COMMANDS = commandsOf('key', {
+  publish: {
+    summary: 'Publish an event.',
+    args: [TOPIC, parameter('<data>', 'JSON. Anything else is sent as a string.', { content: 'private' })],
+    examples: {
+      [`insic publish orders '{"id":7}'`]: 'sends an object',
+      'insic publish orders hello': 'sends the string "hello"',
+    },
+    load: async () => (await import('../events.ts')).publish,
+  },
+  subscribe: {
+    summary: 'Print events as they arrive, one per line.',
+    details:
+      'Runs until you press Ctrl-C or the connection ends, and then exits with 0. The last message on stderr shows the event ID to pass to --since, and the WebSocket close code (1006 if the connection was lost). If events are no longer available, a message on stderr says which ones were missed. With -o json, each event includes its ID.',
+    args: [
+      parameter(
+        '<topic>',
+        'The topic. * matches one dot-separated word, and > at the end matches all remaining words.',
+      ),
+    ],
+    flags: [SINCE],
+    flagsAround: true,
+    failure: 'Subscription failed',
+    examples: {
+      'insic subscribe orders': 'prints "Received event on topic ..."',
+      'insic -o json subscribe orders | jq .data': 'one JSON object per line',
+      'insic subscribe orders --since 73728': 'includes everything published after that event',
+    },
+    load: async () => (await import('../events.ts')).subscribe,
+  },
+  purge: {
+    summary: "Close your key's subscriptions on one node.",
+    examples: { 'insic --target node1 purge': 'only the subscriptions on node1' },
+    load: async () => (await import('../events.ts')).purge,
+  },
+  shake: {
+    summary: "Close your key's subscriptions on all nodes and reset their count.",
+    examples: { 'insic shake': 'prints how many there were' },
+    load: async () => (await import('../events.ts')).shake,
   },
 })

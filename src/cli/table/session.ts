@@ -3,7 +3,7 @@ import { SHELLS } from '../completion.ts'
 import { commandsOf, parameter } from '../command.ts'
 import { flag } from '../flags.ts'
 
-export const SESSION_COMMANDS = commandsOf('nothing', {
+export const INSIC_COMMANDS = commandsOf('nothing', {
   ping: {
     summary: 'Check your API key and show which node answers.',
     access: 'key',
@@ -56,7 +56,7 @@ export const CONTEXT_COMMANDS = commandsOf('nothing', {
       'insic context add production https://insi.example.org': 'asks for the API key',
       'insic context add local localhost:8080 < key.txt': 'for scripts',
     },
-    load: async () => (await import('../contexts.ts')).add,
+    load: async () => (await import('../contexts.ts')).addContext,
   },
   'context use': {
     summary: 'Select the context that insic uses by default.',
@@ -64,19 +64,19 @@ export const CONTEXT_COMMANDS = commandsOf('nothing', {
     failure: FAILURE,
     details: 'To use another one for a single command, put --context before that command.',
     examples: { 'insic context use production': 'from now on' },
-    load: async () => (await import('../contexts.ts')).use,
+    load: async () => (await import('../contexts.ts')).useContext,
   },
   'context list': {
     summary: 'List the contexts. An asterisk marks the current one.',
     failure: FAILURE,
     examples: { 'insic context list': 'shows names and addresses, but no keys' },
-    load: async () => (await import('../contexts.ts')).list,
+    load: async () => (await import('../contexts.ts')).listContexts,
   },
   'context remove': {
     summary: 'Remove a context and its API key from this machine.',
     args: [NAME],
     failure: FAILURE,
     examples: { 'insic context remove production': 'the key itself stays valid' },
-    load: async () => (await import('../contexts.ts')).remove,
+    load: async () => (await import('../contexts.ts')).removeContext,
   },
 })

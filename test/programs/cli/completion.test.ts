@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { OFFERS_COMMAND, SHELLS, completionScript } from '../../../src/cli/completion.ts'
 import { wordsAfter } from '../../../src/cli/commands.ts'
-import { completionsOf } from '../../../src/cli/shell/completion.ts'
+import { completionsOf } from '../../../src/cli/shell/typed-command.ts'
 import { run } from '../../unit/cli/run.ts'
 import { INSIC } from '../../support/programs.ts'
 

@@ -1,5 +1,5 @@
 // All commands: what they send, what they print as text and as JSON, and their exit codes.
-import { OBSERVING_COMMANDS } from '../../../src/cli/table/observing.ts'
+import { OBSERVING_COMMANDS } from '../../../src/cli/table/cluster.ts'
 import { COMMANDS } from '../../../src/cli/commands.ts'
 import { nameOf } from '../../../src/cli/command.ts'
 import { ScriptedServer, apiError, empty, json } from '../client/scripted-server.ts'

@@ -1,7 +1,7 @@
 // Text is decoded correctly wherever the chunks of a file end.
 import { buffer } from 'node:stream/consumers'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
-import { utf8Of } from '../../../src/cli/text-decoding.ts'
+import { utf8Of } from '../../../src/cli/file-input.ts'
 
 const TEXT = '{"key":"ü😀"}\r\n'
 

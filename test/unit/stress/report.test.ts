@@ -1,8 +1,8 @@
 // What people see of a run: the live screen fits on a terminal, and the summary explains a violation.
 import { systemClock } from '../../../src/base/clock.ts'
-import { KINDS } from '../../../src/stress/measurements.ts'
+import { OPERATION_KINDS } from '../../../src/stress/measurements.ts'
 import { violation } from '../../../src/stress/operation.ts'
-import { jsonOf, screenOf, summaryOf, Screen, textOf } from '../../../src/stress/report.ts'
+import { jsonOf, screenOf, summaryOf, Screen, printable } from '../../../src/stress/report.ts'
 import { StressRun } from '../../../src/stress/run.ts'
 import type { RunOptions } from '../../../src/stress/run.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
@@ -25,11 +25,11 @@ function newRun(target: RunOptions['target'] = null): StressRun {
 
 test('the live screen fits into 80 columns and 24 rows', () => {
   const run = newRun()
-  for (const kind of [...KINDS, 'deliver'] as const) run.measurements.record(kind, 123_456)
+  for (const kind of [...OPERATION_KINDS, 'deliver'] as const) run.measurements.record(kind, 123_456)
   run.measurements.failed('OUTCOME_UNKNOWN')
-  for (let count = 0; count < 123_456; count++) run.verdict.checked('writes')
+  for (let count = 0; count < 123_456; count++) run.scorecard.checked('writes')
   for (let second = 0; second < 100; second++) run.measurements.tick()
-  const lines = screenOf(run).map((line) => textOf(line, false))
+  const lines = screenOf(run).map((line) => printable(line, false))
   expect(lines.length).toBeLessThan(24)
   expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(80)
   expect(lines).toContainEqual(expect.stringMatching(/^✔ No acknowledged write is lost {3}123k [·✔]/))
@@ -39,9 +39,9 @@ test('the summary shows the operations that prove a violation', () => {
   const run = newRun()
   const write = { id: 7, name: 'set tenant-1/key-2', startedMs: 0, endedMs: 5, node: 'node1', outcome: 'revision 9' }
   const read = { id: 8, name: 'get tenant-1/key-2', startedMs: 10, endedMs: null, node: null, outcome: 'no response' }
-  run.verdict.checked('reads', violation('reads', 'It is stale', read, write))
+  run.scorecard.checked('reads', violation('reads', 'It is stale', read, write))
   const text = summaryOf(run)
-    .map((line) => textOf(line, false))
+    .map((line) => printable(line, false))
     .join('\n')
   expect(text).toContain(`✘ Reads are linearizable: It is stale
     00:00:00.000 +5 ms     node1  #7 set tenant-1/key-2: revision 9

@@ -10,32 +10,31 @@ import { HttpClient } from '../client/http.ts'
 import { NodeTransport } from '../client/node-transport.ts'
 import { RETRY_DEFAULT } from '../client/options.ts'
 import type { EndpointOptions } from '../client/options.ts'
+import { RedisClient, RedisReplyError } from '../client/redis-client.ts'
 import type { Reply } from '../client/redis-client.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
-import type { Kind, Measurements } from './measurements.ts'
+import type { OperationKind, Measurements } from './measurements.ts'
 import { violation } from './operation.ts'
-import type { Operation, Verdict } from './operation.ts'
-import { askRedis } from './redis-call.ts'
-import type { RedisCall } from './redis-call.ts'
+import type { Operation, Scorecard } from './operation.ts'
 
 /** The cluster under test. */
-export interface Target {
+export interface TestedCluster {
   /** `name` appears in reports. Default: the host and port. `redisUrl` is absent if the Redis protocol is not tested. */
   readonly endpoints: readonly (EndpointOptions & { readonly name?: string; readonly redisUrl?: string })[]
   readonly rootKey: string
   readonly skipVerify: boolean
 }
 
-interface CallerParts extends Target {
+interface SenderParts extends TestedCluster {
   readonly clock: Clock
   readonly random: Random
   readonly measurements: Measurements
-  readonly verdict: Verdict
+  readonly scorecard: Scorecard
 }
 
 /** The kind of a request, and when it was due in monotonic time. */
 export interface Due {
-  readonly kind: Kind
+  readonly kind: OperationKind
   readonly dueMs: number
 }
 
@@ -73,19 +72,19 @@ const UNAVAILABLE: readonly string[] = ['UNREACHABLE', 'TIMED_OUT', 'CONNECTION_
 /** The client library does not retry these, but the cluster accepts the same request again once its disks have space. */
 const FULL = 'DISK_FULL'
 
-export class Caller {
+export class Sender {
   readonly clock: Clock
-  readonly verdict: Verdict
+  readonly scorecard: Scorecard
   readonly measurements: Measurements
-  readonly #parts: CallerParts
+  readonly #parts: SenderParts
   readonly #transport: NodeTransport
   readonly #redisUrls: readonly string[]
   readonly #closing = new AbortController()
   #nextId = 1
 
-  constructor(parts: CallerParts) {
+  constructor(parts: SenderParts) {
     this.clock = parts.clock
-    this.verdict = parts.verdict
+    this.scorecard = parts.scorecard
     this.measurements = parts.measurements
     this.#parts = parts
     this.#transport = new NodeTransport({ clock: parts.clock, skipVerify: parts.skipVerify })
@@ -129,7 +128,7 @@ export class Caller {
       const [value, url] = await send()
       operation.node = this.#nameOf(url)
       operation.outcome = describe(value)
-      this.verdict.checked('answers')
+      this.scorecard.checked('answers')
       return { type: 'ok', value }
     } catch (error) {
       const outcome = this.#failed(error, expected, operation)
@@ -168,7 +167,7 @@ export class Caller {
     const isGateway = code === 'UNEXPECTED_ANSWER' && (facts.status ?? 0) >= 500
     if (isDocumented || isGateway || UNAVAILABLE.includes(code) || code === FULL) return { type: 'rejected', code }
     operation.outcome = `${code}: ${error.message}`
-    this.verdict.broken(violation('answers', `A valid request failed with ${code}`, operation))
+    this.scorecard.broken(violation('answers', `A valid request failed with ${code}`, operation))
     return { type: 'unknown', code }
   }
 
@@ -179,4 +178,53 @@ export class Caller {
     )
     return endpoint?.name ?? host
   }
+}
+
+interface RedisCall {
+  /** Of the listener, such as `redis://127.0.0.1:6379`. */
+  readonly url: string
+  readonly apiKey: string
+  readonly space: 'values' | 'cache'
+  readonly command: readonly string[]
+  /** Sends the command between MULTI and EXEC. */
+  readonly isTransaction: boolean
+  readonly signal: AbortSignal
+  readonly skipVerify: boolean
+}
+
+/** Beginnings of error replies, and their codes. The entities under load have no quotas, so only a full disk rejects their writes. */
+const MEANINGS = [
+  ['TRYAGAIN', 'NO_LEADER'],
+  ['OOM', 'DISK_FULL'],
+  ['ERR The outcome is unknown', 'OUTCOME_UNKNOWN'],
+] as const
+
+/**
+ * Uses a new connection, so that a command to a node that is down certainly had no effect. Failures become errors of the client library, so
+ * that both protocols are judged by the same rules.
+ */
+async function askRedis(call: RedisCall): Promise<Reply> {
+  const { apiKey, command, isTransaction, signal, skipVerify, space, url } = call
+  let client: RedisClient | undefined
+  try {
+    client = await RedisClient.connect(`${url}/${space === 'values' ? 0 : 1}`, apiKey, signal, { skipVerify })
+    const replies = await client.ask(isTransaction ? [['MULTI'], command, ['EXEC']] : [command])
+    const reply = replies.at(-1) ?? null
+    return isTransaction ? ((reply as readonly Reply[])[0] ?? null) : reply
+  } catch (error) {
+    throw failureOf(error as Error, call, client !== undefined)
+  } finally {
+    client?.close()
+  }
+}
+
+function failureOf({ cause, message }: Error, { command, url }: RedisCall, isSent: boolean): ClientError {
+  const fail = (code: ConstructorParameters<typeof ClientError>[0]): ClientError =>
+    new ClientError(code, message, { url })
+  if (!(cause instanceof RedisReplyError)) {
+    if (!isSent) return fail('UNREACHABLE')
+    return fail(command[0] === 'GET' ? 'CONNECTION_LOST' : 'OUTCOME_UNKNOWN')
+  }
+  const meaning = MEANINGS.find(([beginning]) => cause.message.startsWith(beginning))
+  return fail(meaning?.[1] ?? 'UNEXPECTED_ANSWER')
 }

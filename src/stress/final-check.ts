@@ -2,8 +2,8 @@
 import { delay } from '../base/clock.ts'
 import { violation } from './operation.ts'
 import type { Operation } from './operation.ts'
-import { STORE_NAMES } from './tenant-context.ts'
-import type { StoreName } from './tenant-context.ts'
+import { STORE_NAMES } from './entities.ts'
+import type { StoreName } from './entities.ts'
 import type { Tenant } from './tenant.ts'
 
 const PAGE_ENTRIES = 1_000
@@ -14,10 +14,10 @@ const EVENTS_WAIT_MS = 20_000
 const EVENTS_POLL_MS = 50
 
 /** Returns false if the cluster did not respond. */
-export async function audit(tenant: Tenant): Promise<boolean> {
-  const { apiKey, caller, name } = tenant.context
-  const endMs = caller.clock.monotonicMs() + EVENTS_WAIT_MS
-  while (!tenant.topic.isComplete && caller.clock.monotonicMs() < endMs) await delay(caller.clock, EVENTS_POLL_MS)
+export async function finalCheck(tenant: Tenant): Promise<boolean> {
+  const { apiKey, sender, name } = tenant.context
+  const endMs = sender.clock.monotonicMs() + EVENTS_WAIT_MS
+  while (!tenant.topic.isComplete && sender.clock.monotonicMs() < endMs) await delay(sender.clock, EVENTS_POLL_MS)
   tenant.topic.finish()
   for (let attempt = 1; ; attempt++) {
     const operations: Operation[] = []
@@ -27,12 +27,12 @@ export async function audit(tenant: Tenant): Promise<boolean> {
       if (entries === null) return false
       for (const [key, value] of entries) stored[space] += Buffer.byteLength(key) + Buffer.byteLength(value)
     }
-    const fileBytes = await tenant.files.audit()
+    const fileBytes = await tenant.files.checkAll()
     if (fileBytes === null) return false
     stored.values += fileBytes
-    const operation = caller.operation(`usage of ${name}`)
+    const operation = sender.operation(`usage of ${name}`)
     operations.push(operation)
-    const outcome = await caller.call({
+    const outcome = await sender.call({
       apiKey,
       operation,
       send: async ({ limits }) => (await limits.own()).usage,
@@ -43,10 +43,10 @@ export async function audit(tenant: Tenant): Promise<boolean> {
     const isExact = outcome.value.diskBytes === stored.values && outcome.value.memoryBytes === stored.cache
     if (isExact || attempt === ATTEMPTS_MAX) {
       const message = `The usage is wrong. The actual size is ${stored.values} bytes of values and files, and ${stored.cache} bytes in the cache`
-      caller.verdict.checked('quotas', isExact ? null : violation('quotas', message, ...operations))
+      sender.scorecard.checked('quotas', isExact ? null : violation('quotas', message, ...operations))
       return true
     }
-    await delay(caller.clock, ATTEMPT_PAUSE_MS)
+    await delay(sender.clock, ATTEMPT_PAUSE_MS)
   }
 }
 
@@ -56,8 +56,8 @@ async function listed(
   space: StoreName,
   operations: Operation[],
 ): Promise<ReadonlyMap<string, string> | null> {
-  const { apiKey, caller, name } = tenant.context
-  const operation = caller.operation(`list ${space} of ${name}`)
+  const { apiKey, sender, name } = tenant.context
+  const operation = sender.operation(`list ${space} of ${name}`)
   operations.push(operation)
   const reads = [...tenant.keys[space]].map(([key, history]) => ({
     key,
@@ -66,7 +66,7 @@ async function listed(
   }))
   const counters = space === 'cache' ? [] : [...tenant.counters]
   const sums = counters.map(([key, history]) => ({ key, history, call: history.begin(operation, 0) }))
-  const outcome = await caller.call({
+  const outcome = await sender.call({
     apiKey,
     operation,
     send: async ({ [space]: store }) => {

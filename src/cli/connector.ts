@@ -8,10 +8,10 @@ import { isLoopbackHost } from '../base/address.ts'
 import { CONFIG_PATH_DEFAULT, findConfig, expandHome } from '../config/file-path.ts'
 import type { Environment } from '../config/overrides.ts'
 import { apiKeyIn, secretOf } from '../config/secret-text.ts'
-import type { ClusterFile } from './cluster-file.ts'
+import type { ConfiguredCluster } from './cluster-file.ts'
 import { CommandFailure, StartFailure } from './command.ts'
 import type { Access } from './command.ts'
-import type { GlobalOptions } from './global-flags.ts'
+import type { GlobalOptions } from './command-line.ts'
 
 const CONFIG_CLIENT_FAILED = 'Failed to initialize API client from config'
 const DIRECT_CLIENT_FAILED = 'Failed to initialize API client without config'
@@ -27,8 +27,8 @@ const PATIENT_RETRY = { roundsMax: 1_000, backoffMinMs: 100, backoffMaxMs: 2_000
 /** The server forgets idempotency keys after two minutes. */
 const PATIENT_TIMEOUT_MS = 100_000
 
-interface ConnectionOptions {
-  /** See Command. */
+interface ConnectorOptions {
+  /** See CliCommand. */
   readonly isPatient: boolean
   /** The address and API key come from a context. The key can be the root key. */
   readonly hasContext: boolean
@@ -37,14 +37,14 @@ interface ConnectionOptions {
 }
 
 /** Where to connect, without the API key. */
-export class Connection {
+export class Connector {
   readonly #globals: GlobalOptions
   readonly #environment: Environment
-  readonly #options: ConnectionOptions
-  #file: ClusterFile | undefined
+  readonly #options: ConnectorOptions
+  #file: ConfiguredCluster | undefined
 
   /** Throws CommandFailure when the flags contradict each other. */
-  constructor(globals: GlobalOptions, environment: Environment, options: ConnectionOptions) {
+  constructor(globals: GlobalOptions, environment: Environment, options: ConnectorOptions) {
     this.#options = options
     this.#globals = globals
     this.#environment = environment
@@ -227,7 +227,7 @@ export class Connection {
   }
 
   // Loaded only in config mode: reading YAML takes about half as long as a request.
-  async #clusterFile(): Promise<ClusterFile> {
+  async #clusterFile(): Promise<ConfiguredCluster> {
     if (this.#file === undefined) {
       const { readClusterFile } = await import('./cluster-file.ts')
       this.#file = await readClusterFile(expandHome(this.#globals.configPath ?? findConfig()), this.#environment)
@@ -242,7 +242,7 @@ function withoutLocalProxy(environment: Environment): Environment {
   return { ...environment, no_proxy: [others, LOOPBACK_HOSTS].flat().join(',') }
 }
 
-async function configuredTransport({ certificatePaths, skipVerify }: ClusterFile): Promise<Transport> {
+async function configuredTransport({ certificatePaths, skipVerify }: ConfiguredCluster): Promise<Transport> {
   const ca = skipVerify ? undefined : await trustedCertificates(certificatePaths)
   return new NodeTransport({ clock: systemClock, skipVerify, ca })
 }

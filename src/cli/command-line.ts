@@ -1,11 +1,56 @@
-// Parses what follows a command's name: its arguments, its flags, `-o` and `--help`.
+// Parses the command line of insic: the global flags before a command's name, and its arguments, flags, `-o` and `--help` after it.
+import { CONFIG_PATH_DEFAULT } from '../config/file-path.ts'
 import { nearestName } from '../config/spelling.ts'
-import type { Argument, Command } from './command.ts'
-import type { Format } from './console.ts'
+import { CONSISTENCY_MODES } from '../contract/route.ts'
 import { UsageFailure, nameOf } from './command.ts'
-import { combined, defaultsOf, parseFlags, parseInterleaved } from './flags.ts'
+import type { Argument, CliCommand } from './command.ts'
+import type { Format } from './console.ts'
+import { combined, defaultsOf, parseFlags, parseInterleaved, flag } from './flags.ts'
 import type { FlagSpec, FlagValues, ParsedFlags } from './flags.ts'
-import { GLOBAL_FLAGS, OUTPUT_FLAG } from './global-flags.ts'
+
+const FORMATS: readonly string[] = ['table', 'json'] satisfies Format[]
+
+/** The only global flag that is also accepted after the command. */
+const OUTPUT_FLAG = flag(`-o <${FORMATS.join('|')}>`, 'Output format.', {
+  choices: FORMATS,
+  defaultText: 'table',
+})
+
+export const GLOBAL_FLAGS: readonly FlagSpec[] = [
+  flag('--config <path>', 'The configuration file of the cluster (config mode).', { defaultText: CONFIG_PATH_DEFAULT }),
+  flag('--context <name>', 'Use this context instead of the current one. See insic context add.'),
+  flag('--target <node>', 'Connect only to this node. By default, the default leader is tried first, then the others.'),
+  flag('--root', 'Use the root key, derived from the instance secret.'),
+  flag('--public <address>', 'Public address of a node (direct mode).'),
+  flag('--private <address>', 'Private address of a node (direct mode).'),
+  flag(`--consistency <${CONSISTENCY_MODES.join('|')}>`, 'Consistency of reads. With local, they may be stale.', {
+    choices: CONSISTENCY_MODES,
+    defaultText: CONSISTENCY_MODES[0],
+  }),
+  flag('--explain', 'Print to stderr how long each phase of a request took.'),
+  OUTPUT_FLAG,
+]
+
+export type GlobalOptions = ReturnType<typeof parseGlobalFlags>['options']
+
+/** Splits `words` into global flags and the command. Throws FlagFailure. */
+export function parseGlobalFlags(words: readonly string[]) {
+  const { values, rest, isHelp } = parseFlags(GLOBAL_FLAGS, words)
+  const text = (name: string): string => String(values[name] ?? '')
+  const format: Format = values.o === 'json' ? 'json' : 'table'
+  const options = {
+    configPath: values.config === undefined ? undefined : text('config'),
+    contextName: text('context'),
+    target: text('target'),
+    isRoot: values.root === true,
+    publicAddress: text('public'),
+    privateAddress: text('private'),
+    consistency: CONSISTENCY_MODES.find((mode) => mode === values.consistency),
+    format,
+    isExplained: values.explain === true,
+  }
+  return { options, rest, isHelp }
+}
 
 export interface CommandWords {
   readonly args: readonly string[]
@@ -23,7 +68,7 @@ export const HELP_WORDS: readonly string[] = ['-h', '-help', '--help']
  * required argument. In between, every word is an argument, so any text can be a key or a value. `--` ends the flags.
  * Throws FlagFailure if a flag is invalid.
  */
-export function parseCommandWords(command: Command, words: readonly string[]): CommandWords {
+export function parseCommandWords(command: CliCommand, words: readonly string[]): CommandWords {
   if (command.flags !== undefined && command.flagsAround === undefined) return parseFlagged(command, words)
   const specs = [...(command.flags ?? []), OUTPUT_FLAG]
   const args: string[] = []
@@ -53,7 +98,7 @@ export function parseCommandWords(command: Command, words: readonly string[]): C
   return { args, ...splitOutput({ ...defaults, ...values }), isHelp: false }
 }
 
-function parseFlagged(command: Command, words: readonly string[]): CommandWords {
+function parseFlagged(command: CliCommand, words: readonly string[]): CommandWords {
   const { values, rest, isHelp } = parseInterleaved([...(command.flags ?? []), OUTPUT_FLAG], words)
   return { args: rest, ...splitOutput({ ...defaultsOf(command.flags ?? []), ...values }), isHelp }
 }
@@ -76,14 +121,14 @@ function splitOutput({ o: output, ...flags }: FlagValues): Pick<CommandWords, 'f
 }
 
 /** The arguments that are not replaced by a flag. */
-const expectedArguments = (command: Command, flags: FlagValues): readonly Argument[] =>
+const expectedArguments = (command: CliCommand, flags: FlagValues): readonly Argument[] =>
   command.args.filter(({ orFlag }) => orFlag === undefined || flags[orFlag] === undefined)
 
-const requiredCount = (command: Command, flags: FlagValues): number =>
+const requiredCount = (command: CliCommand, flags: FlagValues): number =>
   expectedArguments(command, flags).filter(({ usage }) => usage.startsWith('<')).length
 
 /** Throws UsageFailure if the number of arguments is wrong. */
-export function requireCount(command: Command, { args, flags }: CommandWords): void {
+export function requireCount(command: CliCommand, { args, flags }: CommandWords): void {
   const isRepeated = command.args.some(({ usage }) => usage.endsWith('...]'))
   const countMax = isRepeated ? Infinity : expectedArguments(command, flags).length
   if (args.length >= requiredCount(command, flags) && args.length <= countMax) return
@@ -95,7 +140,7 @@ export function requireCount(command: Command, { args, flags }: CommandWords): v
 }
 
 /** What is wrong with the first word that looks like a flag but was taken for an argument. */
-function hintFor(command: Command, args: readonly string[]): string | undefined {
+function hintFor(command: CliCommand, args: readonly string[]): string | undefined {
   const name = nameOf(command)
   const isGlobal = (word: string): boolean =>
     GLOBAL_FLAGS.some((flag) => word === `-${flag.name}` || word === `--${flag.name}`)
@@ -111,4 +156,4 @@ function hintFor(command: Command, args: readonly string[]): string | undefined 
 }
 
 /** `<key> [offset] [limit]`. */
-export const argumentsText = ({ args }: Pick<Command, 'args'>): string => args.map(({ usage }) => usage).join(' ')
+export const argumentsText = ({ args }: Pick<CliCommand, 'args'>): string => args.map(({ usage }) => usage).join(' ')
