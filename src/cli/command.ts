@@ -243,9 +243,3 @@ function parseInteger(name: string, text: string | undefined): number | undefine
   const reason = Number.isNaN(value) ? 'not an integer' : 'value out of range'
   throw invalidArgument(`Invalid ${name} '${text}': ${reason}`)
 }
-
-export function parseRevision(text: string): number {
-  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
-  if (Number.isSafeInteger(value)) return value
-  throw invalidArgument(`Invalid revision '${text}': not a whole number`)
-}

@@ -41,7 +41,7 @@ export const COMMANDS: readonly CliCommand[] = GROUPS.flatMap((group) => group.c
 /** What the user typed: a command with the words after its name, a group of commands, or something unknown. */
 export type FoundCommand =
   | { readonly type: 'command'; readonly command: CliCommand; readonly rest: readonly string[] }
-  | { readonly type: 'group'; readonly path: readonly string[]; readonly rest: readonly string[] }
+  | { readonly type: 'group'; readonly path: readonly string[] }
   | { readonly type: 'unknown' }
 
 /** Finds the command at the start of `words`. */
@@ -53,7 +53,7 @@ export function findCommand(words: readonly string[]): FoundCommand {
     depth++
   }
   if (depth === 0) return { type: 'unknown' }
-  return { type: 'group', path: words.slice(0, depth), rest: words.slice(depth) }
+  return { type: 'group', path: words.slice(0, depth) }
 }
 
 /** The words that can follow `path` in command names. */

@@ -19,7 +19,6 @@ import { row, tableLines } from './columns.ts'
 import {
   durationFlag,
   parseDuration,
-  parseRevision,
   textFlag,
   CommandFailure,
   argument,
@@ -184,6 +183,12 @@ async function bump(context: CommandContext): Promise<void> {
   // Scripts expect OK.
   const line = context.console.isTerminal ? String(sum) : OK_LINE
   context.result([line], { key, value: String(sum) })
+}
+
+function parseRevision(text: string): number {
+  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(value)) return value
+  throw invalidArgument(`Invalid revision '${text}': not a whole number`)
 }
 
 function parseIncrement(text: string): bigint {

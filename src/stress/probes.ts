@@ -11,8 +11,8 @@ const QUOTA_VALUE_BYTES_MAX = 4_000
 const QUOTA_PAUSE_MS = 3_000
 
 const RATE_LIMIT = 10
-/** Each caller sends a request every `RATE_PAUSE_MS`. Together, they send four times the limit. */
-const RATE_CALLERS = 2
+/** Each loop sends a request every `RATE_PAUSE_MS`. Together, they send four times the limit. */
+const RATE_LOOPS = 2
 const RATE_PAUSE_MS = 50
 /** While the leader is slow or changing, all nodes together may allow twice as much. See "Rate limits" in docs/ARCHITECTURE.md. */
 const RATE_TOLERANCE = 2
@@ -68,7 +68,7 @@ export async function probeRates(context: RunContext, signal: AbortSignal): Prom
   const { sender } = context
   const { clock, scorecard } = sender
   const limit = RATE_TOLERANCE * RATE_LIMIT
-  const excess = new RateExcess(limit, limit + RATE_CALLERS - 1)
+  const excess = new RateExcess(limit, limit + RATE_LOOPS - 1)
   let isBroken = false
   const flood = async (): Promise<void> => {
     while (!signal.aborted) {
@@ -90,5 +90,5 @@ export async function probeRates(context: RunContext, signal: AbortSignal): Prom
       await delay(clock, RATE_PAUSE_MS, signal).catch(() => {})
     }
   }
-  await Promise.all(Array.from({ length: RATE_CALLERS }, flood))
+  await Promise.all(Array.from({ length: RATE_LOOPS }, flood))
 }

@@ -1,4 +1,4 @@
-// The output of a run: the live screen, a line for logs, and the summary. Lines contain colors, which printable() removes if necessary.
+// The output of a run: the live screen, a line for logs, and the summary. Lines contain colors, which shownLine() removes if necessary.
 import { styleText, stripVTControlCharacters } from 'node:util'
 import type { LatencyRow } from './measurements.ts'
 import { PROMISES } from './operation.ts'
@@ -250,7 +250,7 @@ export class Screen {
   /** Cuts off lines that do not fit. Otherwise, the terminal would wrap or scroll, and the next drawing would be in the wrong place. */
   draw(lines: readonly string[]): void {
     const shown = lines.slice(0, (this.#terminal.rows ?? ROWS_DEFAULT) - 1)
-    const text = shown.map((line) => `${printable(line, this.#isColored)}${CLEAR_LINE_REST}\n`)
+    const text = shown.map((line) => `${shownLine(line, this.#isColored)}${CLEAR_LINE_REST}\n`)
     this.#terminal.write(this.#start() + WRAP_OFF + text.join('') + CLEAR_BELOW + WRAP_ON)
     this.#height = shown.length
   }
@@ -267,6 +267,6 @@ export class Screen {
 }
 
 /** Removes the colors unless `isColored`. */
-export function printable(line: string, isColored: boolean): string {
+export function shownLine(line: string, isColored: boolean): string {
   return (isColored ? line : stripVTControlCharacters(line)).trimEnd()
 }

@@ -8,7 +8,7 @@ import type { Random } from '../base/random.ts'
 import { RealTimeOrder } from '../check/real-time-order.ts'
 import { ClientError } from '../client/errors.ts'
 import type { ClusterStatus } from '../contract/cluster-view.ts'
-import { finalCheck } from './final-check.ts'
+import { Tenant } from './tenant.ts'
 import { Sender } from './sender.ts'
 import type { TestedCluster } from './sender.ts'
 import { Chaos } from './chaos.ts'
@@ -21,7 +21,6 @@ import { violation, Scorecard } from './operation.ts'
 import type { Operation } from './operation.ts'
 import { probeQuotas, probeRates } from './probes.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
-import { Tenant } from './tenant.ts'
 
 export interface RunOptions {
   /** Null: start a temporary cluster with `clusterSize` nodes. */
@@ -191,7 +190,7 @@ export class StressRun {
       this.phase = 'checking'
       if (!(await this.#isHealthy(context.sender, leaving)) && !leaving.aborted) this.#notRecovered()
       const check = async (tenant: Tenant): Promise<void> => {
-        if (leaving.aborted || (await finalCheck(tenant)) || leaving.aborted) return
+        if (leaving.aborted || (await tenant.finalCheck()) || leaving.aborted) return
         this.scorecard.broken(violation('recovery', `The final check of ${tenant.context.name} got no response`))
       }
       await Readable.from(tenants).forEach(check, A_FEW_AT_A_TIME)

@@ -1,15 +1,17 @@
 // An entity under load: runs operations on its keys and events, and passes each response to the checkers.
+import { delay } from '../base/clock.ts'
 import type { AdminClient } from '../client/admin-client.ts'
 import type { Reply } from '../client/redis-client.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { CounterHistory } from './counter-history.ts'
+import { STORE_NAMES } from './entities.ts'
+import type { StoreName, TenantContext } from './entities.ts'
 import { Files } from './files.ts'
 import { KeyHistory } from './key-history.ts'
 import type { ReadResult, KeyCall } from './key-history.ts'
-import type { Due } from './sender.ts'
 import { violation } from './operation.ts'
 import type { Operation, PromiseName, Violation } from './operation.ts'
-import type { StoreName, TenantContext } from './entities.ts'
+import type { Due } from './sender.ts'
 import { Topic } from './topic.ts'
 
 const INCREMENT_MAX = 9
@@ -17,6 +19,14 @@ const INCREMENT_MAX = 9
 const REDIS_SHARE = 4
 /** Longer than any run. Otherwise, the cluster's default TTL applies, which may be short. */
 const CACHE_TTL_MS = 30 * 24 * 3_600_000
+
+// For the final check.
+const PAGE_ENTRIES = 1_000
+/** A write with an unknown outcome can still be applied while the usage is compared. */
+const ATTEMPTS_MAX = 5
+const ATTEMPT_PAUSE_MS = 1_000
+const EVENTS_WAIT_MS = 20_000
+const EVENTS_POLL_MS = 50
 
 /** How an operation is sent. */
 interface SendOptions {
@@ -43,16 +53,16 @@ function redisWriteOf(kind: 'set' | 'delete' | 'cas', known: string | null | und
 export class Tenant {
   readonly context: TenantContext
   readonly topic: Topic
-  readonly files: Files
-  readonly keys: Readonly<Record<StoreName, Map<string, KeyHistory>>> = { values: new Map(), cache: new Map() }
-  readonly counters = new Map<string, CounterHistory>()
+  readonly #files: Files
+  readonly #keys: Readonly<Record<StoreName, Map<string, KeyHistory>>> = { values: new Map(), cache: new Map() }
+  readonly #counters = new Map<string, CounterHistory>()
   /** Histories with a violation are no longer checked, because further violations would only be consequences. */
   readonly #broken = new Set<KeyHistory | CounterHistory>()
 
   constructor(context: TenantContext) {
     this.context = context
     this.topic = new Topic(context)
-    this.files = new Files(context)
+    this.#files = new Files(context)
   }
 
   async run(keyNumber: number, due: Due): Promise<void> {
@@ -73,25 +83,113 @@ export class Tenant {
       case 'publish':
         return this.topic.publish(due)
       case 'upload':
-        return this.files.upload(due)
+        return this.#files.upload(due)
       case 'download':
-        return this.files.download(due)
+        return this.#files.download(due)
     }
   }
 
+  /**
+   * Call this after the load has ended. Reads everything back, and compares the usage with what is stored. Returns false if the cluster did
+   * not respond.
+   */
+  async finalCheck(): Promise<boolean> {
+    const { apiKey, sender, name } = this.context
+    const endMs = sender.clock.monotonicMs() + EVENTS_WAIT_MS
+    while (!this.topic.isComplete && sender.clock.monotonicMs() < endMs) await delay(sender.clock, EVENTS_POLL_MS)
+    this.topic.finish()
+    for (let attempt = 1; ; attempt++) {
+      const operations: Operation[] = []
+      const stored = { values: 0, cache: 0 }
+      for (const space of STORE_NAMES) {
+        const entries = await this.#listed(space, operations)
+        if (entries === null) return false
+        for (const [key, value] of entries) stored[space] += Buffer.byteLength(key) + Buffer.byteLength(value)
+      }
+      const fileBytes = await this.#files.checkAll()
+      if (fileBytes === null) return false
+      stored.values += fileBytes
+      const operation = sender.operation(`usage of ${name}`)
+      operations.push(operation)
+      const outcome = await sender.call({
+        apiKey,
+        operation,
+        send: async ({ limits }) => (await limits.own()).usage,
+        describe: ({ diskBytes, memoryBytes }) =>
+          `${diskBytes} bytes of values and files, ${memoryBytes} bytes in the cache`,
+      })
+      if (outcome.type !== 'ok') return false
+      const isExact = outcome.value.diskBytes === stored.values && outcome.value.memoryBytes === stored.cache
+      if (isExact || attempt === ATTEMPTS_MAX) {
+        const message = `The usage is wrong. The actual size is ${stored.values} bytes of values and files, and ${stored.cache} bytes in the cache`
+        sender.scorecard.checked('quotas', isExact ? null : violation('quotas', message, ...operations))
+        return true
+      }
+      await delay(sender.clock, ATTEMPT_PAUSE_MS)
+    }
+  }
+
+  /** Lists all entries of a space and checks them against the histories. Null if the cluster did not respond. */
+  async #listed(space: StoreName, operations: Operation[]): Promise<ReadonlyMap<string, string> | null> {
+    const { apiKey, sender, name } = this.context
+    const operation = sender.operation(`list ${space} of ${name}`)
+    operations.push(operation)
+    const reads = [...this.#keys[space]].map(([key, history]) => ({
+      key,
+      history,
+      call: history.begin(operation, 'read'),
+    }))
+    const counters = space === 'cache' ? [] : [...this.#counters]
+    const sums = counters.map(([key, history]) => ({ key, history, call: history.begin(operation, 0) }))
+    const outcome = await sender.call({
+      apiKey,
+      operation,
+      send: async ({ [space]: store }) => {
+        const found = new Map<string, { readonly revision: number; readonly value: string }>()
+        for (let after: string | undefined; ;) {
+          const page = await store.entries('', { limit: PAGE_ENTRIES, ...(after === undefined ? {} : { after }) })
+          for (const entry of page.entries) found.set(entry.key, entry)
+          if (page.next === null) return found
+          after = page.next
+        }
+      },
+      describe: (found) => `${found.size} keys`,
+    })
+    if (outcome.type !== 'ok') {
+      for (const { call, history } of reads) history.unknown(call)
+      for (const { call, history } of sums) history.rejected(call)
+      return null
+    }
+    const found = outcome.value
+    for (const { call, history, key } of reads) {
+      const entry = found.get(key)
+      const anomaly = history.saw(call, entry && this.#foundOf(entry))
+      // No other operations are running, so anything missing now is lost.
+      this.#judge(
+        history,
+        'writes',
+        anomaly && violation('writes', `${anomaly.message} (${key})`, ...anomaly.operations),
+      )
+    }
+    for (const { call, history, key } of sums) {
+      this.#judge(history, 'counters', history.returned(call, Number(found.get(key)?.value ?? 0)))
+    }
+    return new Map([...found].map(([key, { value }]) => [key, value]))
+  }
+
   /** Counts a check of a history, and reports its first violation. */
-  judge(history: KeyHistory | CounterHistory, promise: PromiseName, found: Violation | null): void {
+  #judge(history: KeyHistory | CounterHistory, promise: PromiseName, found: Violation | null): void {
     if (this.#broken.has(history)) return
     if (found !== null) this.#broken.add(history)
     this.context.sender.scorecard.checked(promise, found)
   }
 
-  foundOf({ revision, value }: Pick<StoredValue, 'revision' | 'value'>): ReadResult {
+  #foundOf({ revision, value }: Pick<StoredValue, 'revision' | 'value'>): ReadResult {
     return { revision, writerId: this.context.texts.idOf(value) }
   }
 
   #history(space: StoreName, key: string): KeyHistory {
-    const histories = this.keys[space]
+    const histories = this.#keys[space]
     const history = histories.get(key) ?? new KeyHistory(space === 'cache')
     histories.set(key, history)
     return history
@@ -113,7 +211,7 @@ export class Tenant {
     }
     const found = history.saw(call, outcome.value)
     const isExplained = found === null || found.promise === 'writes'
-    this.judge(history, 'reads', isExplained ? found : await this.#explained(space, key, call, found))
+    this.#judge(history, 'reads', isExplained ? found : await this.#explained(space, key, call, found))
   }
 
   #get(space: StoreName, key: string, operation: Operation, { due, isRedis }: SendOptions) {
@@ -127,7 +225,7 @@ export class Tenant {
     }
     const send = async ({ [space]: store }: AdminClient): Promise<ReadResult | undefined> => {
       const entry = await store.getEntry(key)
-      return entry && this.foundOf(entry)
+      return entry && this.#foundOf(entry)
     }
     return sender.call({ apiKey, operation, send, describe, due })
   }
@@ -172,8 +270,8 @@ export class Tenant {
       const isInOrder = writes.end(operation, outcome.value, { floor, isWrite: true })
       const message = `A write got revision ${outcome.value}, but another write already had ${floor.place}`
       const found = isInOrder ? null : violation('writes', message, floor.by, operation)
-      this.judge(history, 'writes', history.wrote(call, outcome.value) ?? found)
-    } else if (outcome.code === 'REVISION_MISMATCH') this.judge(history, 'writes', history.mismatched(call))
+      this.#judge(history, 'writes', history.wrote(call, outcome.value) ?? found)
+    } else if (outcome.code === 'REVISION_MISMATCH') this.#judge(history, 'writes', history.mismatched(call))
     else history.rejected(call)
   }
 
@@ -195,16 +293,16 @@ export class Tenant {
     const describe = (isDone: boolean): string => (isDone ? 'done' : 'not done')
     const outcome = await sender.callRedis({ apiKey, space, operation, command, parse, describe, due })
     if (outcome.type !== 'ok') return outcome.type === 'unknown' ? history.unknown(call) : history.rejected(call)
-    if (outcome.value) this.judge(history, 'writes', history.acknowledged(call))
-    else if (name === 'DEL') this.judge(history, 'reads', history.saw(call, undefined))
-    else this.judge(history, 'writes', history.mismatched(call))
+    if (outcome.value) this.#judge(history, 'writes', history.acknowledged(call))
+    else if (name === 'DEL') this.#judge(history, 'reads', history.saw(call, undefined))
+    else this.#judge(history, 'writes', history.mismatched(call))
     for (const isRedis of [true, false]) await this.#read(space, key, { isRedis })
   }
 
   async #bump(key: string, due: Due): Promise<void> {
     const { apiKey, sender } = this.context
-    const history = this.counters.get(key) ?? new CounterHistory()
-    this.counters.set(key, history)
+    const history = this.#counters.get(key) ?? new CounterHistory()
+    this.#counters.set(key, history)
     const isRedis = this.#picksRedis()
     const operation = sender.operation(`${isRedis ? 'redis INCRBY' : 'bump'} ${this.#nameOf('values', key)}`)
     const increment = 1 + (operation.id % INCREMENT_MAX)
@@ -214,7 +312,7 @@ export class Tenant {
     const outcome = isRedis
       ? await sender.callRedis({ ...request, space: 'values', command, parse: Number })
       : await sender.call({ ...request, send: ({ values }) => values.bump(key, increment) })
-    if (outcome.type === 'ok') this.judge(history, 'counters', history.returned(call, outcome.value))
+    if (outcome.type === 'ok') this.#judge(history, 'counters', history.returned(call, outcome.value))
     else if (outcome.type === 'rejected') history.rejected(call)
     else history.unknown(call)
   }

@@ -9,7 +9,7 @@ import { VALUE_BYTES_MAX_DEFAULT } from '../../contract/limits.ts'
 import type { TestedCluster } from '../../stress/sender.ts'
 import { OPERATION_KINDS } from '../../stress/measurements.ts'
 import type { OperationKind } from '../../stress/measurements.ts'
-import { jsonOf, progressOf, screenOf, summaryOf, Screen, printable } from '../../stress/report.ts'
+import { jsonOf, progressOf, screenOf, summaryOf, Screen, shownLine } from '../../stress/report.ts'
 import { SetupError, StressRun } from '../../stress/run.ts'
 import type { RunOptions } from '../../stress/run.ts'
 import { insidProcess } from '../insid/commands.ts'
@@ -111,7 +111,7 @@ async function test({ isJson, options }: Parsed): Promise<number> {
   }
   if (ending.signal.aborted && run.measurements.count === 0) return EXIT.interrupted
   const isColored = mayColor(processEnvironment(), process.stdout)
-  const text = summaryOf(run).map((line) => `${printable(line, isColored)}\n`)
+  const text = summaryOf(run).map((line) => `${shownLine(line, isColored)}\n`)
   process.stdout.write(isJson ? `${JSON.stringify(jsonOf(run))}\n` : text.join(''))
   return run.scorecard.violationCount === 0 ? EXIT.kept : EXIT.broken
 }

@@ -152,7 +152,7 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .option('--max-age <duration>', 'fail if the backup is older than this, for example 26h', parseAge)
     .option('--directory <path>', 'where to create the temporary directory', parsePath)
     .option('--json', 'print the result as JSON')
-    .action(exitWith(runVerification))
+    .action(exitWith(async (flags, source) => (await import('./restore.ts')).verifyBackup(source, flags)))
   program
     .command('completion')
     .description('print a completion script')
@@ -240,7 +240,7 @@ async function runRestore(flags: Flags, source: string): Promise<number> {
   return onNode(flags, async (node) => {
     const { restore } = await import('./restore.ts')
     // Data without a secret seems to be older than this feature, so the secret must exist first.
-    return restore({ ...node, loaded: await withOwnSecret(node.loaded) }, { source, cluster: flags.cluster ?? null })
+    return restore({ ...node, loaded: await withOwnSecret(node.loaded) }, source, flags.cluster ?? null)
   })
 }
 
@@ -255,17 +255,6 @@ async function onNode(flags: Flags, work: (node: StoppedNode) => Promise<number>
   }
   if (loaded.config.nodes[nodeId] === undefined) return unknownNode(nodeId, ids, flags.config)
   return work({ loaded, nodeId, configPath: flags.config })
-}
-
-async function runVerification(flags: Flags, source: string): Promise<number> {
-  const { verifyBackup } = await import('./restore.ts')
-  return verifyBackup({
-    source,
-    cluster: flags.cluster ?? null,
-    ageMaxMs: flags.maxAge ?? null,
-    directory: flags.directory ?? null,
-    isJson: flags.json === true,
-  })
 }
 
 function parseHost(text: string): string {

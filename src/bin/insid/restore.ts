@@ -12,15 +12,11 @@ import { stopRequested } from '../program.ts'
 import { complain, nextSteps } from './stopped-node.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
-interface BackupChoice {
-  /** The location of the backup, as entered by the user. */
-  readonly source: string
-  /** The cluster ID if the location has backups of several clusters. */
-  readonly cluster: string | null
-}
-
-/** Returns the exit code, which is 0 if the node can be started. */
-export async function restore(stopped: StoppedNode, { source, cluster }: BackupChoice): Promise<number> {
+/**
+ * `source` is the location as entered by the user. `cluster` is needed if it has backups of several clusters. Returns the exit code, which is
+ * 0 if the node can be started.
+ */
+export async function restore(stopped: StoppedNode, source: string, cluster: string | null): Promise<number> {
   const target = restoredNode(stopped.loaded.config, stopped.nodeId)
   try {
     const found = await openSource(source, cluster)
@@ -45,26 +41,26 @@ API keys that were deleted or replaced since then work again. Delete leaked ones
   }
 }
 
-interface VerifyOptions extends BackupChoice {
-  /** Maximum age of the backup. Null for no limit. */
-  readonly ageMaxMs: number | null
-  /** Where to create the temporary directory. Null for the system's default. */
-  readonly directory: string | null
-  readonly isJson: boolean
+interface VerifyFlags {
+  readonly cluster?: string
+  /** In milliseconds. */
+  readonly maxAge?: number
+  readonly directory?: string
+  readonly json?: boolean
 }
 
 /** Returns the exit code, which is 0 if the backup is complete, can be restored and is recent enough. */
-export async function verifyBackup(options: VerifyOptions): Promise<number> {
+export async function verifyBackup(source: string, flags: VerifyFlags): Promise<number> {
   const startedMs = systemClock.monotonicMs()
   const interruption = new AbortController()
   void stopRequested(() => process.exit(1)).then(() => interruption.abort())
   const { signal } = interruption
   try {
-    const found = await openSource(options.source, options.cluster)
+    const found = await openSource(source, flags.cluster ?? null)
     const backup = await IncomingBackup.begin(decompressed(addAbortSignal(signal, await found.open())))
     const { manifest } = backup
-    assertYoung(Date.parse(manifest.createdAt), options.ageMaxMs)
-    const content = await drillRestore(backup, options.directory ?? tmpdir(), signal)
+    assertYoung(Date.parse(manifest.createdAt), flags.maxAge ?? null)
+    const content = await drillRestore(backup, flags.directory ?? tmpdir(), signal)
     const durationMs = Math.round(systemClock.monotonicMs() - startedMs)
     const { clusterId, createdAt, index, insiVersion } = manifest
     const records = backup.recordCount
@@ -89,14 +85,14 @@ Duration:  ${durationMs} ms
       lost_files: content.lostFiles.length,
       duration_ms: durationMs,
     }
-    process.stdout.write(options.isJson ? `${JSON.stringify(json)}\n` : text)
+    process.stdout.write(flags.json === true ? `${JSON.stringify(json)}\n` : text)
     if (content.lostFiles.length === 0) return 0
     process.stderr.write(
       `insid: ${lostFilesText(content.lostFiles)}. Keep older backups until you have restored or deleted what is missing\n`,
     )
     return 1
   } catch (error) {
-    const verdict = verdictOn(error) + adviceOn(error, options.source)
+    const verdict = verdictOn(error) + adviceOn(error, source)
     process.stderr.write(`insid: ${signal.aborted ? 'interrupted, the backup was not verified' : verdict}\n`)
     return 1
   }

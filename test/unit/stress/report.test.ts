@@ -2,7 +2,7 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import { OPERATION_KINDS } from '../../../src/stress/measurements.ts'
 import { violation } from '../../../src/stress/operation.ts'
-import { jsonOf, screenOf, summaryOf, Screen, printable } from '../../../src/stress/report.ts'
+import { jsonOf, screenOf, summaryOf, Screen, shownLine } from '../../../src/stress/report.ts'
 import { StressRun } from '../../../src/stress/run.ts'
 import type { RunOptions } from '../../../src/stress/run.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
@@ -29,7 +29,7 @@ test('the live screen fits into 80 columns and 24 rows', () => {
   run.measurements.failed('OUTCOME_UNKNOWN')
   for (let count = 0; count < 123_456; count++) run.scorecard.checked('writes')
   for (let second = 0; second < 100; second++) run.measurements.tick()
-  const lines = screenOf(run).map((line) => printable(line, false))
+  const lines = screenOf(run).map((line) => shownLine(line, false))
   expect(lines.length).toBeLessThan(24)
   expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(80)
   expect(lines).toContainEqual(expect.stringMatching(/^✔ No acknowledged write is lost {3}123k [·✔]/))
@@ -41,7 +41,7 @@ test('the summary shows the operations that prove a violation', () => {
   const read = { id: 8, name: 'get tenant-1/key-2', startedMs: 10, endedMs: null, node: null, outcome: 'no response' }
   run.scorecard.checked('reads', violation('reads', 'It is stale', read, write))
   const text = summaryOf(run)
-    .map((line) => printable(line, false))
+    .map((line) => shownLine(line, false))
     .join('\n')
   expect(text).toContain(`✘ Reads are linearizable: It is stale
     00:00:00.000 +5 ms     node1  #7 set tenant-1/key-2: revision 9
