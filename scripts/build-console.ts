@@ -5,7 +5,7 @@ import type { BuildResult, Plugin } from 'esbuild'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { CURES } from '../src/services/cures.ts'
+import { CURES } from '../src/services/health.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const CONSOLE = path.join(ROOT, 'src/console')

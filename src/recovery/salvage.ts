@@ -4,7 +4,7 @@ import path from 'node:path'
 import { systemClock } from '../base/clock.ts'
 import { readRemains } from '../replication/log/log-remains.ts'
 import { salvageState } from '../state/salvage/salvage.ts'
-import type { SalvageReport } from '../state/salvage/reading.ts'
+import type { SalvageReport } from '../state/salvage/salvage.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { LOG_DIRECTORY, openDamagedState } from './node-files.ts'
 

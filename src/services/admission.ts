@@ -6,11 +6,10 @@ import type { RateClass } from '../base/service-messages.ts'
 import type { AuditOrigin } from './audit-note.ts'
 import type { AuditService } from './audit.ts'
 import type { Caller } from './caller.ts'
-import type { LoadHistory, LoadKind } from './load-history.ts'
+import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './request-history.ts'
 import type { OperationKind, OperationsService } from './operations.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
 import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
-import type { DoneRequest, SlowRequests } from './slow-requests.ts'
 
 interface AdmissionParts {
   readonly addresses: AddressLimiter

@@ -1,21 +1,32 @@
-// Creates, lists, rotates and deletes the API keys of an entity. Requires its own API key, or one with permission to manage them.
+// Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
 import { expiryOf } from '../base/expiry.ts'
-import type { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { insiError } from '../contract/errors.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
 import type { Grant } from '../contract/grant.ts'
+import type { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../contract/limits.ts'
 import type { Consistency, OutputOf } from '../contract/route.ts'
-import type { KeyRecord } from '../state/state-reader.ts'
+import type { EntityRecord, KeyRecord, StateReader } from '../state/state-reader.ts'
+import type { Authenticator } from './authorization/authenticator.ts'
 import { mayGrant } from './authorization/grants.ts'
+import type { Revocations } from './authorization/revocations.ts'
+import type { TokenSecret } from './authorization/token-secret.ts'
 import { keyIdOf, tokenDigest } from './authorization/tokens.ts'
-import type { TokenContent } from './authorization/tokens.ts'
+import type { TokenCodec, TokenContent } from './authorization/tokens.ts'
 import type { Caller } from './caller.ts'
-import type { ApiKeyParts } from './entities.ts'
 import { isRepeated, newUuid } from './idempotency.ts'
+import type { CommonParts } from './parts.ts'
+
+/** What the services for entities and their keys depend on. */
+export interface ApiKeyParts extends CommonParts {
+  readonly secret: TokenSecret
+  readonly authenticator: Authenticator
+  readonly revocations: Revocations
+}
 
 type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 
+/** Requires the entity's own API key, or one with permission to manage them. */
 export function createApiKeys(deps: ApiKeyParts) {
   const { clock, authenticator, proposer, random, reader, readGate, replicator, revocations, secret } = deps
 
@@ -101,6 +112,58 @@ export function createApiKeys(deps: ApiKeyParts) {
   }
 }
 
+/** Aliases are API keys without restrictions. They share the data and limits of their entity. */
+export function createAliases(deps: ApiKeyParts) {
+  const { clock, authenticator, proposer, reader, readGate, replicator, revocations, secret } = deps
+
+  function own(caller: Caller, token: string): KeyRecord {
+    const { key } = authenticator.resolveIfKnown(token) ?? {}
+    if (key?.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND')
+    if (key.entityId !== caller.entityId) throw insiError('ALIAS_NOT_OWNED')
+    return key
+  }
+
+  return {
+    /** Returns the token of a new alias. Rejects with ALIAS_OF_ROOT, ALIAS_OF_ALIAS or ALIAS_LIMIT_REACHED. */
+    async create(caller: Caller): Promise<string> {
+      if (caller.kind === 'root') throw insiError('ALIAS_OF_ROOT')
+      if (caller.kind === 'alias') throw insiError('ALIAS_OF_ALIAS')
+      return (await createKey(deps, caller, { name: '', grant: null, ttlMs: 0 })).key
+    },
+
+    /** Resolves once no node accepts the alias anymore. Rejects with ALIAS_DELETE_BY_ALIAS, ALIAS_NOT_OWNED or ALIAS_NOT_FOUND. */
+    async delete(caller: Caller, token: string): Promise<void> {
+      if (caller.kind === 'alias') throw insiError('ALIAS_DELETE_BY_ALIAS')
+      await replicator.readBarrier()
+      const { keyUuid } = isRepeated(caller, reader) ? authenticator.identify(token) : own(caller, token)
+      const command = { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid } as const
+      await proposer.applyFor(caller, command)
+      await revocations.settle()
+    },
+
+    /** All aliases of the caller's entity in byte order. Empty for root. */
+    async list(caller: Caller, consistency: Consistency): Promise<string[]> {
+      await readGate.enter(caller, consistency)
+      if (caller.kind === 'root') return []
+      const entity = reader.entity(caller.entityId)
+      return entity === undefined ? [] : aliasTokens(secret, await secret.needed(), entity, reader)
+    },
+  }
+}
+
+/** The tokens of an entity's aliases, in byte order. `codec` is the result of secret.needed(). */
+export function aliasTokens(
+  secret: TokenSecret,
+  codec: TokenCodec,
+  { otherKeyUuids }: EntityRecord,
+  reader: StateReader,
+): string[] {
+  return otherKeyUuids
+    .filter((keyUuid) => reader.key(keyUuid)?.kind === 'alias')
+    .map((keyUuid) => secret.issuedToken(codec, { kind: 'alias', keyUuid }))
+    .sort()
+}
+
 /** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
 function changeable(caller: Caller, key: KeyRecord): KeyRecord {
   if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
@@ -113,7 +176,7 @@ function mayChange(caller: Caller, { grant }: KeyRecord): boolean {
 }
 
 /** Creates another key of the caller's entity. Without a grant, it is an alias. With TTL 0, it never expires. */
-export async function createKey(
+async function createKey(
   { clock, authenticator, proposer, random, reader, replicator, secret }: ApiKeyParts,
   caller: Caller,
   { grant, name, ttlMs }: Pick<KeyRecord, 'grant' | 'name' | 'ttlMs'>,

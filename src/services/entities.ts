@@ -1,23 +1,22 @@
-// Creation and deletion of entities and their keys by root.
+// The administration of entities: creates and deletes them, sets their limits, and shows what they use.
 import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
+import type { UsageAndLimits } from '../contract/entity-routes.ts'
 import { insiError } from '../contract/errors.ts'
+import type { EntityInsight, INSIGHT } from '../contract/insight-routes.ts'
+import { ENTITIES_PER_PAGE_MAX, UNLIMITED } from '../contract/limits.ts'
+import type { Consistency, OutputOf } from '../contract/route.ts'
+import { ROOT_ENTITY_ID } from '../state/commands.ts'
 import type { EntityId, EntityLimits } from '../state/commands.ts'
+import type { EntityRecord } from '../state/state-reader.ts'
+import { aliasTokens } from './api-keys.ts'
+import type { ApiKeyParts } from './api-keys.ts'
+import { tokenDigest } from './authorization/tokens.ts'
+import type { TokenCodec } from './authorization/tokens.ts'
+import type { Caller } from './caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from './idempotency.ts'
 import type { Requester } from './idempotency.ts'
 import { rejectionErrorForTarget } from './proposer.ts'
-import type { Authenticator } from './authorization/authenticator.ts'
-import type { CommonParts } from './parts.ts'
-import type { TokenSecret } from './authorization/token-secret.ts'
-import type { Revocations } from './authorization/revocations.ts'
-import { tokenDigest } from './authorization/tokens.ts'
-
-/** What the services for entities and their keys depend on. */
-export interface ApiKeyParts extends CommonParts {
-  readonly secret: TokenSecret
-  readonly authenticator: Authenticator
-  readonly revocations: Revocations
-}
 
 export type EntityService = ReturnType<typeof createEntities>
 
@@ -87,6 +86,94 @@ export function createEntities(
       // Wait even if the key is already gone, because its deletion may not have reached all nodes yet.
       await revocations.settle()
       if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
+    },
+  }
+}
+
+/** Limits and usage of the caller or, for root, of any key. */
+export function createLimits({ clock, authenticator, proposer, reader, readGate, replicator }: ApiKeyParts) {
+  function entityIdOf(token: string): EntityId {
+    return authenticator.isRootKey(token) ? ROOT_ENTITY_ID : authenticator.resolve(token).entity.entityId
+  }
+
+  function of(entityId: EntityId): UsageAndLimits {
+    const limits = reader.entity(entityId)?.limits ?? UNLIMITED
+    return { usage: reader.usage(entityId, clock.nowMs()), limits }
+  }
+
+  return {
+    /** Limits and usage of the caller. An alias gets those of its parent. */
+    async own(caller: Caller, consistency: Consistency): Promise<UsageAndLimits> {
+      await readGate.enter(caller, consistency)
+      return of(caller.entityId)
+    },
+
+    /** Limits and usage of the key that `token` refers to. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND. */
+    async get(caller: Caller, token: string, consistency: Consistency): Promise<UsageAndLimits> {
+      await readGate.enter(caller, consistency)
+      return of(entityIdOf(token))
+    },
+
+    /** Changes the given limits of the key that `token` refers to. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND. */
+    async set(token: string, limits: Partial<EntityLimits>, requester: Requester = ROOT_REQUESTER): Promise<void> {
+      await replicator.readBarrier()
+      const entityId = isRepeated(requester, reader) ? requester.entityId : entityIdOf(token)
+      const command = { type: 'limits.set', timeMs: clock.nowMs(), entityId, limits } as const
+      const result = await proposer.submit(once(requester, command))
+      if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
+    },
+  }
+}
+
+/** Shows root the keys, aliases, usage and limits of entities. */
+export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts) {
+  function insightOf(entity: EntityRecord, codec: TokenCodec): EntityInsight {
+    const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
+    return {
+      token: secret.issuedToken(codec, { kind: 'entity', keyUuid }),
+      aliases: aliasTokens(secret, codec, entity, reader),
+      name,
+      scopeUuid,
+      keyUuid,
+      status,
+      usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
+    }
+  }
+
+  return {
+    /** Rejects with API_KEY_NOT_FOUND or KEY_IS_ALIAS. */
+    async entity(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
+      await readGate.enter(caller, consistency)
+      const found = authenticator.resolveIfKnown(token)
+      if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
+      if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
+      return insightOf(found.entity, await secret.needed())
+    },
+
+    /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
+    async entityByAlias(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
+      await readGate.enter(caller, consistency)
+      const found = authenticator.resolveIfKnown(token)
+      if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
+      return insightOf(found.entity, await secret.needed())
+    },
+
+    /** Entities by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
+    async entities(
+      caller: Caller,
+      { limit, offset }: { readonly offset: number | null; readonly limit: number | null },
+      consistency: Consistency,
+    ): Promise<OutputOf<typeof INSIGHT.entities>> {
+      await readGate.enter(caller, consistency)
+      const from = offset ?? 0
+      const countMax = Math.min(limit ?? ENTITIES_PER_PAGE_MAX, ENTITIES_PER_PAGE_MAX)
+      const found = reader.listEntities(from, countMax + 1)
+      if (found.length === 0) return { entities: [], nextOffset: null }
+      const codec = await secret.needed()
+      return {
+        entities: found.slice(0, countMax).map((entity) => insightOf(entity, codec)),
+        nextOffset: found.length > countMax ? from + countMax : null,
+      }
     },
   }
 }

@@ -7,15 +7,13 @@ import type { EntityId } from '../state/commands.ts'
 import type { Caller } from './caller.ts'
 import { EventHub } from './events/hub.ts'
 import type { EventSink, EventSubscriber } from './events/subscriber.ts'
-import { SubscriptionLeases } from './events/subscription-leases.ts'
-import type { LiveMembers } from './events/subscription-leases.ts'
-import { SubscriptionSlots } from './events/subscription-slots.ts'
+import { SubscriptionLeases, SubscriptionSlots } from './events/subscription-slots.ts'
+import type { LiveMembers } from './events/subscription-slots.ts'
 import { parsePattern } from './events/topics.ts'
 import type { TopicFilter } from './events/topics.ts'
 import type { RequestOf } from './operation-commands.ts'
 import type { CommonParts, Parts } from './parts.ts'
-import { refusalOfStream } from './stream-access.ts'
-import { StreamPlaces } from './stream-places.ts'
+import { StreamPlaces, refusalOfStream } from './stream-admission.ts'
 
 /** Subscribers are disconnected over this period when the node stops, so that they do not all reconnect at once. */
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000

@@ -3,15 +3,20 @@ import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import type { StoreRoutes } from '../contract/data-routes.ts'
 import { ERRORS, insiError, isErrorCode } from '../contract/errors.ts'
-import { PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
+import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
 import type { Consistency, OutputOf } from '../contract/route.ts'
 import type { RejectionCode, Space } from '../state/commands.ts'
 import { shownKey } from '../state/records.ts'
-import type { Abortable, GroupsPage, ListPage, StoredRecord } from '../state/state-reader.ts'
+import type {
+  Abortable,
+  GroupsPage,
+  IterateOptions,
+  ListPage,
+  StateReader,
+  StoredRecord,
+} from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { stepOf } from './idempotency.ts'
-import { readKeyPage } from './key-pages.ts'
-import type { KeyPage, ListRequest } from './key-pages.ts'
 import type { Operation, RequestOf } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
@@ -34,7 +39,21 @@ type KeyValueDeps = Parts<'clock' | 'commandOf' | 'reader' | 'readGate' | 'propo
 /** Without a TTL, the space's default TTL applies. */
 type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'ttlMs'> & { readonly ttlMs?: number | null }
 
-export interface EntriesRequest extends Abortable {
+export interface ListRequest extends Abortable {
+  readonly prefix: Buffer
+  /** The page starts after this key. The key must have the prefix. */
+  readonly after: Buffer | null
+  readonly offset: number
+  readonly limit: number
+}
+
+export interface KeyPage {
+  readonly keys: readonly Buffer[]
+  /** Offset of the next page if this one ended early because of its size, otherwise null. */
+  readonly nextOffset: number | null
+}
+
+interface EntriesRequest extends Abortable {
   readonly prefix: Buffer
   /** The page starts after this key, or before it with `reverse`. The key must have the prefix. */
   readonly after: Buffer | null
@@ -42,7 +61,7 @@ export interface EntriesRequest extends Abortable {
   readonly reverse: boolean
 }
 
-export interface EntriesPage extends ListPage {
+interface EntriesPage extends ListPage {
   /** The page contains every write up to this index. */
   readonly asOf: number
 }
@@ -226,4 +245,18 @@ export function rejectionText(code: RejectionCode, operation?: Operation): strin
 function isCertainlyUnchanged(error: unknown): boolean {
   if (!(error instanceof InsiError) || !isErrorCode(error.code)) return false
   return error.code !== 'OUTCOME_UNKNOWN' && ERRORS[error.code].status !== 500
+}
+
+/** The keys of values, cache entries or blobs in byte order, without the scope prefix. */
+export async function readKeyPage(
+  reader: StateReader,
+  owner: Pick<IterateOptions, 'space' | 'entityId'>,
+  { after, ...range }: ListRequest,
+  nowMs: number,
+): Promise<KeyPage> {
+  const options = { ...owner, ...range, ...(after === null ? {} : { after }), sizeBytesMax: ITERATE_PAGE_BYTES_MAX }
+  const keys = await reader.listKeys(options, nowMs)
+  const sizeBytes = keys.reduce((sum, key) => sum + key.length, 0)
+  const isCut = sizeBytes >= ITERATE_PAGE_BYTES_MAX && keys.length < range.limit
+  return { keys, nextOffset: isCut ? range.offset + keys.length : null }
 }

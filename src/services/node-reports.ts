@@ -3,10 +3,9 @@ import { NODE_PROBLEMS, NODE_REQUESTS } from '../contract/node-routes.ts'
 import type { NodeRequests } from '../contract/node-routes.ts'
 import type { Shape } from '../contract/shape.ts'
 import type { HealthService } from './health.ts'
-import { LoadHistory } from './load-history.ts'
+import { LoadHistory, SlowRequests } from './request-history.ts'
 import type { Parts } from './parts.ts'
 import type { PeerChannel } from './replicator.ts'
-import { SlowRequests } from './slow-requests.ts'
 
 const REPORT_WAIT_MS = 500
 

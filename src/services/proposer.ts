@@ -2,7 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
-import { placesUsedBy } from '../state/places-used.ts'
+import { placesUsedBy } from '../state/command-needs.ts'
 import { encodeCommand } from '../state/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../state/commands.ts'
 import type { AuditedCommand, Command, CommandResult, DirectCommand, RejectionCode } from '../state/commands.ts'

@@ -6,8 +6,7 @@ import { choice, struct, tagged } from '../base/fields.ts'
 import type { Field, FieldsOf, ValueOf } from '../base/fields.ts'
 import { blobContent, blobExpectation } from './blob-codec.ts'
 import { bytesOfSize, listOf, longBytes, pairOf, shortBytes, shortText, uint32, uint48 } from './fields.ts'
-import { grantOrNull } from './grant-codec.ts'
-import { allLimits, partialLimits } from './limits-codec.ts'
+import { allLimits, grantOrNull, partialLimits } from './entity-codec.ts'
 
 /** Maximum number of records that one entity.purge, kv.delete-range or expiry.sweep can remove. Limits how long a command can take. */
 export const PURGE_COUNT_MAX = 65_536
@@ -84,7 +83,7 @@ interface Kind<Body> {
   /** Identifies the command in the log, so it must never change. */
   readonly code: number
   readonly body: Field<Body>
-  /** Whether it may need more disk space than the data it replaces. See growth.ts. */
+  /** Whether it may need more disk space than the data it replaces. See command-needs.ts. */
   readonly grows: boolean
 }
 

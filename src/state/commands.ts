@@ -3,7 +3,7 @@
 import type { DescribedCommand } from './command-kinds.ts'
 import type { Copy, Update } from './update-codec.ts'
 
-export type { EntityLimits } from './limits-codec.ts'
+export type { EntityLimits } from './entity-codec.ts'
 
 /** `value` is the durable store and `cache` the cache. Both are replicated, but have different quotas and default TTLs. */
 export type Space = 'value' | 'cache'

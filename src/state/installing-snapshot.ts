@@ -9,20 +9,18 @@ import { recordChecksum } from '../storage/record.ts'
 import {
   APPLIED_KEY,
   INSTALLED_KEY,
+  LOST_EVENTS_KEY,
   decodeAppliedPoint,
+  decodeLostEvents,
   encodeAppliedPoint,
   encodeInstalled,
-  isOutdated,
-} from './applied-point.ts'
-import { restoredAuditEntry } from './audit.ts'
-import { ContentAudit, addToSum } from './state-hash.ts'
-import {
-  LOST_EVENTS_KEY,
-  decodeLostEvents,
   encodeLostEvents,
   firstEventIdAfterRestore,
+  isOutdated,
   withRestore,
-} from './lost-events.ts'
+} from './meta-records.ts'
+import { restoredAuditEntry } from './audit.ts'
+import { ContentAudit, addToSum } from './state-hash.ts'
 import { StateConversion } from './outdated-state.ts'
 import { FrameDecoder } from './snapshot-format.ts'
 import type { SnapshotFrame } from './snapshot-format.ts'

@@ -2,7 +2,7 @@
 import { unreachable } from '../base/assert.ts'
 import { expiryOf } from '../base/expiry.ts'
 import { UNLIMITED } from '../contract/limits.ts'
-import { CACHE_PREFIX, dataKey, dataRange } from '../storage/keyspace.ts'
+import { dataRange } from '../storage/keyspace.ts'
 import type { RecordContent } from '../storage/record.ts'
 import { accepted, rejected } from './commands.ts'
 import type {
@@ -11,19 +11,17 @@ import type {
   CasRevisionCommand,
   CommandOf,
   CommandResult,
-  Compare,
   CopyCommand,
-  EntityId,
   EntityLimits,
   ExpireCommand,
   FoundRecord,
   KvCommand,
-  OperationCommand,
   UpdateCommand,
 } from './commands.ts'
 import { removeRange } from './entities.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import type { UsedEntries } from './eviction.ts'
+import { entriesUsedBy } from './command-needs.ts'
 import { isEvictable, isLost, liveRecord, prefixOf, removeRecord, cellAt, cellOf, writeRecord } from './records.ts'
 import type { Cell, Transaction } from './transaction.ts'
 import { bumped, changedSizeBytes, updated } from './updated.ts'
@@ -43,15 +41,6 @@ export function applyKv(
   if (!mayEvict || !canEverFit(entity.limits, command, liveRecord(tx, cell)?.payload.length ?? 0)) return result
   const kept = used ?? entriesUsedBy(command.entityId, [command])
   return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, entity.limits, command))
-}
-
-/** The cache entries that `parts` read or write. */
-export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | OperationCommand)[]): UsedEntries {
-  const keys = parts.flatMap((part) => {
-    if (!('key' in part) || part.space !== 'cache') return []
-    return part.type === 'kv.copy' ? [part.key, part.target] : [part.key]
-  })
-  return new Set(keys.map((key) => dataKey(CACHE_PREFIX, entityId, key).toString('latin1')))
 }
 
 /** Commands that depend on the current value or keep it. */

@@ -8,13 +8,13 @@ import {
   APPLIED_KEY,
   INITIAL_POINT,
   INSTALLED_KEY,
+  LOST_EVENTS_KEY,
   decodeAppliedPoint,
   decodeInstalled,
+  decodeLostEvents,
   unreadableState,
-} from './applied-point.ts'
-import type { AppliedPoint } from './applied-point.ts'
-import { LOST_EVENTS_KEY, decodeLostEvents } from './lost-events.ts'
-import type { LostEvents } from './lost-events.ts'
+} from './meta-records.ts'
+import type { AppliedPoint, LostEvents } from './meta-records.ts'
 import { HashCheckpoints } from './state-hash.ts'
 import { Tables } from './tables.ts'
 import type { MemoryParts } from './use-order.ts'

@@ -13,10 +13,9 @@ import { createdAtMsOfResult, entityIdOfKey, resultKey } from '../storage/keyspa
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
 import { directOf, rejected } from './commands.ts'
 import type { CommandResult, EntityId, OnceCommand } from './commands.ts'
-import { copiesValues } from './growth.ts'
-import { rememberedPayload } from './result-codec.ts'
-import type { RememberedResult } from './result-codec.ts'
-import { refusalOfNewKey, RESULT_EXPIRY, sizeOfResult } from './result-table.ts'
+import { copiesValues } from './command-needs.ts'
+import { RESULT_EXPIRY, refusalOfNewKey, rememberedPayload, sizeOfResult } from './result-table.ts'
+import type { RememberedResult } from './result-table.ts'
 import type { Transaction } from './transaction.ts'
 
 /** A result that copies more than this from stored values is not remembered, because that would make a small request expensive. */

@@ -15,16 +15,15 @@ import {
   encodeAppliedPoint,
   isOutdated,
   nextEventIdInVersion1,
-} from './applied-point.ts'
-import type { AppliedPoint } from './applied-point.ts'
+} from './meta-records.ts'
+import type { AppliedPoint } from './meta-records.ts'
 import { ChangeCollector } from './changes.ts'
 import type { Change, ChangeListener } from './changes.ts'
 import { OUTDATED_COMMAND_VERSION, decodeCommand, stampCommand } from './command-codec.ts'
 import { rejected } from './commands.ts'
 import type { CommandResult, TxnCommand } from './commands.ts'
 import { applyCommand } from './evaluate.ts'
-import { addsData } from './growth.ts'
-import { placesUsedBy } from './places-used.ts'
+import { addsData, placesUsedBy } from './command-needs.ts'
 import { InstallingSnapshot, restoredRecords } from './installing-snapshot.ts'
 import { loadState } from './loaded-state.ts'
 import type { LoadedState } from './loaded-state.ts'

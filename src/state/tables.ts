@@ -2,32 +2,27 @@
 import {
   AUDIT_PREFIX,
   AUTH_KEY_PREFIX,
+  CACHE_PREFIX,
   ENTITY_PREFIX,
   EXPIRY_PREFIX,
-  expiryRange,
   KEY_SECRET_KEY,
   KEY_SECRET_PREFIX,
-  lostValuesKey,
+  expiryRange,
   parseExpiryKey,
   prefixRange,
 } from '../storage/keyspace.ts'
-import { batchesOf } from '../storage/ordered-store.ts'
-import type { OrderedStore, StoreEntry } from '../storage/ordered-store.ts'
+import { batchesFrom, batchesOf, iterateForLong } from '../storage/ordered-store.ts'
+import type { OrderedStore, StoreEntry, StoreIterator } from '../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
 import { AuditTable } from './audit-table.ts'
-import { CacheCount } from './cache-count.ts'
 import type { EntityId } from './commands.ts'
-import { EndedSessionTable } from './ended-sessions.ts'
+import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './entity-rows.ts'
 import { EntityTable } from './entity-table.ts'
-import { EventWindowTable } from './event-windows.ts'
 import { ExpiryIndex } from './expiry-index.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
-import { uint48 } from './fields.ts'
 import { EvictionWindows } from './marker-window.ts'
 import type { EntryWrites, PendingWrites } from './pending-writes.ts'
 import { RESULT_EXPIRY, ResultMemoryTable } from './result-table.ts'
-import { RowTable } from './row-table.ts'
-import { SubscriberTable } from './subscriber-table.ts'
 import { UsageTable } from './usage.ts'
 import type { MemoryParts, UseOrder } from './use-order.ts'
 
@@ -125,24 +120,6 @@ async function eachEntry(
   for await (const entries of batchesOf(store, { ...prefixRange(prefix), ...options })) entries.forEach(visit)
 }
 
-/** Counts lost values and cache entries. salvage.ts replaces damaged ones with a marker that remains until the key is written or deleted. */
-class LostValuesTable extends RowTable<number> {
-  constructor() {
-    super(lostValuesKey, uint48)
-  }
-
-  change(tx: EntryWrites, entityId: EntityId, delta: 1 | -1): void {
-    this.set(tx, entityId, this.get(entityId) + delta)
-  }
-
-  /** Total for all entities, as seen by readers. */
-  get committedCount(): number {
-    let sum = 0
-    for (const count of this.committedRows()) sum += count
-    return sum
-  }
-}
-
 const NO_SECRET = Buffer.alloc(0)
 
 /**
@@ -177,5 +154,68 @@ class KeySecretTable {
   /** As seen by readers. */
   get committed(): Buffer | undefined {
     return this.#committed.length === 0 ? undefined : this.#committed
+  }
+}
+
+/** Small enough not to delay other work. */
+const KEYS_A_TURN = 500
+
+/**
+ * The number of entries in this node's cache. They are counted once in the background, and the count is then updated with each change.
+ * Counting a million keys would take too long for a startup or a scrape.
+ */
+class CacheCount {
+  /** Number of entries when counting started. Null until counting has finished. */
+  #counted: number | null = null
+  /** Net change since then. */
+  #change = 0
+  #committedChange = 0
+  #isStopped = false
+  #counting: Promise<void> = Promise.resolve()
+
+  /** Null until the entries have been counted. Includes expired entries until they are removed. */
+  get committed(): number | null {
+    return this.#counted === null ? null : this.#counted + this.#committedChange
+  }
+
+  /** Starts counting the current entries of a store. */
+  begin(store: OrderedStore): void {
+    // Ignore errors. If the store cannot be read, the operations that need its data will fail.
+    const entries = iterateForLong(store, { ...prefixRange(CACHE_PREFIX), keysOnly: true })
+    this.#counting = this.#count(entries).catch(() => undefined)
+  }
+
+  /** Resolves when the store is no longer being read. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#counting
+  }
+
+  change(tx: EntryWrites, delta: 1 | -1): void {
+    this.#change += delta
+    if (!tx.writes.isTentative) return
+    tx.writes.onRollback(() => {
+      this.#change -= delta
+    })
+  }
+
+  /** Counts a change that is already visible to readers. */
+  add(delta: 1 | -1): void {
+    this.#change += delta
+    this.#committedChange = this.#change
+  }
+
+  /** Call this when readers can see the batch. */
+  commit(): void {
+    this.#committedChange = this.#change
+  }
+
+  async #count(entries: StoreIterator): Promise<void> {
+    let count = 0
+    for await (const { length } of batchesFrom(entries, KEYS_A_TURN)) {
+      if (this.#isStopped) break
+      count += length
+    }
+    if (!this.#isStopped) this.#counted = count
   }
 }

@@ -14,8 +14,8 @@ import type {
 import { applyEventPublish } from './events.ts'
 import { evictAgain } from './eviction.ts'
 import type { UsedEntries } from './eviction.ts'
-import { isLarger } from './growth.ts'
-import { applyKv, entriesUsedBy } from './kv.ts'
+import { entriesUsedBy, isLarger } from './command-needs.ts'
+import { applyKv } from './kv.ts'
 import { isLost, liveRecord, cellOf } from './records.ts'
 import type { Cell, Transaction } from './transaction.ts'
 

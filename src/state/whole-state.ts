@@ -13,7 +13,7 @@ import {
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, RangeOptions, StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
 import { recordChecksum } from '../storage/record.ts'
-import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from './applied-point.ts'
+import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from './meta-records.ts'
 import { addToSum, markerChecksum, takeFromSum } from './state-hash.ts'
 import { combinedUsage } from './usage.ts'
 

@@ -1,6 +1,6 @@
 // Members whose data directory is not what the cluster expects: removed, divergent and duplicate ones.
 import { must } from '../../src/base/assert.ts'
-import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../../src/state/applied-point.ts'
+import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../../src/state/meta-records.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { eventually } from '../support/eventually.ts'
 import { NEXT_COMMAND_VERSION, ReplicaCluster } from '../support/replica-cluster.ts'

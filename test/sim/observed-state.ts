@@ -1,7 +1,7 @@
 // Wraps the state machine of a simulated node. Its work takes virtual time, and the checkers are informed about all effects.
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../src/raft/types.ts'
 import type { IncomingSnapshot, OutgoingSnapshot, ReplicatedState } from '../../src/replication/ports.ts'
-import { APPLIED_KEY } from '../../src/state/applied-point.ts'
+import { APPLIED_KEY } from '../../src/state/meta-records.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
 import type { StateReader } from '../../src/state/state-reader.ts'
 import type { ReplaceableStore } from '../../src/storage/ordered-store.ts'

@@ -1,13 +1,76 @@
+// Makes sure that no node accepts a deleted API key: each node trusts its own state only during a lease, and deletions wait for all leases.
+import { delay } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import { messageOf } from '../../base/errors.ts'
+import { AUTHORIZATION_LEASE_MS, AUTHORIZATION_RENEW_MS, REVOCATION_WAIT_MS } from '../../contract/limits.ts'
+import type { Parts } from '../parts.ts'
+import type { Replicator } from '../replicator.ts'
+
+// Determines whether this node can use its own state to decide which keys are valid. It can do so for a while after passing a read
+// barrier, because its state then contains all deletions acknowledged before the barrier started. Later deletions are acknowledged with a
+// delay (see Revocations), so that none can be acknowledged without this node knowing about it while its lease is valid.
+//
+//   barrier starts ── passed ── keys are looked up in the node's own state ── lease ends
+//         |<──────────────────── AUTHORIZATION_LEASE_MS ─────────────────────>|
+
+export class AuthorizationLease {
+  readonly #clock: Clock
+  readonly #replicator: Replicator
+  /** When the last successful barrier started. */
+  #begun = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0 }
+  #isRenewing = false
+
+  constructor(deps: { readonly clock: Clock; readonly replicator: Replicator }) {
+    this.#clock = deps.clock
+    this.#replicator = deps.replicator
+  }
+
+  /** Whether keys in this node's state can be accepted now. Renews the lease in the background before it ends. */
+  isHeld(): boolean {
+    const ageMs = this.#ageMs()
+    if (ageMs >= AUTHORIZATION_LEASE_MS) return false
+    if (ageMs >= AUTHORIZATION_RENEW_MS) this.#renew()
+    return true
+  }
+
+  /**
+   * Resolves when this node's state contains all deletions acknowledged before the call, and starts a new lease. Rejects with the read
+   * barrier's errors.
+   */
+  async take(): Promise<void> {
+    const begun = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.nowMs() }
+    await this.#replicator.readBarrier()
+    // Deletions are not delayed for a node that is not a member according to its own state, so it cannot have a lease.
+    if (this.#replicator.channel.appliedMembers?.isSelfMember !== true) return
+    if (begun.monotonicMs > this.#begun.monotonicMs) this.#begun = begun
+  }
+
+  /**
+   * Uses the clock that shows the greater age. The monotonic clock stops while the machine is suspended, and the wall clock can be changed.
+   */
+  #ageMs(): number {
+    const { monotonicMs, wallMs } = this.#begun
+    return Math.max(this.#clock.monotonicMs() - monotonicMs, Math.abs(this.#clock.nowMs() - wallMs))
+  }
+
+  #renew(): void {
+    if (this.#isRenewing) return
+    this.#isRenewing = true
+    // If this fails, the lease simply ends.
+    void this.take()
+      .catch(() => {})
+      .finally(() => {
+        this.#isRenewing = false
+      })
+  }
+}
+
 // Decides when the deletion of a key can be acknowledged, which is when no node accepts the key anymore. Either all members confirm that
-// they have applied everything committed so far, or the leases (lease.ts) of those that do not respond have ended. This does not depend on
+// they have applied everything committed so far, or the leases of those that do not respond have ended. This does not depend on
 // who the leader is: a lease starts with a read barrier, and a barrier that starts after the commit includes the deletion.
 //
 //   deletion committed ── members asked ── all have confirmed ── acknowledged
 //                   |──────────── REVOCATION_WAIT_MS ────────────| at the latest
-import { messageOf } from '../../base/errors.ts'
-import { delay } from '../../base/clock.ts'
-import { REVOCATION_WAIT_MS } from '../../contract/limits.ts'
-import type { Parts } from '../parts.ts'
 
 type RevocationsDeps = Parts<'clock' | 'log' | 'replicator'>
 

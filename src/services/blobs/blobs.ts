@@ -17,23 +17,20 @@ import { ROOT_ENTITY_ID } from '../../state/commands.ts'
 import type { EntityId } from '../../state/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 import type { Caller } from '../caller.ts'
-import { readKeyPage } from '../key-pages.ts'
-import type { KeyPage, ListRequest } from '../key-pages.ts'
+import { readKeyPage } from '../key-values.ts'
+import type { KeyPage, ListRequest } from '../key-values.ts'
 import { Turns } from '../turns.ts'
-import { isCurrent } from './all-blobs.ts'
-import type { BlobDeps } from './blob-deps.ts'
-import { nameOf } from './blob-storage.ts'
+import { isCurrent, nameOf } from './blob-storage.ts'
+import type { BlobDeps, FileUpload } from './upload.ts'
 import type { BlobNode } from './blob-storage.ts'
 import { answerHolds } from './content-copies.ts'
 import { ContentExchange, SourceFailed } from './content-exchange.ts'
 import { ContentFetcher } from './content-fetcher.ts'
 import { ContentKeeper } from './content-keeper.ts'
-import { ContentRepair } from './content-repair.ts'
-import { keepScrubbing } from './content-scrubber.ts'
+import { ContentRepair, keepScrubbing } from './content-repair.ts'
 import { StagedUploads } from './staged-uploads.ts'
 import type { FilePart } from './staged-uploads.ts'
 import { isRepeatedUpload, repeatedUpload, Upload } from './upload.ts'
-import type { FileUpload } from './upload.ts'
 
 /** A blob's content and its owner. */
 type OwnedContent = Pick<StoredBlob, 'contentId' | 'key' | 'sizeBytes'> & { readonly entityId: EntityId }
@@ -56,7 +53,7 @@ export class BlobService {
     const keeper = new ContentKeeper({ ...node, repair })
     this.#deps = { ...node, arriving: new Set(), exchange, fetcher, keeper, repair }
     this.staged = new StagedUploads(this.#deps)
-    answerHolds(this.#deps)
+    answerHolds(node, fetcher, keeper)
     node.channel.setCopying(() => !keeper.hasAllContent)
   }
 

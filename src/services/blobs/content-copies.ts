@@ -3,7 +3,9 @@
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BLOB_COMMIT_MS_MAX, BLOB_FETCH_RETRY_MS, BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS } from '../../contract/limits.ts'
-import type { BlobDeps } from './blob-deps.ts'
+import type { BlobNode } from './blob-storage.ts'
+import type { ContentFetcher } from './content-fetcher.ts'
+import type { ContentKeeper } from './content-keeper.ts'
 
 /** An upload fails if no other node makes progress for this long while too few have its content. */
 const BLOB_COPY_SILENCE_MS_MAX = 10_000
@@ -13,7 +15,7 @@ const RENEW_MS = BLOB_COMMIT_MS_MAX / 4
 const LOOK_MS = 250
 
 /** Responds when another node asks this one to keep content. */
-export function answerHolds({ channel, clock, fetcher, keeper }: BlobDeps): void {
+export function answerHolds({ channel, clock }: BlobNode, fetcher: ContentFetcher, keeper: ContentKeeper): void {
   channel.respond('blob-hold', async ({ contentId, untilMs }, address) => {
     const hold = (sha256: Buffer | null): Buffer | null => {
       if (sha256 !== null) keeper.hold(contentId, untilMs)
@@ -33,7 +35,7 @@ export function answerHolds({ channel, clock, fetcher, keeper }: BlobDeps): void
 }
 
 export class ContentCopies {
-  readonly #deps: BlobDeps
+  readonly #deps: BlobNode
   readonly #contentId: string
   readonly #ended = new AbortController()
   /** What the other nodes have confirmed, by address. */
@@ -42,7 +44,7 @@ export class ContentCopies {
   #confirmation = Promise.withResolvers<void>()
 
   /** Makes the other nodes start copying. This node must offer the content. */
-  constructor(deps: BlobDeps, contentId: string) {
+  constructor(deps: BlobNode, contentId: string) {
     this.#deps = deps
     this.#contentId = contentId
     for (const address of deps.channel.otherAddresses()) void this.#copyTo(address).catch(() => {})

@@ -18,9 +18,8 @@ import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../ba
 import type { EntityId } from '../../state/commands.ts'
 import type { Caller } from '../caller.ts'
 import { isRepeated } from '../idempotency.ts'
-import type { BlobDeps } from './blob-deps.ts'
+import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
-import type { KeptUpload, UploadTarget } from './upload.ts'
 
 /** How long a node keeps an upload that was interrupted. */
 export const STAGED_UPLOAD_MS_MAX = 15 * 60 * 1000

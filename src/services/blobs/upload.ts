@@ -3,19 +3,23 @@ import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
-import { BLOB_WRITE_BYTES } from '../../contract/limits.ts'
-import { insiError } from '../../contract/errors.ts'
 import type { ReadyContent } from '../../base/service-messages.ts'
+import { insiError } from '../../contract/errors.ts'
+import { BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { BlobExpectation } from '../../state/blob-codec.ts'
 import { refusalOf } from '../../state/blobs.ts'
 import type { Caller } from '../caller.ts'
 import { isRepeated, requiringSame } from '../idempotency.ts'
-import type { BlobDeps } from './blob-deps.ts'
 import { CONTENT_ID_BYTES, nameOf } from './blob-storage.ts'
 import type { KeptContent } from './blob-storage.ts'
 import { ContentCopies } from './content-copies.ts'
+import type { ContentExchange } from './content-exchange.ts'
+import type { ContentFetcher } from './content-fetcher.ts'
+import type { ContentKeeper } from './content-keeper.ts'
+import type { ContentRepair } from './content-repair.ts'
 import { ContentWriter } from './content-writer.ts'
 import { ArrivingContent } from './upload-quota.ts'
+import type { UploadQuotaDeps } from './upload-quota.ts'
 
 /** How much of the content to examine for its media type. */
 const CONTENT_HEAD_BYTES = 512
@@ -24,6 +28,14 @@ const TEXT = 'text/plain; charset=utf-8'
 const BINARY = 'application/octet-stream'
 /** The last character may be incomplete. */
 const CHARACTER_BYTES_MAX = 4
+
+/** What uploads and downloads need. */
+export interface BlobDeps extends UploadQuotaDeps {
+  readonly exchange: ContentExchange
+  readonly fetcher: ContentFetcher
+  readonly keeper: ContentKeeper
+  readonly repair: ContentRepair
+}
 
 /** Where to store the content, and on what condition. */
 export interface UploadTarget {

@@ -16,7 +16,7 @@ import {
 } from '../../state/command-codec.ts'
 import { directOf, rejected } from '../../state/commands.ts'
 import type { Command, CommandResult } from '../../state/commands.ts'
-import { entriesIn, placesUsedBy } from '../../state/places-used.ts'
+import { entriesIn, placesUsedBy } from '../../state/command-needs.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { CacheFollower } from './cache-follower.ts'
 import { noLeader, outcomeUnknown } from './cache-leader.ts'

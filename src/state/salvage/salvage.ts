@@ -3,49 +3,63 @@
 // differs from the state of other members, so it must only be used on a node that has no others.
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../base/assert.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
 import {
   AUDIT_PREFIX,
+  AUTH_KEY_PREFIX,
   BLOB_PREFIX,
   CACHE_PREFIX,
-  createdAtMsOfResult,
   DATA_KEY_OFFSET,
-  entityIdOfKey,
+  ENTITY_PREFIX,
+  EVENT_PREFIX,
   EVICTION_PREFIX,
-  evictionKey,
   EXPIRY_PREFIX,
-  expiryKey,
+  KEY_SECRET_PREFIX,
   META_PREFIX,
+  RESULT_PREFIX,
+  VALUE_PREFIX,
+  createdAtMsOfResult,
+  entityIdOfKey,
+  evictionKey,
+  expiryKey,
   parseAuditKey,
   parseExpiryKey,
   prefixRange,
-  RESULT_PREFIX,
   storeKeyOfEviction,
-  VALUE_PREFIX,
   wholeRange,
 } from '../../storage/keyspace.ts'
 import { batchesOf, entriesOf } from '../../storage/ordered-store.ts'
-import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
+import type { OrderedStore, StoreEntry, StoreSnapshot } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeLostRecord, recordChecksum } from '../../storage/record.ts'
-import { APPLIED_KEY, decodeAppliedPoint, INITIAL_POINT, isOutdated } from '../applied-point.ts'
-import type { AppliedPoint } from '../applied-point.ts'
+import type { RecordContent } from '../../storage/record.ts'
 import { blobPayload } from '../blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands.ts'
 import type { EntityId } from '../commands.ts'
-import { firstEventIdAfterRestore } from '../lost-events.ts'
+import { entityKeyOf } from '../entities.ts'
+import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../entity-rows.ts'
+import type { EventWindowRow } from '../entity-rows.ts'
+import type { KeyRecord } from '../entity-table.ts'
+import { decodePayload, sizeOf } from '../events.ts'
+import {
+  APPLIED_KEY,
+  INITIAL_POINT,
+  decodeAppliedPoint,
+  firstEventIdAfterRestore,
+  isOutdated,
+} from '../meta-records.ts'
+import type { AppliedPoint } from '../meta-records.ts'
 import { StateConversion } from '../outdated-state.ts'
 import { shownKey } from '../records.ts'
 import { ResultMemoryTable, sizeOfResult } from '../result-table.ts'
+import type { RowTable } from '../row-table.ts'
 import { addToSum, ContentAudit, markerChecksum } from '../state-hash.ts'
-import { salvageEntities } from './entities.ts'
-import { salvageEvents } from './events.ts'
-import { attempt, loadRows, SalvageReport, soundRecord } from './reading.ts'
-import type { RecordSource } from './reading.ts'
+import { UsageTable } from '../usage.ts'
 import { SalvagedState } from './salvaged-state.ts'
 
 /** Anything shorter has no checksum. */
 const RECORD_CHECKSUM_END = 5
 
-export interface SalvageOptions {
+interface SalvageOptions {
   /** The state had reached at least this index, because the log was truncated there. */
   readonly appliedIndexMin: number
   readonly nowMs: number
@@ -289,5 +303,227 @@ async function salvageResults(from: RecordSource, state: SalvagedState): Promise
     const row = knownIds.has(entityId) ? known.get(entityId) : undefined
     const forgottenThroughMs = row?.sizeBytes === sizeBytes ? row.forgottenThroughMs : newestMs
     resultMemory.set(state.tx, entityId, { sizeBytes, forgottenThroughMs })
+  }
+}
+
+// Entities and their keys refer to each other, so each can be reconstructed from the other.
+
+/** Digest of a token that can only be verified by its signature. */
+const NO_DIGEST = Buffer.alloc(32)
+
+/** Copies entities, keys, and the entity rows that cannot be recomputed. */
+async function salvageEntities(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
+  const { entities } = state.tables
+  const entityIds = new Set<EntityId>()
+  const damagedIds = new Set<EntityId>()
+  const keys: KeyRecord[] = []
+  for await (const entry of entriesOf(from, prefixRange(ENTITY_PREFIX))) {
+    const entityId = entityIdOfKey(entry.key)
+    if (!succeeds(() => entities.loadEntity(entry.key, entry.value))) {
+      damagedIds.add(entityId)
+      continue
+    }
+    entityIds.add(entityId)
+    state.reserve(entityId)
+    await state.put(entry)
+  }
+  for await (const entry of entriesOf(from, prefixRange(AUTH_KEY_PREFIX))) {
+    if (!succeeds(() => entities.loadKey(entry.key, entry.value))) continue
+    keys.push(must(entities.key(entry.key.subarray(1).toString('utf8')), 'the key was loaded just now'))
+    await state.put(entry)
+  }
+  for (const entityId of entityIds) restoreKeys(entityId, state)
+  const orphans = Map.groupBy(
+    keys.filter((key) => !entityIds.has(key.entityId)),
+    ({ entityId }) => entityId,
+  )
+  for (const [entityId, owned] of orphans) restoreEntity(entityId, owned, state, report)
+  if (damagedIds.has(ROOT_ENTITY_ID)) report.lost('the limits of root')
+  for (const entityId of damagedIds) {
+    if (entities.entity(entityId) === undefined)
+      report.lost(`entity ${entityId} and its key; its data is no longer accessible`)
+  }
+  await salvageRows(from, state)
+  // If the secret is lost, existing tokens remain valid. A new secret is created with the next key.
+  for await (const entry of entriesOf(from, prefixRange(KEY_SECRET_PREFIX))) {
+    if (succeeds(() => decodeRecord(entry.key, entry.value))) await state.put(entry)
+  }
+}
+
+function succeeds(load: () => void): boolean {
+  return (
+    attempt(() => {
+      load()
+      return true
+    }) === true
+  )
+}
+
+function restoreKeys(entityId: EntityId, { tables, tx }: SalvagedState): void {
+  const entity = tables.entities.entity(entityId)
+  if (entity === undefined) return
+  // Root's key is in the configuration, but its aliases are stored like all others.
+  const ownKeyUuids = entityId === ROOT_ENTITY_ID ? [] : [entity.keyUuid]
+  for (const keyUuid of [...ownKeyUuids, ...entity.otherKeyUuids]) {
+    if (tables.entities.key(keyUuid) !== undefined) continue
+    const key = entityKeyOf({ ...entity, keyUuid }, NO_DIGEST)
+    // Tokens contain their kind. If the lost key was not an alias, its token is rejected, because the key's grant is unknown.
+    tables.entities.putKey(tx, keyUuid === entity.keyUuid ? key : { ...key, kind: 'alias' })
+  }
+}
+
+function restoreEntity(
+  entityId: EntityId,
+  keys: readonly KeyRecord[],
+  state: SalvagedState,
+  report: SalvageReport,
+): void {
+  const name = entityId === ROOT_ENTITY_ID ? 'root' : `salvaged-${entityId}`
+  const keyUuid = keys.find(({ expiresAtMs, kind }) => kind === 'entity' && expiresAtMs === 0)?.keyUuid ?? ''
+  state.reserve(entityId)
+  state.tables.entities.putEntity(state.tx, {
+    entityId,
+    name,
+    keyUuid,
+    // The original is lost. Any unique value works.
+    scopeUuid: keyUuid,
+    status: 'active',
+    limits: UNLIMITED,
+    createdAtMs: state.applied.timeMs,
+    otherKeyUuids: keys.flatMap((key) => (key.keyUuid === keyUuid ? [] : [key.keyUuid])).sort(),
+  })
+  if (entityId !== ROOT_ENTITY_ID)
+    report.lost(`the name and limits of entity ${entityId}; it is now called ${name} and has no limits`)
+}
+
+/** Damaged rows are reset. Nodes report their subscribers again, and the number of evictions is only informational. */
+async function salvageRows(from: RecordSource, state: SalvagedState): Promise<void> {
+  const usage = await loadRows(new UsageTable(), from)
+  const subscribers = await loadRows(new SubscriberTable(), from)
+  const endedSessions = await loadRows(new EndedSessionTable(), from)
+  const { tables, tx } = state
+  for (const entityId of endedSessions.entityIds()) tables.endedSessions.set(tx, entityId, endedSessions.get(entityId))
+  for (const entityId of usage.entityIds()) {
+    const { evictions } = usage.get(entityId)
+    tables.usage.set(tx, entityId, { ...tables.usage.get(entityId), evictions })
+  }
+  for (const entityId of subscribers.entityIds()) tables.subscribers.set(tx, entityId, subscribers.get(entityId))
+}
+
+// An entity's events are numbered without gaps. If one is lost, all earlier ones are removed as well, as if they had expired. Subscribers
+// that resume from before the loss are then notified that they have missed events.
+
+const NUMBER_OFFSET = 5
+const NUMBER_SIZE_BYTES = 6
+
+async function salvageEvents(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
+  const windows = await loadRows(new EventWindowTable(), from)
+  const firstNumbers = await firstNumbersOf(from, windows, report)
+  const rows = new Map<EntityId, EventWindowRow>()
+  for (const entityId of windows.entityIds()) rows.set(entityId, emptied(windows.get(entityId)))
+  for await (const entry of entriesOf(from, prefixRange(EVENT_PREFIX))) {
+    const entityId = entityIdOfKey(entry.key)
+    const record = soundRecord(entry)
+    if (record === undefined || numberOf(entry) < (firstNumbers.get(entityId) ?? 0)) continue
+    const row = rows.get(entityId) ?? windows.get(entityId)
+    rows.set(entityId, extended(row, windows.get(entityId), numberOf(entry), record.payload))
+    await state.put(entry)
+  }
+  for (const [entityId, row] of rows) state.tables.eventWindows.set(state.tx, entityId, row)
+}
+
+/** For each entity, the number of the first event after the last gap. */
+async function firstNumbersOf(
+  from: RecordSource,
+  windows: EventWindowTable,
+  report: SalvageReport,
+): Promise<ReadonlyMap<EntityId, number>> {
+  const firstNumbers = new Map<EntityId, number>()
+  const nextNumbers = new Map<EntityId, number>()
+  const losing = new Set<EntityId>()
+  for (const entityId of windows.entityIds()) nextNumbers.set(entityId, windows.get(entityId).firstNumber)
+  for await (const entry of entriesOf(from, prefixRange(EVENT_PREFIX))) {
+    const entityId = entityIdOfKey(entry.key)
+    const number = numberOf(entry)
+    const isSound = soundRecord(entry) !== undefined
+    if (!isSound || number !== (nextNumbers.get(entityId) ?? number)) losing.add(entityId)
+    if (!isSound) firstNumbers.set(entityId, number + 1)
+    else if (number !== nextNumbers.get(entityId)) firstNumbers.set(entityId, number)
+    nextNumbers.set(entityId, number + 1)
+  }
+  for (const entityId of windows.entityIds()) {
+    if (nextNumbers.get(entityId) === windows.get(entityId).nextNumber) continue
+    losing.add(entityId)
+    firstNumbers.set(entityId, windows.get(entityId).nextNumber)
+  }
+  for (const entityId of losing) report.lost(`the events of entity ${entityId} up to a damaged one`)
+  return firstNumbers
+}
+
+function numberOf({ key }: StoreEntry): number {
+  return key.length === NUMBER_OFFSET + NUMBER_SIZE_BYTES ? key.readUIntBE(NUMBER_OFFSET, NUMBER_SIZE_BYTES) : -1
+}
+
+/** A window without events. All earlier events count as removed. */
+function emptied(row: EventWindowRow): EventWindowRow {
+  const { lastEventId, nextNumber } = row
+  return { ...row, firstNumber: nextNumber, sizeBytes: 0, oldestTimeMs: 0, trimmedThrough: lastEventId }
+}
+
+/** Adds an event to the end of a window. `known` is the original window. */
+function extended(row: EventWindowRow, known: EventWindowRow, number: number, payload: Buffer): EventWindowRow {
+  const { eventId, timeMs } = decodePayload(payload)
+  const trimmedThrough = number === known.firstNumber ? known.trimmedThrough : eventId - 1
+  return {
+    ...row,
+    ...(row.sizeBytes === 0 ? { firstNumber: number, oldestTimeMs: timeMs, trimmedThrough } : {}),
+    nextNumber: number + 1,
+    sizeBytes: row.sizeBytes + sizeOf(payload),
+    lastEventId: Math.max(row.lastEventId, eventId),
+  }
+}
+
+/** Where records are salvaged from. */
+type RecordSource = Pick<StoreSnapshot, 'iterate'>
+
+/** Maximum number of losses listed individually. The rest are only counted. */
+const LOSSES_MAX = 10_000
+
+/** The result of salvaging a damaged state. */
+export class SalvageReport {
+  /** Readable descriptions. They contain keys, so they must not be logged. */
+  readonly losses: string[] = []
+  lossCount = 0
+  /** True if records with unknown keys are lost. To clients, it would look as if they had never been written. */
+  isIncomplete = false
+  /** True if every record is exactly what was written, as on all other nodes at this index. Implies that there are no losses. */
+  isExact = false
+
+  lost(what: string): void {
+    this.lossCount += 1
+    if (this.losses.length < LOSSES_MAX) this.losses.push(what)
+  }
+}
+
+/** Loads the intact rows into a new table. */
+async function loadRows<Table extends Pick<RowTable<unknown>, 'load' | 'prefix'>>(
+  table: Table,
+  from: RecordSource,
+): Promise<Table> {
+  for await (const { key, value } of entriesOf(from, prefixRange(table.prefix))) attempt(() => table.load(key, value))
+  return table
+}
+
+/** The content of a record, or undefined if it is damaged. */
+function soundRecord({ key, value }: StoreEntry): RecordContent | undefined {
+  return attempt(() => decodeRecord(key, value))
+}
+
+/** The result of `decode`, or undefined if it throws. Damaged data can cause any kind of error. */
+function attempt<Result>(decode: () => Result): Result | undefined {
+  try {
+    return decode()
+  } catch {
+    return undefined
   }
 }

@@ -1,9 +1,8 @@
 // Subscription slots are acquired and released through the log, and corrected if the state differs from the actual subscribers.
 import { SLOT_CHECK_INTERVAL_MS } from '../../../src/contract/limits.ts'
 import { Proposer } from '../../../src/services/proposer.ts'
-import { SubscriptionLeases } from '../../../src/services/events/subscription-leases.ts'
-import type { LiveMembers } from '../../../src/services/events/subscription-leases.ts'
-import { SubscriptionSlots } from '../../../src/services/events/subscription-slots.ts'
+import { SubscriptionLeases, SubscriptionSlots } from '../../../src/services/events/subscription-slots.ts'
+import type { LiveMembers } from '../../../src/services/events/subscription-slots.ts'
 import { serviceNode, sharedDeps } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'
 import { eventually } from '../../support/eventually.ts'

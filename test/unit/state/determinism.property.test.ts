@@ -7,7 +7,7 @@ import { ContentAudit, STATE_HASH_INTERVAL } from '../../../src/state/state-hash
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { UpdateChange, UpdateCondition } from '../../../src/state/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/applied-point.ts'
+import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
 import {
   CACHE_PREFIX,
   EVENT_PREFIX,

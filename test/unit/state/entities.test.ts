@@ -15,7 +15,7 @@ import {
   setLimits,
 } from './state-fixtures.ts'
 import type { Command } from '../../../src/state/commands.ts'
-import { APPLIED_KEY } from '../../../src/state/applied-point.ts'
+import { APPLIED_KEY } from '../../../src/state/meta-records.ts'
 
 const ok = expect.objectContaining({ ok: true })
 const rejection = (code: string) => ({ ok: false, code })

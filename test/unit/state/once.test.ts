@@ -2,7 +2,7 @@
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
 import { IDEMPOTENCY_RESULTS_BYTES_MAX } from '../../../src/state/result-table.ts'
 import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../../src/state/once.ts'
-import { addsData } from '../../../src/state/growth.ts'
+import { addsData } from '../../../src/state/command-needs.ts'
 import type { DirectCommand } from '../../../src/state/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import { RESULT_PREFIX } from '../../../src/storage/keyspace.ts'

@@ -1,6 +1,6 @@
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
-import type { SalvageReport } from '../../../src/state/salvage/reading.ts'
-import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/applied-point.ts'
+import type { SalvageReport } from '../../../src/state/salvage/salvage.ts'
+import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
 import { ContentAudit } from '../../../src/state/state-hash.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
 import {

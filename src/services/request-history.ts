@@ -1,8 +1,10 @@
-// Records how many requests this node served within the last hour, how many failed, and how long they took, in steps of LOAD_STEP_MS.
-// Latencies are counted in buckets, so memory use is constant and counting a request costs almost nothing.
+// What a node records about its requests of the last hour: how many there were, how long they took, and which were the slowest.
 import type { Clock } from '../base/clock.ts'
+import type { RequestTrace } from '../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../contract/limits.ts'
-import type { Load } from '../contract/node-routes.ts'
+import type { Load, SlowRequest } from '../contract/node-routes.ts'
+import type { StateReader } from '../state/state-reader.ts'
+import type { Caller } from './caller.ts'
 
 const LOAD_KINDS = ['reads', 'writes', 'other'] as const
 export type LoadKind = (typeof LOAD_KINDS)[number]
@@ -16,6 +18,10 @@ const LOG_GROWTH = Math.log(GROWTH)
 /** One cell for each bucket, and one for errors. */
 const CELLS = BUCKETS + 1
 
+/**
+ * Counts requests and errors in steps of LOAD_STEP_MS. Latencies are counted in buckets, so memory use is constant and counting a request
+ * costs almost nothing.
+ */
 export class LoadHistory {
   readonly #clock: Clock
   readonly #startedMs: number
@@ -78,3 +84,51 @@ export class LoadHistory {
     return { requests, errors: this.#counts[start + BUCKETS] ?? 0, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99) }
   }
 }
+
+/** The slowest requests that a node remembers: how many, and how long a request must take to be one of them. */
+const SLOW_REQUESTS_MAX = 50
+const SLOW_REQUEST_MS_MIN = 100
+
+export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'requestId' | 'durationMs'> {
+  readonly caller: Caller | null
+  readonly trace: RequestTrace | null
+}
+
+/** Has enough detail to see why a request was slow, but no keys, values or tokens. */
+export class SlowRequests {
+  readonly #clock: Clock
+  readonly #reader: Pick<StateReader, 'entity'>
+  #slowest: readonly SlowRequest[] = []
+
+  constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'entity'> }) {
+    this.#clock = deps.clock
+    this.#reader = deps.reader
+  }
+
+  note({ caller, durationMs, trace, ...request }: DoneRequest): void {
+    if (durationMs < SLOW_REQUEST_MS_MIN) return
+    const noted = {
+      ...request,
+      time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
+      entity: this.#nameOf(caller),
+      durationMs: rounded(durationMs),
+      phasesMs: Object.fromEntries(Object.entries(trace?.phasesMs() ?? {}).map(([name, ms]) => [name, rounded(ms)])),
+    }
+    this.#slowest = [...this.slowest, noted]
+      .toSorted((one, other) => other.durationMs - one.durationMs)
+      .slice(0, SLOW_REQUESTS_MAX)
+  }
+
+  /** The slowest first. */
+  get slowest(): readonly SlowRequest[] {
+    const oldest = new Date(this.#clock.nowMs() - LOAD_KEPT_MS).toISOString()
+    return this.#slowest.filter(({ time }) => time > oldest)
+  }
+
+  #nameOf(caller: Caller | null): string | null {
+    if (caller === null) return null
+    return caller.kind === 'root' ? caller.kind : (this.#reader.entity(caller.entityId)?.name ?? null)
+  }
+}
+
+const rounded = (durationMs: number): number => Math.round(durationMs * 10) / 10

@@ -1,11 +1,71 @@
-// Determines whether a command may need more disk space than the data it replaces. Such commands are rejected while the disks are full.
+// Finds out what a command needs before it is applied: which data it uses, and whether it may take up more disk space.
+import { CACHE_PREFIX, dataKey } from '../storage/keyspace.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
-import { directOf } from './commands.ts'
-import type { Command, DirectCommand, KvCommand, OperationCommand } from './commands.ts'
+import { directOf, operationsIn } from './commands.ts'
+import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand } from './commands.ts'
+import type { UsedEntries } from './eviction.ts'
 import { isOperation } from './operation-codec.ts'
 import type { StateReader } from './state-reader.ts'
 
-/** Based on the current state. Commands that have not been applied yet may change the answer. */
+/** Which data a command uses. */
+interface UsedPlaces {
+  readonly cache: boolean
+  /** Values, events, and everything else in the replicated state. */
+  readonly state: boolean
+}
+
+const STATE_ONLY: UsedPlaces = { cache: false, state: true }
+const CACHE_ONLY: UsedPlaces = { cache: true, state: false }
+
+export function placesUsedBy(command: Command): UsedPlaces {
+  if ('command' in command) return placesUsedBy(command.command)
+  if ('space' in command) return command.space === 'cache' ? CACHE_ONLY : STATE_ONLY
+  if (command.type === 'restore.write') return union(command.records)
+  const operations = operationsIn(command)
+  return operations === undefined ? STATE_ONLY : union([...comparesIn(command), ...operations])
+}
+
+function comparesIn(command: Command): readonly Compare[] {
+  return 'compare' in command ? command.compare : []
+}
+
+function union(parts: readonly (OperationCommand | { readonly space: 'value' | 'cache' })[]): UsedPlaces {
+  const isCache = (part: (typeof parts)[number]): boolean => 'space' in part && part.space === 'cache'
+  const cache = parts.some(isCache)
+  return { cache, state: !cache || !parts.every(isCache) }
+}
+
+/** Whether a command uses any of the entries in `held`. */
+export function usesAny(command: Command | undefined, held: ReadonlySet<string>): boolean {
+  if (command === undefined) return false
+  const direct = directOf(command)
+  if (direct.type === 'kv.delete-range') {
+    const prefix = dataKey(CACHE_PREFIX, direct.entityId, direct.prefix).toString('latin1')
+    return [...held].some((key) => key.startsWith(prefix))
+  }
+  return [...entriesIn(direct)].some((key) => held.has(key))
+}
+
+/** The cache entries that a command uses. */
+export function entriesIn(direct: DirectCommand): ReadonlySet<string> {
+  if (!('entityId' in direct)) return new Set()
+  const parts = isOperation(direct) ? [direct] : [...comparesIn(direct), ...(operationsIn(direct) ?? [])]
+  return entriesUsedBy(direct.entityId, parts)
+}
+
+/** The cache entries that `parts` read or write. */
+export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | OperationCommand)[]): UsedEntries {
+  const keys = parts.flatMap((part) => {
+    if (!('key' in part) || part.space !== 'cache') return []
+    return part.type === 'kv.copy' ? [part.key, part.target] : [part.key]
+  })
+  return new Set(keys.map((key) => dataKey(CACHE_PREFIX, entityId, key).toString('latin1')))
+}
+
+/**
+ * Whether a command may need more disk space than the data it replaces. Such commands are rejected while the disks are full. Based on the
+ * current state, so commands that have not been applied yet may change the answer.
+ */
 export function addsData(command: Command, reader: StateReader): boolean {
   if (command.type === 'once') {
     // A retry only gets its result. If it were rejected, an applied write would look as if it had changed nothing.

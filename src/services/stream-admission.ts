@@ -1,9 +1,13 @@
-// Distributes the stream places of a node fairly between entities. While there are free places, an entity can take any number of them. When
-// all are taken, an entity with less than its fair share takes a place from the entity that has the most.
+// Decides whether a subscription or watch may start: the node must have a place for it, and its caller must still have access.
+import type { Clock } from '../base/clock.ts'
 import { insiError } from '../contract/errors.ts'
+import { STREAM_ENDS } from '../contract/stream-ends.ts'
+import type { StreamEnd } from '../contract/stream-ends.ts'
 import type { EntityId } from '../state/commands.ts'
+import type { StateReader } from '../state/state-reader.ts'
+import type { Caller } from './caller.ts'
 
-export interface StreamPlacesOptions {
+interface StreamPlacesOptions {
   /** For all entities together. */
   readonly countMax: number
   /** Ends one stream of the entity and releases its place before returning. Does nothing if the entity has no open stream yet. */
@@ -13,6 +17,10 @@ export interface StreamPlacesOptions {
 /** With a smaller difference, the entity that loses a place could immediately take it back, and the two would alternate forever. */
 const PLACES_AHEAD_MIN = 2
 
+/**
+ * Distributes the places fairly between entities. While there are free places, an entity can take any number of them. When all are taken,
+ * an entity with less than its fair share takes a place from the entity that has the most.
+ */
 export class StreamPlaces {
   readonly #options: StreamPlacesOptions
   readonly #counts = new Map<EntityId, number>()
@@ -69,4 +77,19 @@ export class StreamPlaces {
   #countOf(entityId: EntityId): number {
     return this.#counts.get(entityId) ?? 0
   }
+}
+
+/** Why a stream of the caller must not start, or null if it may. Its API key may have been deleted since it was authenticated. */
+export function refusalOfStream(reader: StateReader, { entityId, kind, presentedKeyUuid }: Caller): StreamEnd | null {
+  if (kind === 'root') return null
+  const key = reader.key(presentedKeyUuid)
+  if (key === undefined) return STREAM_ENDS.keyDeleted
+  // A restore gives the entity a new ID, and its keys then refer to that ID.
+  return key.entityId === entityId ? null : STREAM_ENDS.restored
+}
+
+/** Whether the caller's key was deleted or has expired since the caller was authenticated. */
+export function hasLostAccess(reader: StateReader, clock: Clock, caller: Caller): boolean {
+  const isOver = caller.endsAtMs !== null && caller.endsAtMs <= clock.monotonicMs()
+  return isOver || refusalOfStream(reader, caller) !== null
 }
