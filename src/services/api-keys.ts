@@ -105,16 +105,14 @@ export function createApiKeys(deps: ApiKeyParts) {
       if (keyUuid === caller.keyUuid) {
         throw insiError('INVALID_TARGET_KEY', "The entity's own key cannot be deleted, but it can be rotated")
       }
-      const command = { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid } as const
-      await proposer.applyFor(caller, command)
-      await revocations.settle()
+      await deleteKey(deps, caller, keyUuid)
     },
   }
 }
 
 /** Aliases are API keys without restrictions. They share the data and limits of their entity. */
 export function createAliases(deps: ApiKeyParts) {
-  const { clock, authenticator, proposer, reader, readGate, replicator, revocations, secret } = deps
+  const { authenticator, reader, readGate, replicator, secret } = deps
 
   function own(caller: Caller, token: string): KeyRecord {
     const { key } = authenticator.resolveIfKnown(token) ?? {}
@@ -136,9 +134,7 @@ export function createAliases(deps: ApiKeyParts) {
       if (caller.kind === 'alias') throw insiError('ALIAS_DELETE_BY_ALIAS')
       await replicator.readBarrier()
       const { keyUuid } = isRepeated(caller, reader) ? authenticator.identify(token) : own(caller, token)
-      const command = { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid } as const
-      await proposer.applyFor(caller, command)
-      await revocations.settle()
+      await deleteKey(deps, caller, keyUuid)
     },
 
     /** All aliases of the caller's entity in byte order. Empty for root. */
@@ -198,6 +194,15 @@ async function createKey(
     ttlMs,
   })
   return { id: keyIdOf(content), key }
+}
+
+async function deleteKey(
+  { clock, proposer, revocations }: ApiKeyParts,
+  caller: Caller,
+  keyUuid: string,
+): Promise<void> {
+  await proposer.applyFor(caller, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid })
+  await revocations.settle()
 }
 
 /** Keys with a grant have already passed a permission check. */

@@ -17,20 +17,18 @@ import { VALUES_DELETED, encodeAuditNote } from './audit-note.ts'
 import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from './audit-note.ts'
 import { keyIdOf } from './authorization/tokens.ts'
 import type { Caller } from './caller.ts'
-import type { Parts } from './parts.ts'
+import type { CommonParts } from './parts.ts'
 
 /** Log lines per second for audit records caused by tenants. Those caused by root are always logged. */
 const AUDIT_LINES_PER_SECOND_MAX = 100
 
 const KEY_ID_PREFIX = 'insi_'
 
-type AuditDeps = Parts<'clock' | 'log' | 'reader' | 'proposer' | 'readGate' | 'replicator'>
-
 export class AuditService implements ChangeListener {
-  readonly #deps: AuditDeps
+  readonly #deps: CommonParts
   readonly #tenantLines = new LineBudget(AUDIT_LINES_PER_SECOND_MAX)
 
-  constructor(deps: AuditDeps) {
+  constructor(deps: CommonParts) {
     this.#deps = deps
   }
 
@@ -117,7 +115,7 @@ function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string,
 
 /** For a later step of a bulk deletion, `continues` is the log index of the first one. */
 function requestTrail(
-  deps: Parts<'clock' | 'log' | 'reader' | 'proposer'>,
+  deps: CommonParts,
   entityId: EntityId,
   origin: AuditOrigin & Pick<AuditNote, 'by'>,
   continues = 0,

@@ -8,6 +8,7 @@ import { insiError } from '../contract/errors.ts'
 import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
 import type { Consistency } from '../contract/route.ts'
 import { COMMAND_VERSION } from '../state/command-codec.ts'
+import type { StateMachine } from '../state/state-machine.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../state/streamed-snapshot.ts'
 import type { BlobService } from './blobs/blobs.ts'
 import { SourceFailed } from './blobs/content-exchange.ts'
@@ -18,17 +19,12 @@ import type { CommonParts } from './parts.ts'
 const BACKUPS_PER_NODE_MAX = 1
 const BACKUP_CHUNK_BYTES = 256 * 1024
 
-/** Provides consistent snapshots. Implemented by the state machine. At least one entry must have been applied. */
-export interface SnapshotSource {
-  openSnapshot(): Promise<StreamedSnapshot>
-}
-
 /** How much a backup reads before it sends an empty piece as a sign of life. Clients give up after a minute without data. */
 const SIGN_BYTES = 64 * 1024 * 1024
 const NO_PIECE = Buffer.alloc(0)
 
 export interface BackupServiceDeps extends CommonParts {
-  readonly snapshots: SnapshotSource
+  readonly snapshots: Pick<StateMachine, 'openSnapshot'>
   readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
   readonly version: string
 }

@@ -5,7 +5,7 @@
 //
 //   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
-import type { Change } from '../state/changes.ts'
+import type { WriteChange } from '../state/changes.ts'
 import type { EntityId, Space } from '../state/commands.ts'
 import { Fifo } from './fifo.ts'
 
@@ -24,8 +24,6 @@ export const WATCH_UNWATCHED_BYTES_MAX = 8 * 1024 * 1024
 /** Approximate size of a change in addition to its key and value. */
 const CHANGE_OVERHEAD_BYTES = 256
 const SHORT_PREFIX_BYTES = 64
-
-export type WriteChange = Extract<Change, { readonly type: 'write' }>
 
 /** Uses one buffer for the key and the value to save memory. */
 export class RecordedChange {

@@ -22,18 +22,14 @@ interface Member {
 
 export class ClusterHistory {
   readonly #clock: Clock
-  #entries: HistoryEntry[] = []
+  /** Newest first. */
+  entries: readonly HistoryEntry[] = []
   #leader: string | null = null
   #term = 0
   #members: ReadonlyMap<string, Member['role']> | null = null
 
   constructor(clock: Clock) {
     this.#clock = clock
-  }
-
-  /** Newest first. */
-  get entries(): readonly HistoryEntry[] {
-    return this.#entries.toReversed()
   }
 
   /** Call this when the role, term or leader of this node has changed. `leader` is a node ID. */
@@ -61,8 +57,8 @@ export class ClusterHistory {
   }
 
   #add(type: HistoryEntry['type'], text: string): void {
-    this.#entries = [...this.#entries, { timeMs: this.#clock.nowMs(), type, term: this.#term, text }]
-    if (this.#entries.length > HISTORY_ENTRIES_MAX) this.#entries = this.#entries.slice(1)
+    const entry = { timeMs: this.#clock.nowMs(), type, term: this.#term, text }
+    this.entries = [entry, ...this.entries].slice(0, HISTORY_ENTRIES_MAX)
   }
 }
 

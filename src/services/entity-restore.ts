@@ -11,11 +11,11 @@ import { insiError } from '../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../contract/frames.ts'
 import type { Frame } from '../contract/frames.ts'
 import { BACKUP_DURATION_MS_MAX, RESTORE_SIGN_INTERVAL_MS } from '../contract/limits.ts'
-import { EntityFinder, assertReadable, recordOf } from '../state/backup-records.ts'
+import { EntityFinder, assertReadable, datumOf } from '../state/backup-records.ts'
 import type { BackupRecord } from '../state/backup-records.ts'
 import type { EntityId } from '../state/commands.ts'
 import type { RestoreEnding, RestoredRecord } from '../state/command-kinds.ts'
-import { recordsIn } from '../state/snapshot-format.ts'
+import { recordsInFrame } from '../state/snapshot-format.ts'
 import type { EntityRecord } from '../state/state-reader.ts'
 import type { AuditDetails, AuditTrail } from './audit-note.ts'
 import type { BlobService } from './blobs/blobs.ts'
@@ -74,7 +74,7 @@ export class EntityRestoreService {
       const frames = backup.frames()
       for await (const { payload, typeCode } of frames) {
         if (typeCode !== FRAME_TYPES.records) continue
-        const first = source.search(recordsIn(payload))
+        const first = source.search(recordsInFrame(payload))
         if (first !== null) return await this.#restoreFrom(backup, frames, source.found(), request, first, requester)
       }
       throw snapshotCorrupt('it has no data')
@@ -173,7 +173,7 @@ class EntityCopy {
       await this.#addAll(first)
       for await (const { payload, typeCode } of frames) {
         if (clock.monotonicMs() > endsAtMs) throw insiError('REQUEST_TIMEOUT', 'The restore took too long')
-        if (typeCode === FRAME_TYPES.records) await this.#addAll(recordsIn(payload))
+        if (typeCode === FRAME_TYPES.records) await this.#addAll(recordsInFrame(payload))
         if (typeCode !== FRAME_TYPES.content) continue
         const head = decodeContentHead(payload)
         if (head.entityId === this.#sourceId) await this.#addFile(head, piecesOf(frames, head.sizeBytes))
@@ -204,7 +204,7 @@ class EntityCopy {
 
   async #addAll(records: Iterable<BackupRecord>): Promise<void> {
     for (const one of records) {
-      const record = recordOf(one, this.#sourceId)
+      const record = datumOf(one, this.#sourceId)
       if (record === null || isExpired(record.expiresAtMs, this.#deps.clock.nowMs())) continue
       if (record.space === 'blob') this.counts.lostFiles += 1
       else if (record.isLost) this.counts.lostValues += 1

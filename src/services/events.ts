@@ -2,17 +2,17 @@
 import { insiError } from '../contract/errors.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
 import type { StreamEnd } from '../contract/stream-ends.ts'
-import type { Change } from '../state/changes.ts'
 import type { EntityId } from '../state/commands.ts'
 import type { Caller } from './caller.ts'
 import { EventHub } from './events/hub.ts'
 import type { EventSink, EventSubscriber } from './events/subscriber.ts'
-import { SubscriptionLeases, SubscriptionSlots } from './events/subscription-slots.ts'
+import { createSlotReclaimer, SubscriptionSlots } from './events/subscription-slots.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { parsePattern } from './events/topics.ts'
 import type { TopicFilter } from './events/topics.ts'
 import type { RequestOf } from './operation-commands.ts'
 import type { CommonParts, Parts } from './parts.ts'
+import type { RegularWork } from './regular-work.ts'
 import { StreamPlaces, refusalOfStream } from './stream-admission.ts'
 
 /** Subscribers are disconnected over this period when the node stops, so that they do not all reconnect at once. */
@@ -47,7 +47,7 @@ export class EventService {
   readonly #deps: EventServiceDeps
   /** Enforces the entity's limit, which applies to all nodes together. */
   readonly #slots: SubscriptionSlots
-  readonly #leases: SubscriptionLeases
+  readonly #reclaimer: RegularWork
   /** Enforces the limit of this node. */
   readonly #places: StreamPlaces
   #isStopping = false
@@ -55,7 +55,7 @@ export class EventService {
   constructor(deps: EventServiceDeps) {
     this.#deps = deps
     this.#slots = new SubscriptionSlots(deps)
-    this.#leases = new SubscriptionLeases(deps)
+    this.#reclaimer = createSlotReclaimer(deps, deps.liveMembers)
     this.#places = new StreamPlaces({
       countMax: deps.subscribersMax,
       endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.placeNeeded),
@@ -65,11 +65,7 @@ export class EventService {
 
   start(): void {
     this.#slots.start()
-    this.#leases.start()
-  }
-
-  onApplied(changes: readonly Change[]): void {
-    this.hub.onApplied(changes)
+    this.#reclaimer.start()
   }
 
   /** Resolves with the ID of the event once it is committed. Rejects with EVENTS_LIMIT_EXCEEDED. */
@@ -112,7 +108,7 @@ export class EventService {
   /** Rejects new subscribers, closes the existing ones within SUBSCRIBER_DRAIN_SPREAD_MS and releases their slots. */
   async stop(): Promise<void> {
     this.#isStopping = true
-    await this.#leases.stop()
+    await this.#reclaimer.stop()
     // A few subscribers can reconnect at the same time. Only large numbers have to be spread out.
     const spreadMs = Math.min(SUBSCRIBER_DRAIN_SPREAD_MS, this.hub.count)
     await this.hub.closeAll(STREAM_ENDS.stopping, spreadMs)

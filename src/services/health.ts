@@ -42,7 +42,8 @@ export class HealthService {
   readonly #deps: HealthServiceDeps
   #started = false
   #stopping = false
-  #isWorseThanOthers = false
+  /** Whether the node was unready at the last sample although others may be ready. Without a leader, none of them is. */
+  isWorseThanOthers = false
   #leaderSeenMs = Number.NEGATIVE_INFINITY
   /** The index that this node had applied at the last sample, and when it last made progress or had nothing to apply. */
   #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
@@ -89,17 +90,12 @@ export class HealthService {
     ]
     const ready = checks.every((check) => check.ok)
     if (ready) this.#started = true
-    this.#isWorseThanOthers = this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader')
+    this.isWorseThanOthers = this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader')
     for (const { name, runbook } of checks) {
       if (runbook === undefined) this.#problemsSinceMs.delete(name)
       else if (!this.#problemsSinceMs.has(name)) this.#problemsSinceMs.set(name, this.#deps.clock.nowMs())
     }
     return { ready, checks }
-  }
-
-  /** Whether the node was unready at the last sample although others may be ready. Without a leader, none of them is. */
-  get isWorseThanOthers(): boolean {
-    return this.#isWorseThanOthers
   }
 
   /** What is wrong with this node, including problems that do not make it unready. */

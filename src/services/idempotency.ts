@@ -7,6 +7,7 @@ import { ROOT_ENTITY_ID } from '../state/commands.ts'
 import type { AuditedCommand, DirectCommand, EntityId, OnceCommand } from '../state/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { AuditTrail } from './audit-note.ts'
+import { bytesToUuid } from './authorization/tokens.ts'
 
 /** The length of the creation time at the beginning of a key. */
 const CREATION_TIME_BYTES = 6
@@ -73,8 +74,7 @@ export function newUuid({ entityId, idempotency }: Requester, purpose: string, r
   // Version 8: the other bits can have any meaning.
   bytes[6] = 0x80 | ((bytes[6] ?? 0) & 0x0f)
   bytes[8] = 0x80 | ((bytes[8] ?? 0) & 0x3f)
-  const hex = bytes.toString('hex')
-  return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join('-')
+  return bytesToUuid(bytes)
 }
 
 /** The fingerprint of a request to a route. */

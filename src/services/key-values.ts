@@ -53,7 +53,7 @@ export interface KeyPage {
   readonly nextOffset: number | null
 }
 
-interface EntriesRequest extends Abortable {
+export interface EntriesRequest extends Abortable {
   readonly prefix: Buffer
   /** The page starts after this key, or before it with `reverse`. The key must have the prefix. */
   readonly after: Buffer | null
@@ -61,7 +61,7 @@ interface EntriesRequest extends Abortable {
   readonly reverse: boolean
 }
 
-interface EntriesPage extends ListPage {
+export interface EntriesPage extends ListPage {
   /** The page contains every write up to this index. */
   readonly asOf: number
 }
@@ -132,12 +132,10 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
 
     /** Keys with their values, revisions and expirations. */
     async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<EntriesPage> {
-      const { after, ...range } = request
       const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
-      const page = { ...bounds, ...range, ...(after === null ? {} : { after }) }
       return inTurn(caller, consistency, async (nowMs) => {
         const asOf = reader.revisionIn(space)
-        return { ...(await reader.list(page, nowMs)), asOf }
+        return { ...(await reader.list({ ...bounds, ...request }, nowMs)), asOf }
       })
     },
 
@@ -149,13 +147,12 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
     /** What the keys with the prefix use, by group. */
     async groups(
       caller: Caller,
-      { after, ...range }: Abortable & { readonly prefix: Buffer; readonly after: Buffer | null },
+      request: Pick<ListRequest, 'after' | 'prefix' | 'signal'>,
       consistency: Consistency,
     ): Promise<GroupsPage> {
       const owner = { space, entityId: caller.entityId }
       const bounds = { keysMax: GROUPS_PAGE_KEYS_MAX, sizeBytesMax: GROUPS_PAGE_BYTES_MAX }
-      const page = { ...owner, ...bounds, ...range, ...(after === null ? {} : { after }) }
-      return inTurn(caller, consistency, (nowMs) => reader.groups(page, nowMs))
+      return inTurn(caller, consistency, (nowMs) => reader.groups({ ...owner, ...bounds, ...request }, nowMs))
     },
 
     /** Remaining TTL of a record in milliseconds. Null if it never expires. */
@@ -251,12 +248,11 @@ function isCertainlyUnchanged(error: unknown): boolean {
 export async function readKeyPage(
   reader: StateReader,
   owner: Pick<IterateOptions, 'space' | 'entityId'>,
-  { after, ...range }: ListRequest,
+  request: ListRequest,
   nowMs: number,
 ): Promise<KeyPage> {
-  const options = { ...owner, ...range, ...(after === null ? {} : { after }), sizeBytesMax: ITERATE_PAGE_BYTES_MAX }
-  const keys = await reader.listKeys(options, nowMs)
+  const keys = await reader.listKeys({ ...owner, ...request, sizeBytesMax: ITERATE_PAGE_BYTES_MAX }, nowMs)
   const sizeBytes = keys.reduce((sum, key) => sum + key.length, 0)
-  const isCut = sizeBytes >= ITERATE_PAGE_BYTES_MAX && keys.length < range.limit
-  return { keys, nextOffset: isCut ? range.offset + keys.length : null }
+  const isCut = sizeBytes >= ITERATE_PAGE_BYTES_MAX && keys.length < request.limit
+  return { keys, nextOffset: isCut ? request.offset + keys.length : null }
 }

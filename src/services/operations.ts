@@ -72,7 +72,8 @@ export class OperationsService {
   readonly traffic: EntityTraffic
   /** Addresses that did not respond to the last request. They are still asked, but not waited for until they respond again. */
   #silent = new Set<string>()
-  #appliedEventCount = 0
+  /** Number of published events applied on this node since it started. */
+  appliedEventCount = 0
 
   constructor(deps: { readonly clock: Clock; readonly channel: PeerChannel }) {
     this.#clock = deps.clock
@@ -86,14 +87,9 @@ export class OperationsService {
     this.#counts.add(OPERATION_KINDS.indexOf(kind), 1, this.#clock.monotonicMs())
   }
 
-  /** Number of published events applied on this node since it started. */
-  get appliedEventCount(): number {
-    return this.#appliedEventCount
-  }
-
   /** Counts published events that were applied on this node. */
   countEvents(count: number): void {
-    this.#appliedEventCount += count
+    this.appliedEventCount += count
     this.#counts.add(APPLIED_EVENTS, count, this.#clock.monotonicMs())
   }
 

@@ -4,7 +4,7 @@ import { messageOf } from '../base/errors.ts'
 import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands.ts'
 import type { EntityRecord } from '../state/state-reader.ts'
-import type { Parts } from './parts.ts'
+import type { CommonParts } from './parts.ts'
 import { regularWork } from './regular-work.ts'
 import type { RegularWork } from './regular-work.ts'
 
@@ -19,10 +19,8 @@ const EXPIRY_COMMANDS_AT_ONCE_MAX = 100
 const PURGE_RECORDS_PER_COMMAND = 1_000
 export const PURGE_POLL_INTERVAL_MS = 500
 
-type PurgeDriverDeps = Parts<'clock' | 'log' | 'reader' | 'replicator' | 'proposer'>
-
 export class PurgeDriver {
-  readonly #deps: PurgeDriverDeps
+  readonly #deps: CommonParts
   readonly #auditRetainMs: number
   readonly #tasks: readonly RegularWork[]
   /** Deleted entities that still have data. */
@@ -30,7 +28,7 @@ export class PurgeDriver {
   /** There was nothing to do at this index, so there is no need to check again until it changes. */
   #idleAtIndex = -1
 
-  constructor(deps: PurgeDriverDeps, options: { readonly auditRetainMs: number }) {
+  constructor(deps: CommonParts, options: { readonly auditRetainMs: number }) {
     this.#deps = deps
     this.#auditRetainMs = options.auditRetainMs
     this.#tasks = [
@@ -149,7 +147,7 @@ interface LeaderTaskOptions {
 
 /** Work that only the leader does. Each round begins when there is something to do. */
 function leaderTask(
-  { clock, log, replicator }: PurgeDriverDeps,
+  { clock, log, replicator }: CommonParts,
   { intervalMs, isDue, name, step }: LeaderTaskOptions,
 ): RegularWork {
   let isStopping = false

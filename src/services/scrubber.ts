@@ -11,7 +11,7 @@ import type { InsiError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
 import { SCRUB_FIRST_PAUSE_MS_MAX, SCRUB_PAUSE_MS } from '../contract/limits.ts'
 import { isDamage } from '../state/state-machine.ts'
-import type { SnapshotSource } from './backups.ts'
+import type { StateMachine } from '../state/state-machine.ts'
 import type { Parts } from './parts.ts'
 
 /** Records are read in chunks that take less than a millisecond. */
@@ -23,12 +23,6 @@ const SCRUB_BYTES_PER_SECOND_MIN = 1024 * 1024
 const SCRUB_FILES_DURATION_MS = 12 * 3_600_000
 
 const MS_PER_SECOND = 1_000
-
-/** The data to check. Implemented by the state machine. */
-export interface ScrubSource extends SnapshotSource {
-  /** Checks the files of the state and waits for `onChecked` after each one. Throws InsiError STATE_CORRUPT. */
-  checkFiles(onChecked: (sizeBytes: number, fileCount: number) => Promise<void>): Promise<void>
-}
 
 export interface ScrubStatus {
   readonly part: 'waiting' | 'files' | 'records'
@@ -44,7 +38,7 @@ export interface ScrubStatus {
 }
 
 interface ScrubberDeps extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'> {
-  readonly source: ScrubSource
+  readonly source: Pick<StateMachine, 'checkFiles' | 'openSnapshot'>
   /** Called if the state is damaged. The node must then be restarted. */
   readonly onDamage: (error: InsiError) => void
 }

@@ -39,7 +39,6 @@ import { RateLimiter } from './rates/limiter.ts'
 import type { RateObserver } from './rates/limiter.ts'
 import { ReadGate } from './read-gate.ts'
 import { Scrubber } from './scrubber.ts'
-import type { ScrubSource } from './scrubber.ts'
 import { StateClock } from './state-clock.ts'
 import { StreamPlaces } from './stream-admission.ts'
 import { TransactionService } from './transactions.ts'
@@ -58,8 +57,7 @@ const WATCHERS_PER_NODE_MAX = 1_000
 export interface ServicesDeps extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'> {
   readonly config: Config
   readonly clusterAdmin: ClusterAdmin
-  /** The source of backups. Implemented by the state machine. */
-  readonly snapshots: ScrubSource & Pick<StateMachine, 'cacheGate' | 'openWholeSnapshot'>
+  readonly snapshots: Pick<StateMachine, 'cacheGate' | 'checkFiles' | 'openSnapshot' | 'openWholeSnapshot'>
   /** This node's copy of the cache. Until cacheGroup.start(), the cache is part of the replicated state. */
   readonly cacheState: CacheState
   /** The content of blobs. */
@@ -81,7 +79,7 @@ export interface ServicesDeps extends Parts<'clock' | 'random' | 'log' | 'reader
 export type Services = ReturnType<typeof createServices>
 
 export function createServices(given: ServicesDeps) {
-  const { clock: localClock, config, history, liveMembers, onDamage, rateObserver: observer } = given
+  const { clock: localClock, config, history, rateObserver: observer } = given
   const { clusterAdmin: admin, reader, replicator, snapshots } = given
   const { channel } = replicator
   const clock = new StateClock(localClock, reader, replicator)
@@ -112,7 +110,7 @@ export function createServices(given: ServicesDeps) {
 
   const operations = new OperationsService({ clock, channel })
   const backedUp = { openSnapshot: () => snapshots.openWholeSnapshot(given.cacheState.machine) }
-  const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots, onDamage })
+  const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup })
   const reports = createReports({ ...shared, health })
   const cluster = new ClusterService({ clock, admin, replicator, scrubber })
@@ -130,13 +128,8 @@ export function createServices(given: ServicesDeps) {
     },
   })
   const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
-  const blobs = new BlobService({
-    ...loggingAs('blobs'),
-    channel,
-    files: given.blobFiles,
-    rootPrefix,
-  })
-  const events = new EventService({ ...loggingAs('events'), ...eventLimits(config), liveMembers })
+  const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
+  const events = new EventService({ ...loggingAs('events'), ...eventLimits(config) })
   const audit = new AuditService(loggingAs('audit'))
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
@@ -191,7 +184,7 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        for (const listener of [events, watches, blobs, audit]) listener.onApplied(changes)
+        for (const listener of [events.hub, watches, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length > 0) cacheWatches.onApplied(ends)
       },

@@ -24,20 +24,16 @@ const PLACES_AHEAD_MIN = 2
 export class StreamPlaces {
   readonly #options: StreamPlacesOptions
   readonly #counts = new Map<EntityId, number>()
-  #count = 0
+  /** Number of places in use. */
+  count = 0
 
   constructor(options: StreamPlacesOptions) {
     this.#options = options
   }
 
-  /** Number of places in use. */
-  get count(): number {
-    return this.#count
-  }
-
   /** Throws TOO_MANY_CONNECTIONS if the entity could not get a place now. Does not end any stream. */
   check(entityId: EntityId): void {
-    const hasPlace = this.#count < this.#options.countMax || this.#giverFor(entityId) !== undefined
+    const hasPlace = this.count < this.#options.countMax || this.#giverFor(entityId) !== undefined
     if (!hasPlace) throw insiError('TOO_MANY_CONNECTIONS')
   }
 
@@ -48,15 +44,15 @@ export class StreamPlaces {
   take(entityId: EntityId): void {
     this.check(entityId)
     const { countMax, endOne } = this.#options
-    const giver = this.#count < countMax ? undefined : this.#giverFor(entityId)
+    const giver = this.count < countMax ? undefined : this.#giverFor(entityId)
     if (giver !== undefined) endOne(giver)
-    if (this.#count >= countMax) throw insiError('TOO_MANY_CONNECTIONS')
-    this.#count += 1
+    if (this.count >= countMax) throw insiError('TOO_MANY_CONNECTIONS')
+    this.count += 1
     this.#counts.set(entityId, this.#countOf(entityId) + 1)
   }
 
   release(entityId: EntityId): void {
-    this.#count -= 1
+    this.count -= 1
     const left = this.#countOf(entityId) - 1
     if (left === 0) this.#counts.delete(entityId)
     else this.#counts.set(entityId, left)

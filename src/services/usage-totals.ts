@@ -15,13 +15,7 @@ const NEAR_QUOTA_RATIO = 0.9
 const RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
 type Resource = (typeof RESOURCES)[number]
 
-export interface EntityUse {
-  readonly keyUuid: string
-  readonly name: string
-  readonly diskBytes: number
-  readonly memoryBytes: number
-  readonly events: number
-  readonly subscribers: number
+export interface EntityUse extends Pick<EntityRecord, 'keyUuid' | 'name'>, Omit<EntityUsage, 'evictions'> {
   /** Ratio of usage to limit. Null for unlimited resources. */
   readonly ratios: Readonly<Record<Resource, number | null>>
 }

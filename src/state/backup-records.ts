@@ -42,7 +42,7 @@ export function assertReadable({ commandVersion, insiVersion }: BackupManifest):
 }
 
 /** The value, cache entry or blob in a record. Null if it is something else, or belongs to another entity. */
-export function recordOf({ key, value }: BackupRecord, entityId: EntityId): EntityDatum | null {
+export function datumOf({ key, value }: BackupRecord, entityId: EntityId): EntityDatum | null {
   const space = spaceOf(key[0])
   if (space === null || entityIdOfKey(key) !== entityId) return null
   const { expiresAtMs, isLost, payload } = decodeRecord(key, value)

@@ -50,6 +50,8 @@ export type Change =
   /** The state was replaced by a snapshot. Changes up to `index` that have not been reported yet never will be. */
   | { readonly type: 'installed'; readonly index: number }
 
+export type WriteChange = Extract<Change, { readonly type: 'write' }>
+
 export interface ChangeListener {
   /** Called in log order after each batch, when readers can see its changes. Also called if there are no changes. Must not throw. */
   onApplied(changes: readonly Change[]): void

@@ -19,7 +19,7 @@ import type { DescribedCommand } from './command-kinds.ts'
 import { directOf, operationsIn } from './commands.ts'
 import type { AuditedCommand, Command, DirectCommand, EntityId, OnceCommand } from './commands.ts'
 import {
-  OPERATIONS,
+  OPERATION_FORMATS,
   isOperation,
   operationSizeBytes,
   readBatch,
@@ -39,7 +39,7 @@ const KINDS = Object.entries(COMMAND_KINDS) as [DescribedCommand['type'], { code
 const KINDS_BY_CODE = new Map(KINDS.map(([type, { body, code }]) => [code, { type, body }]))
 
 export const TYPE_CODES = {
-  ...codesOf(OPERATIONS),
+  ...codesOf(OPERATION_FORMATS),
   txn: 12,
   batch: 13,
   guarded: 15,

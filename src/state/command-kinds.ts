@@ -5,7 +5,7 @@ import { MalformedBytes } from '../base/byte-codec.ts'
 import { choice, struct, tagged } from '../base/fields.ts'
 import type { Field, FieldsOf, ValueOf } from '../base/fields.ts'
 import { blobContent, blobExpectation } from './blob-codec.ts'
-import { bytesOfSize, listOf, longBytes, pairOf, shortBytes, shortText, uint32, uint48 } from './fields.ts'
+import { bytesOfSize, countedList, longBytes, pairOf, shortBytes, shortText, uint32, uint48 } from './fields.ts'
 import { allLimits, grantOrNull, partialLimits } from './entity-codec.ts'
 
 /** Maximum number of records that one entity.purge, kv.delete-range or expiry.sweep can remove. Limits how long a command can take. */
@@ -145,7 +145,7 @@ export const COMMAND_KINDS = {
     overlapMs: uint48,
   }),
   /** Records that keys were used in the current period of KEY_USE_RESOLUTION_MS. */
-  'keys.used': steady(29, { keyUuids: listOf(listLength, shortText) }),
+  'keys.used': steady(29, { keyUuids: countedList(listLength, shortText) }),
   /**
    * Stores the secret from which tokens are derived, encrypted with the instance secret (see services/authorization/token-secret.ts).
    * Rejected with KEY_EXISTS if the stored one is not `replaces`, which is empty if there is none.
@@ -165,7 +165,7 @@ export const COMMAND_KINDS = {
    * Sets the number of slots that a member has for each entity. `counts` has pairs of entity ID and number. Entities that are not listed get
    * 0. An empty list frees the slots of a dead member.
    */
-  'subscription.report': steady(24, { memberId: shortText, counts: listOf(listLength, pairOf(uint32, uint32)) }),
+  'subscription.report': steady(24, { memberId: shortText, counts: countedList(listLength, pairOf(uint32, uint32)) }),
   /** Revokes all slots of an entity on all members and starts a new epoch. The result has `removedCount` and `epoch`. */
   'subscription.shake': steady(25, entity),
 
@@ -188,7 +188,7 @@ export const COMMAND_KINDS = {
   /** Creates the new entity. Rejected with RESTORE_UNDER_WAY if another restore is in progress, to limit the load on the cluster. */
   'restore.begin': growing(35, { keyUuid: shortText, scopeUuid: shortText, name: shortText, tokenDigest: shortBytes }),
   /** Adds records. An empty list only shows that the restore is still running. Rejected with ENTITY_NOT_FOUND if it has been abandoned. */
-  'restore.write': growing(36, { ...entity, records: listOf(listLength, restoredRecord) }),
+  'restore.write': growing(36, { ...entity, records: countedList(listLength, restoredRecord) }),
   /** Rejected with ENTITY_NOT_FOUND if either entity no longer exists. */
   'restore.end': steady(37, { ...entity, ending: restoreEnding }),
 

@@ -32,16 +32,9 @@ interface WriteCommand extends KeyCommand {
   readonly evict?: boolean
 }
 
-/** Creates or replaces a value. `ttlMs` counts from the time of the command. 0 means no expiration. */
-interface SetCommand extends WriteCommand {
-  readonly type: 'kv.set'
-  readonly value: Uint8Array
-  readonly ttlMs: number
-}
-
-/** Creates a value. Rejected with KEY_EXISTS if the key exists. */
-interface SetnxCommand extends WriteCommand {
-  readonly type: 'kv.setnx'
+/** Stores a value. kv.setnx is rejected with KEY_EXISTS if the key exists. `ttlMs` counts from the time of the command. 0 means no expiration. */
+interface SetCommand<Type> extends WriteCommand {
+  readonly type: Type
   readonly value: Uint8Array
   readonly ttlMs: number
 }
@@ -206,8 +199,8 @@ export interface AuditedCommand extends Timed {
 
 /** The commands for a single key. */
 export type KvCommand =
-  | SetCommand
-  | SetnxCommand
+  | SetCommand<'kv.set'>
+  | SetCommand<'kv.setnx'>
   | CasCommand
   | CasRevisionCommand
   | BumpCommand

@@ -4,7 +4,7 @@ import type { Field, ValueOf } from '../base/fields.ts'
 import { endedSessionsKey, eventWindowKey, lostValuesKey, subscribersKey } from '../storage/keyspace.ts'
 import { SESSION_ID_BYTES } from './command-kinds.ts'
 import type { EntityId } from './commands.ts'
-import { listOf, pairOf, safeInteger, shortText, uint16, uint32, uint48 } from './fields.ts'
+import { countedList, pairOf, safeInteger, shortText, uint16, uint32, uint48 } from './fields.ts'
 import type { EntryWrites } from './pending-writes.ts'
 import { RowTable } from './row-table.ts'
 
@@ -17,7 +17,7 @@ const eventWindowRow = struct({
   /** The stored events are numbered from `firstNumber` to `nextNumber` - 1. */
   firstNumber: uint48,
   nextNumber: uint48,
-  /** Total size of the stored events. See sizeOf() in events.ts. */
+  /** Total size of the stored events. See sizeOfEvent() in events.ts. */
   sizeBytes: uint48,
   /** Time of the event `firstNumber`, if there is one. */
   oldestTimeMs: uint48,
@@ -38,14 +38,14 @@ export function quotaCountAt({ quotaStartMs, quotaCount }: EventWindowRow, timeM
   return timeMs >= quotaStartMs + EVENT_QUOTA_WINDOW_MS ? 0 : quotaCount
 }
 
-interface SubscribersRow {
+export interface SubscribersRow {
   readonly epoch: number
   readonly total: number
   /** Members with at least one subscriber. */
   readonly byMember: ReadonlyMap<string, number>
 }
 
-const storedSubscribers = struct({ epoch: uint48, counts: listOf(uint16, pairOf(shortText, uint32)) })
+const storedSubscribers = struct({ epoch: uint48, counts: countedList(uint16, pairOf(shortText, uint32)) })
 
 /** The subscriber slots of each entity, by member. */
 export class SubscriberTable extends RowTable<SubscribersRow> {
@@ -101,7 +101,7 @@ const storedSessionId: Field<Buffer> = {
  */
 export class EndedSessionTable extends RowTable<EndedSessions> {
   constructor() {
-    super(endedSessionsKey, listOf(uint16, storedSessionId))
+    super(endedSessionsKey, countedList(uint16, storedSessionId))
   }
 
   end(tx: EntryWrites, entityId: EntityId, sessionId: Uint8Array): void {

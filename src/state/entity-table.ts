@@ -8,7 +8,7 @@ import { authKey, entityIdOfKey, entityKey } from '../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
 import { ROOT_ENTITY_ID } from './commands.ts'
 import type { EntityId } from './commands.ts'
-import { listOf, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from './fields.ts'
+import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from './fields.ts'
 import { allLimits, grantOrNull } from './entity-codec.ts'
 import { SortedView, StagedMap } from './staged-map.ts'
 import type { EntryWrites } from './pending-writes.ts'
@@ -23,7 +23,7 @@ const entityFields = struct({
   createdAtMs: uint48,
   limits: allLimits,
   /** UUIDs of the entity's keys in addition to `keyUuid`, sorted. */
-  otherKeyUuids: listOf(uint16, shortText),
+  otherKeyUuids: countedList(uint16, shortText),
 })
 export const entityPayload = payloadOf('an entity record', entityFields)
 

@@ -121,7 +121,7 @@ function append(
   tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), undefined)
   if (row.firstNumber === row.nextNumber) row.oldestTimeMs = tx.timeMs
   row.nextNumber += 1
-  row.sizeBytes += sizeOf(payload)
+  row.sizeBytes += sizeOfEvent(payload)
   row.lastEventId = eventId
 }
 
@@ -139,12 +139,12 @@ function trim(tx: Transaction, row: MutableRow, command: EventPublishCommand): v
   ) {
     const { key, raw, payload } = storedAt(tx, entityId, row.firstNumber)
     tx.writes.delete(key, raw)
-    row.trimmedThrough = decodePayload(payload).eventId
-    row.sizeBytes -= sizeOf(payload)
+    row.trimmedThrough = decodeEventPayload(payload).eventId
+    row.sizeBytes -= sizeOfEvent(payload)
     row.firstNumber += 1
     remaining -= 1
     if (row.firstNumber < row.nextNumber) {
-      row.oldestTimeMs = decodePayload(storedAt(tx, entityId, row.firstNumber).payload).timeMs
+      row.oldestTimeMs = decodeEventPayload(storedAt(tx, entityId, row.firstNumber).payload).timeMs
     }
   }
 }
@@ -156,15 +156,15 @@ function storedAt(tx: Transaction, entityId: EntityId, number: number) {
 }
 
 /** The size of a stored event in the window. */
-export function sizeOf(payload: Buffer): number {
+export function sizeOfEvent(payload: Buffer): number {
   return EVENT_OVERHEAD_BYTES + payload.length
 }
 
 function decodeEvent(key: Buffer, bytes: Buffer): StoredEvent {
-  return decodePayload(decodeRecord(key, bytes).payload)
+  return decodeEventPayload(decodeRecord(key, bytes).payload)
 }
 
-export function decodePayload(payload: Buffer): StoredEvent {
+export function decodeEventPayload(payload: Buffer): StoredEvent {
   const reader = new ByteReader(payload)
   assert(reader.uint8() === EVENT_VERSION, 'the version of an event is known')
   const eventId = reader.safeInteger()

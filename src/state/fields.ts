@@ -74,7 +74,7 @@ export function pairOf<First, Second>(first: Field<First>, second: Field<Second>
 }
 
 /** The number of items in the format of `length`, followed by the items. */
-export function listOf<Item>(length: Field<number>, item: Field<Item>): Field<readonly Item[]> {
+export function countedList<Item>(length: Field<number>, item: Field<Item>): Field<readonly Item[]> {
   return {
     write: (writer, items) => {
       length.write(writer, items.length)

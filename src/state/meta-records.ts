@@ -9,7 +9,7 @@ import { metaKey } from '../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
 import { ROOT_ENTITY_ID } from './commands.ts'
 import type { EntityId } from './commands.ts'
-import { listOf, payloadOf, safeInteger, shortText, uint16, uint32, uint48, uint8 } from './fields.ts'
+import { countedList, payloadOf, safeInteger, shortText, uint16, uint32, uint48, uint8 } from './fields.ts'
 
 export const APPLIED_KEY = metaKey('applied')
 export const INSTALLED_KEY = metaKey('installed')
@@ -105,7 +105,7 @@ const installedPayload = payloadOf(
   struct({
     index: uint48,
     term: uint48,
-    members: listOf(
+    members: countedList(
       uint16,
       struct({ id: shortText, standing: choice(['voter', 'learner', 'demoted']), raftAddress: shortText }),
     ),
@@ -144,7 +144,7 @@ const lostEvents = struct({ after: safeInteger, through: safeInteger, nextEntity
 /** Events with after < id <= through are lost. This only affects entities that existed then, whose IDs are below `nextEntityId`. */
 export type LostEvents = ValueOf<typeof lostEvents>
 
-const lossesPayload = payloadOf('the lost events', listOf(uint8, lostEvents))
+const lossesPayload = payloadOf('the lost events', countedList(uint8, lostEvents))
 
 /**
  * The ID of the first event after a restore at `nowMs`. It is greater than all IDs used after the backup, whether by the original cluster

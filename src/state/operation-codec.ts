@@ -68,7 +68,7 @@ function keyAnd<Rest extends object>(rest: Field<Rest>): Field<Target & Rest> {
 }
 
 /** Like COMMAND_KINDS, but most do not use struct(), because it is slower. */
-export const OPERATIONS: {
+export const OPERATION_FORMATS: {
   readonly [Type in OperationCommand['type']]: Field<BodyOf<Type>> & { readonly code: number }
 } = {
   'kv.set': { code: 1, ...keyAndValue },
@@ -124,15 +124,15 @@ export const OPERATIONS: {
   'kv.copy': { code: 11, ...keyAnd(copy) },
 }
 const OPERATIONS_BY_CODE = new Map(
-  Object.entries(OPERATIONS).map(([type, format]) => [format.code, { type, format: format as Field<object> }]),
+  Object.entries(OPERATION_FORMATS).map(([type, format]) => [format.code, { type, format: format as Field<object> }]),
 )
 
 export function isOperation(command: Command): command is OperationCommand {
-  return command.type in OPERATIONS
+  return command.type in OPERATION_FORMATS
 }
 
 export function writeOperation(writer: ByteWriter, command: OperationCommand): void {
-  const format = OPERATIONS[command.type] as Field<object>
+  const format = OPERATION_FORMATS[command.type] as Field<object>
   format.write(writer, command)
 }
 
@@ -233,7 +233,7 @@ function writeOperations(
   writer.uint16(operations.length)
   for (const operation of operations) {
     assert(operation.entityId === entityId, 'all operations have the same entity')
-    const bytes = new ByteWriter(operationSizeBytes(operation)).uint8(OPERATIONS[operation.type].code)
+    const bytes = new ByteWriter(operationSizeBytes(operation)).uint8(OPERATION_FORMATS[operation.type].code)
     writeOperation(bytes, operation)
     writer.bytes32(bytes.finish())
   }

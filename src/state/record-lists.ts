@@ -36,7 +36,7 @@ export interface KeySet extends Abortable {
   readonly entityId: EntityId
   readonly prefix: Uint8Array
   /** Only keys after this one, or before it if the order is reversed. It must have the prefix. */
-  readonly after?: Uint8Array
+  readonly after?: Uint8Array | null
 }
 
 export interface ListOptions extends KeySet {
@@ -83,7 +83,7 @@ export interface GroupOptions extends KeySet {
 }
 
 /** Keys that have not expired, without the entity's prefix. */
-export async function listKeys(state: LoadedState, options: IterateOptions, nowMs: number): Promise<Buffer[]> {
+export async function listLiveKeys(state: LoadedState, options: IterateOptions, nowMs: number): Promise<Buffer[]> {
   const keys: Buffer[] = []
   const { sizeBytesMax = Number.POSITIVE_INFINITY } = options
   let sizeBytes = 0
@@ -97,7 +97,7 @@ export async function listKeys(state: LoadedState, options: IterateOptions, nowM
 }
 
 /** Skips every key, and returns how many were skipped. */
-export function countKeys(state: LoadedState, keySet: KeySet, nowMs: number): Promise<number> {
+export function countLiveKeys(state: LoadedState, keySet: KeySet, nowMs: number): Promise<number> {
   return eachLiveKey(state, { ...keySet, offset: Number.POSITIVE_INFINITY, limit: 0 }, nowMs, () => false)
 }
 
@@ -204,11 +204,11 @@ function rangeAfterCursor({
   space,
   entityId,
   prefix,
-  after,
+  after = null,
   reverse = false,
 }: KeySet & { reverse?: boolean }): RangeOptions {
   const whole = dataRange(prefixOf(space), entityId, prefix)
-  if (after === undefined) return whole
+  if (after === null) return whole
   const cursor = dataKey(prefixOf(space), entityId, after)
   return reverse ? limitEnd(whole, cursor) : limitStart(whole, Buffer.concat([cursor, Buffer.of(0)]))
 }

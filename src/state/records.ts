@@ -17,11 +17,20 @@ import type { DataPrefix } from '../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from './commands.ts'
-import type { Cell, Transaction } from './transaction.ts'
+import type { Transaction } from './transaction.ts'
 import { quotaRejection } from './usage.ts'
 
 /** Error messages show at most this many characters of a key. */
 const KEY_CHARS_SHOWN_MAX = 200
+
+/** A key's current record. If `stored` has expired, it still counts toward the usage, but must not be visible to anyone. */
+export interface Cell {
+  readonly storeKey: Buffer
+  readonly space: Space
+  readonly entityId: EntityId
+  readonly raw: Buffer | undefined
+  readonly stored: RecordContent | undefined
+}
 
 export function prefixOf(space: Space | 'blob'): DataPrefix {
   if (space === 'blob') return BLOB_PREFIX

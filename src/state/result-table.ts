@@ -9,7 +9,7 @@ import type { CommandResult, EntityId, RejectionCode } from './commands.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
 import {
   bytesOfSize,
-  listOf,
+  countedList,
   longBytes,
   pairOf,
   payloadOf,
@@ -106,7 +106,7 @@ const MEMBER_FIELDS = {
   eventId: safeInteger,
   epoch: uint48,
   succeeded: boolean,
-  results: listOf(uint16, result),
+  results: countedList(uint16, result),
 } satisfies Record<Exclude<keyof Accepted, 'ok' | 'revision' | 'record'>, unknown>
 const MEMBERS = Object.entries(MEMBER_FIELDS).map(([name, field], at) => {
   return { name: name as keyof Accepted, field: field as Field<unknown>, bit: 1 << at }
@@ -126,7 +126,7 @@ const accepted: Field<Accepted> = {
   },
 }
 
-const detailList = listOf(uint8, pairOf(shortText, safeInteger))
+const detailList = countedList(uint8, pairOf(shortText, safeInteger))
 
 const rejected: Field<Rejected> = {
   write: (writer, { code, details }) => {

@@ -54,12 +54,8 @@ export class FrameEncoder {
 /** Decodes frames from chunks that can end anywhere. Throws InsiError SNAPSHOT_CORRUPT. */
 export class FrameDecoder {
   readonly #reader = new FrameReader()
-  #streamHash = 0
-
   /** Hash of all frames so far. */
-  get streamHash(): number {
-    return this.#streamHash
-  }
+  streamHash = 0
 
   /** Number of bytes received so far for an incomplete frame. */
   get pendingSizeBytes(): number {
@@ -73,7 +69,7 @@ export class FrameDecoder {
   #decode({ typeCode, payload, checksum }: Frame): SnapshotFrame {
     try {
       const frame = decodePayload(typeCode, payload)
-      if (frame.type !== 'trailer') this.#streamHash = mix(this.#streamHash, checksum)
+      if (frame.type !== 'trailer') this.streamHash = mix(this.streamHash, checksum)
       return frame
     } catch (error) {
       if (error instanceof MalformedBytes) throw snapshotCorrupt('a frame has the wrong layout')
@@ -93,11 +89,11 @@ function decodePayload(typeCode: number, payload: Buffer): SnapshotFrame {
     return { type: 'trailer', recordCount: reader.uint48(), streamHash: reader.uint32() }
   }
   if (typeCode !== FRAME_TYPES.records) throw new MalformedBytes('the frame has an unknown type')
-  return { type: 'records', records: [...recordsIn(payload)] }
+  return { type: 'records', records: [...recordsInFrame(payload)] }
 }
 
 /** The records in a frame of type `records`. */
-export function* recordsIn(payload: Buffer): Generator<StoreEntry> {
+export function* recordsInFrame(payload: Buffer): Generator<StoreEntry> {
   const reader = new ByteReader(payload)
   while (!reader.atEnd) yield { key: reader.bytes32(), value: reader.bytes32() }
 }

@@ -7,6 +7,7 @@ import type { Entry, LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey } from '../storage/keyspace.ts'
 import type { ReplaceableStore, StoreFigures, WriteOp } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
+import type { ChangeListener, WriteChange } from './changes.ts'
 import {
   APPLIED_KEY,
   INITIAL_POINT,
@@ -18,7 +19,6 @@ import {
 } from './meta-records.ts'
 import type { AppliedPoint } from './meta-records.ts'
 import { ChangeCollector } from './changes.ts'
-import type { Change, ChangeListener } from './changes.ts'
 import { OUTDATED_COMMAND_VERSION, decodeCommand, stampCommand } from './command-codec.ts'
 import { rejected } from './commands.ts'
 import type { CommandResult, TxnCommand } from './commands.ts'
@@ -263,6 +263,7 @@ export class StateMachine {
     return applied.index
   }
 
+  /** At least one entry must have been applied. */
   async openSnapshot(): Promise<StreamedSnapshot> {
     return new StreamedSnapshot(this.#state.store, (error) => this.#noteDamage(error))
   }
@@ -401,8 +402,6 @@ async function convertOutdated(stores: ReplaceableStore): Promise<void> {
   }
   await incoming.commitConverted(store.get(INSTALLED_KEY))
 }
-
-type WriteChange = Extract<Change, { readonly type: 'write' }>
 
 function changeOf(op: WriteOp): WriteChange {
   const storeKey = op.key as Buffer

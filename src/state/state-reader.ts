@@ -9,6 +9,7 @@ import type { BlobRecord } from './blob-codec.ts'
 import { ROOT_ENTITY_ID } from './commands.ts'
 import { onceKeyOf } from './command-codec.ts'
 import type { EntityId, Space } from './commands.ts'
+import type { SubscribersRow } from './entity-rows.ts'
 import type { EntityRecord, KeyRecord } from './entity-table.ts'
 import { quotaCountAt } from './entity-rows.ts'
 import { storedEvents, storedWindow } from './events.ts'
@@ -16,7 +17,7 @@ import type { EventWindow, StoredEvent } from './events.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
-import { countKeys, listKeys, listRecords, readGroups } from './record-lists.ts'
+import { countLiveKeys, listLiveKeys, listRecords, readGroups } from './record-lists.ts'
 import type { GroupOptions, GroupsPage, IterateOptions, ListOptions, ListPage, StoredRecord } from './record-lists.ts'
 import { prefixOf, valueLost } from './records.ts'
 import { refusalOfNewKey } from './result-table.ts'
@@ -34,11 +35,6 @@ export interface EntityUsage {
   readonly subscribers: number
   /** Number of cache entries that have been evicted since the entity was created. */
   readonly evictions: number
-}
-
-export interface SubscriberCounts {
-  readonly total: number
-  readonly byMember: ReadonlyMap<string, number>
 }
 
 export interface StoredBlob extends BlobRecord {
@@ -194,7 +190,7 @@ export class StateReader {
   /** The first blobs after the key `after`, in byte order. At most `countMax`, and only empty if there are no more. */
   async blobs(entityId: EntityId, after: Uint8Array, countMax: number): Promise<StoredBlob[]> {
     const options = { space: 'blob', entityId, prefix: Buffer.alloc(0), after, offset: 0, limit: countMax } as const
-    const keys = await listKeys(this.#current(), options, 0)
+    const keys = await listLiveKeys(this.#current(), options, 0)
     // A blob can be deleted while the keys are being listed.
     const found = keys.flatMap((key) => this.blob(entityId, key) ?? [])
     const last = keys.at(-1)
@@ -203,7 +199,7 @@ export class StateReader {
 
   /** Keys with the prefix that have not expired, in byte order, without the entity's prefix. */
   listKeys(options: IterateOptions, nowMs: number): Promise<Buffer[]> {
-    return this.#readerOf(options.space).#readWhole((state) => listKeys(state, options, nowMs))
+    return this.#readerOf(options.space).#readWhole((state) => listLiveKeys(state, options, nowMs))
   }
 
   /** Records with the prefix that have not expired, in byte order, with their values. */
@@ -216,7 +212,7 @@ export class StateReader {
 
   /** Number of keys with the prefix that have not expired. */
   count(space: Space, entityId: EntityId, prefix: Uint8Array, nowMs: number, signal?: AbortSignal): Promise<number> {
-    return this.#readerOf(space).#readWhole((state) => countKeys(state, { space, entityId, prefix, signal }, nowMs))
+    return this.#readerOf(space).#readWhole((state) => countLiveKeys(state, { space, entityId, prefix, signal }, nowMs))
   }
 
   /** What the keys with the prefix use, by group. */
@@ -313,7 +309,7 @@ export class StateReader {
     return nextLoss(this.#current().lostEvents, entityId, position)
   }
 
-  subscriberCounts(entityId: EntityId): SubscriberCounts {
+  subscriberCounts(entityId: EntityId): Omit<SubscribersRow, 'epoch'> {
     const { total, byMember } = this.#current().tables.subscribers.committed(entityId)
     return { total, byMember }
   }

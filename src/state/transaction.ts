@@ -1,7 +1,5 @@
 // What the functions that apply commands work with.
-import type { RecordContent } from '../storage/record.ts'
 import type { ChangeCollector } from './changes.ts'
-import type { EntityId, Space } from './commands.ts'
 import type { EntryWrites } from './pending-writes.ts'
 import type { Tables } from './tables.ts'
 
@@ -22,12 +20,3 @@ export interface Transaction extends EntryWrites {
 }
 
 export type MutableTransaction = { -readonly [Member in keyof Transaction]: Transaction[Member] }
-
-/** A key's current record. If `stored` has expired, it still counts toward the usage, but must not be visible to anyone. */
-export interface Cell {
-  readonly storeKey: Buffer
-  readonly space: Space
-  readonly entityId: EntityId
-  readonly raw: Buffer | undefined
-  readonly stored: RecordContent | undefined
-}

@@ -17,7 +17,8 @@ import type { UsedEntries } from './eviction.ts'
 import { entriesUsedBy, isLarger } from './command-needs.ts'
 import { applyKv } from './kv.ts'
 import { isLost, liveRecord, cellOf } from './records.ts'
-import type { Cell, Transaction } from './transaction.ts'
+import type { Cell } from './records.ts'
+import type { Transaction } from './transaction.ts'
 
 export async function applyTxn(tx: Transaction, command: TxnCommand): Promise<CommandResult> {
   const { compare, entityId } = command

@@ -1,7 +1,7 @@
 // The binary format of the commands kv.update and kv.copy, after their key.
 import { boolean, choice, struct, tagged } from '../base/fields.ts'
 import type { ValueOf } from '../base/fields.ts'
-import { listOf, longBytes, shortBytes, uint32, uint48, uint8 } from './fields.ts'
+import { countedList, longBytes, shortBytes, uint32, uint48, uint8 } from './fields.ts'
 
 const nothing = struct({})
 
@@ -32,7 +32,7 @@ const change = tagged({
 export type UpdateChange = ValueOf<typeof change>
 
 export const update = struct({
-  conditions: listOf(uint8, condition),
+  conditions: countedList(uint8, condition),
   change,
   /** `at` and `after` are in milliseconds, and 0 means never. With `keep`, a new record never expires. */
   expiry: struct({ type: choice(['keep', 'at', 'after']), ms: uint48 }),

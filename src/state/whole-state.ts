@@ -57,7 +57,7 @@ export async function wholeState(state: Source, cache: Source): Promise<Source> 
   const close = async (): Promise<void> => void (await Promise.all([values.close(), entries.close()]))
   const snapshot = (): StoreSnapshot => ({
     get: (key) => (APPLIED_KEY.equals(key) ? point : values.get(key)),
-    iterate: (range) => (isWhole(range) ? new RecordIterator(records(), close) : values.iterate(range)),
+    iterate: (range) => (isWhole(range) ? iteratorOf(records(), close) : values.iterate(range)),
     // The records are only read later.
     close: async () => {},
   })
@@ -83,34 +83,24 @@ function isWhole({ end, start }: RangeOptions): boolean {
   return whole.start.equals(start) && whole.end.equals(end)
 }
 
-class RecordIterator implements StoreIterator {
-  readonly #records: AsyncGenerator<StoreEntry>
-
-  readonly #onClose: () => Promise<void>
-
-  constructor(records: AsyncGenerator<StoreEntry>, onClose: () => Promise<void>) {
-    this.#records = records
-    this.#onClose = onClose
-  }
-
-  async next(countMax: number, sizeBytesMax = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> {
+function iteratorOf(records: AsyncGenerator<StoreEntry>, onClose: () => Promise<void>): StoreIterator {
+  async function next(countMax: number, sizeBytesMax = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> {
     const found: StoreEntry[] = []
     let sizeBytes = 0
     while (found.length < countMax && sizeBytes < sizeBytesMax) {
-      const { done, value } = await this.#records.next()
+      const { done, value } = await records.next()
       if (done === true) break
       found.push(value)
       sizeBytes += value.key.length + value.value.length
     }
     return found
   }
-
-  async skip(countMax: number): Promise<number> {
-    return (await this.next(countMax)).length
-  }
-
-  async close(): Promise<void> {
-    await this.#records.return(undefined)
-    await this.#onClose()
+  return {
+    next,
+    skip: async (countMax) => (await next(countMax)).length,
+    close: async () => {
+      await records.return(undefined)
+      await onClose()
+    },
   }
 }

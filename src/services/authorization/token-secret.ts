@@ -7,7 +7,7 @@
 // remain valid, because their digests are stored.
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import { insiError } from '../../contract/errors.ts'
-import type { Parts } from '../parts.ts'
+import type { CommonParts } from '../parts.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
@@ -21,10 +21,8 @@ const SEAL_BYTES = TAG_OFFSET + 16
 const ATTEMPTS_MAX = 10
 const NONE = Buffer.alloc(0)
 
-type TokenSecretDeps = Parts<'clock' | 'random' | 'reader' | 'replicator' | 'proposer'>
-
 export class TokenSecret {
-  readonly #deps: TokenSecretDeps
+  readonly #deps: CommonParts
   readonly #sealKeys: readonly Buffer[]
   /** Before there was a secret for tokens, they were derived from the instance secret. */
   readonly #earlierCodecs: readonly TokenCodec[]
@@ -34,7 +32,7 @@ export class TokenSecret {
   #codec: TokenCodec | undefined
 
   /** `instanceSecrets`: the current one, then the previous one if there is one. */
-  constructor(deps: TokenSecretDeps, instanceSecrets: readonly string[]) {
+  constructor(deps: CommonParts, instanceSecrets: readonly string[]) {
     this.#deps = deps
     this.#sealKeys = instanceSecrets.map((secret) =>
       Buffer.from(hkdfSync('sha256', secret, NONE, SEAL_INFO, SECRET_BYTES)),

@@ -98,7 +98,7 @@ function idBytes({ keyUuid, kind }: TokenContent): Buffer {
   return Buffer.concat([Buffer.of(TOKEN_VERSION), uuid, Buffer.of(KIND_CODES[kind])])
 }
 
-function bytesToUuid(bytes: Buffer): string {
+export function bytesToUuid(bytes: Buffer): string {
   const hex = bytes.toString('hex')
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }

@@ -59,7 +59,7 @@ export class BlobService {
 
   start(): void {
     this.#deps.keeper.start()
-    this.#scrubbing = keepScrubbing(this.#deps, this.#stopping.signal).catch(() => {})
+    this.#scrubbing = keepScrubbing(this.#deps, this.#deps.repair, this.#stopping.signal).catch(() => {})
   }
 
   async stop(): Promise<void> {

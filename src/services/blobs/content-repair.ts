@@ -18,6 +18,8 @@ const WANTED_MAX = 10_000
 const ATTEMPTS_MAX = 5
 /** After this many failures, probably no running node has the content. */
 const FAILURES_MIN = 4
+const BLOB_SCRUB_BYTES_PER_SECOND = 8 * 1024 * 1024
+const MS_PER_SECOND = 1_000
 
 export interface ContentRepairDeps extends BlobNode {
   readonly fetcher: ContentFetcher
@@ -124,19 +126,12 @@ function nameIn(entityId: EntityId, key: Buffer): string {
   return `${entityId} ${key.toString('latin1')}`
 }
 
-const BLOB_SCRUB_BYTES_PER_SECOND = 8 * 1024 * 1024
-const MS_PER_SECOND = 1_000
-
-interface ContentScrubberDeps extends BlobNode {
-  readonly repair: ContentRepair
-}
-
 /** Checks the SHA-256 of all content regularly, slowly enough not to disturb requests, until `signal` aborts. Then rejects. */
-export async function keepScrubbing(deps: ContentScrubberDeps, signal: AbortSignal): Promise<never> {
+export async function keepScrubbing(deps: BlobNode, repair: ContentRepair, signal: AbortSignal): Promise<never> {
   const { clock, log, random } = deps
   await delay(clock, random.int(SCRUB_FIRST_PAUSE_MS_MAX), signal)
   for (;;) {
-    await scrubContent(deps, signal).catch((error: unknown) => {
+    await scrubContent(deps, repair, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ reason: messageOf(error) }, 'could not check blob content, will retry later')
     })
     await delay(clock, SCRUB_PAUSE_MS, signal)
@@ -144,8 +139,8 @@ export async function keepScrubbing(deps: ContentScrubberDeps, signal: AbortSign
 }
 
 /** Checks all content once. */
-export async function scrubContent(deps: ContentScrubberDeps, signal: AbortSignal): Promise<void> {
-  const { log, reader, repair } = deps
+export async function scrubContent(deps: BlobNode, repair: ContentRepair, signal: AbortSignal): Promise<void> {
+  const { log, reader } = deps
   for await (const { blob, entityId } of allBlobs(reader)) {
     // The blob may have been replaced while its content was being read.
     if ((await isIntact(deps, blob, signal)) || !isCurrent(reader, entityId, blob)) continue

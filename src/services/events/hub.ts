@@ -64,7 +64,8 @@ export class EventHub {
   readonly #deps: EventHubDeps
   readonly #entities = new Map<EntityId, EntitySubscribers>()
   readonly #pages: EventPages
-  #count = 0
+  /** Number of subscribers on this node. */
+  count = 0
   /** Entities with deliveries. */
   readonly #due = new Set<EntitySubscribers>()
   #undeliveredCount = 0
@@ -77,11 +78,6 @@ export class EventHub {
   constructor(deps: EventHubDeps) {
     this.#deps = deps
     this.#pages = new EventPages(deps.reader)
-  }
-
-  /** Number of subscribers on this node. */
-  get count(): number {
-    return this.#count
   }
 
   /** Adds a subscriber. It receives all events applied from now on. */
@@ -110,7 +106,7 @@ export class EventHub {
     })
     entity.all.add(subscriber)
     for (const { topic, pattern } of filters) entity.index.add(topic, pattern, subscriber)
-    this.#count += 1
+    this.count += 1
     return subscriber
   }
 
@@ -167,7 +163,7 @@ export class EventHub {
     for (const { all } of this.#entities.values()) {
       for (const subscriber of all) clock.after(random.int(spreadMs + 1), () => subscriber.close(end))
     }
-    if (this.#count > 0) await delay(clock, spreadMs + 1)
+    if (this.count > 0) await delay(clock, spreadMs + 1)
   }
 
   /** Closes the slowest subscribers of an entity if all of them together hold too much. */
@@ -331,7 +327,7 @@ export class EventHub {
     if (entity?.all.delete(subscriber) !== true) return
     for (const { topic, pattern } of subscriber.filters) entity.index.delete(topic, pattern, subscriber)
     if (entity.all.size === 0) this.#entities.delete(entityId)
-    this.#count -= 1
+    this.count -= 1
     this.#deps.onEnd(entityId, epoch)
   }
 }

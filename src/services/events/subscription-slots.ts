@@ -1,6 +1,6 @@
 // The subscription slots used by this node. The replicated state counts the slots of each member, so that an entity's limit applies to the
 // whole cluster. This module keeps track of the slots that this node really uses. It corrects the state if the two differ after an unknown
-// outcome, a restart or a failed release.
+// outcome, a restart or a failed release. On the leader, it also frees the slots of members that are gone.
 //
 // A report contains all slots of a member, so the slots must not change while it is in progress. Acquisitions and releases wait for
 // reports, and reports wait for them.
@@ -16,6 +16,12 @@ import type { RegularWork } from '../regular-work.ts'
 
 /** Subscriptions per node that can wait for a slot. */
 const PENDING_SUBSCRIPTIONS_MAX = 2_000
+
+/** If the leader has not heard from a member for this long, the member's slots are freed. */
+const SLOT_SILENCE_MAX_MS = 3_000
+
+/** The members that the leader hears from, including itself. Null on all other nodes. */
+export type LiveMembers = () => ReadonlySet<string> | null
 
 /** Slots that this node uses for an entity. Kept until the state has none either. Slots of earlier epochs no longer exist. */
 interface HeldSlots {
@@ -228,66 +234,39 @@ export class SubscriptionSlots {
   }
 }
 
-// Frees the slots of members that are gone. The leader normally hears from every member many times per second. If it has not heard from a
-// member for several seconds, or if the node is no longer a member, its slots are freed. If the member is still alive after all, its
-// regular comparison (see SubscriptionSlots) registers its subscribers again.
-
-/** If the leader has not heard from a member for this long, the member's slots are freed. */
-const SLOT_SILENCE_MAX_MS = 3_000
-
-/** The members that the leader hears from, including itself. Null on all other nodes. */
-export type LiveMembers = () => ReadonlySet<string> | null
-
-interface LeasesDeps extends CommonParts {
-  readonly liveMembers: LiveMembers
-}
-
-export class SubscriptionLeases {
-  readonly #deps: LeasesDeps
+/**
+ * Frees the slots of members that are gone. The leader normally hears from every member many times per second. If it has not heard from a
+ * member for several seconds, or if the node is no longer a member, its slots are freed. If the member is still alive after all, its
+ * regular comparison registers its subscribers again.
+ */
+export function createSlotReclaimer(
+  { clock, log, proposer, reader }: CommonParts,
+  liveMembers: LiveMembers,
+): RegularWork {
   /** Monotonic time at which each member with slots fell silent. */
-  readonly #silentSinceMs = new Map<string, number>()
-  readonly #work: RegularWork
+  const silentSinceMs = new Map<string, number>()
 
-  constructor(deps: LeasesDeps) {
-    this.#deps = deps
-    this.#work = regularWork(deps.clock, SLOT_CHECK_INTERVAL_MS / 2, () => {
-      const gone = this.#gone()
-      return gone.length === 0 ? undefined : Promise.all(gone.map((memberId) => this.#free(memberId)))
-    })
-  }
-
-  start(): void {
-    this.#work.start()
-  }
-
-  /** Resolves when no command is in progress. */
-  stop(): Promise<void> {
-    return this.#work.stop()
-  }
-
-  #gone(): string[] {
-    const { clock, reader, liveMembers } = this.#deps
+  function goneMembers(): string[] {
     const live = liveMembers()
     if (live === null) {
       // A new leader starts over, because it has not heard from anyone yet.
-      this.#silentSinceMs.clear()
+      silentSinceMs.clear()
       return []
     }
     const nowMs = clock.monotonicMs()
     const holders = reader.membersWithSubscribers()
-    for (const memberId of this.#silentSinceMs.keys()) {
-      if (live.has(memberId) || !holders.includes(memberId)) this.#silentSinceMs.delete(memberId)
+    for (const memberId of silentSinceMs.keys()) {
+      if (live.has(memberId) || !holders.includes(memberId)) silentSinceMs.delete(memberId)
     }
     return holders.filter((memberId) => {
       if (live.has(memberId)) return false
-      const sinceMs = this.#silentSinceMs.get(memberId) ?? nowMs
-      this.#silentSinceMs.set(memberId, sinceMs)
+      const sinceMs = silentSinceMs.get(memberId) ?? nowMs
+      silentSinceMs.set(memberId, sinceMs)
       return nowMs - sinceMs >= SLOT_SILENCE_MAX_MS
     })
   }
 
-  async #free(memberId: string): Promise<void> {
-    const { clock, log, proposer } = this.#deps
+  async function free(memberId: string): Promise<void> {
     try {
       await proposer.submit({ type: 'subscription.report', timeMs: clock.nowMs(), memberId, counts: [] })
       log.info({ memberId }, 'freed the slots of a silent member')
@@ -295,4 +274,9 @@ export class SubscriptionLeases {
       log.info({ memberId, reason: messageOf(error) }, 'could not free the slots of a silent member yet')
     }
   }
+
+  return regularWork(clock, SLOT_CHECK_INTERVAL_MS / 2, () => {
+    const gone = goneMembers()
+    return gone.length === 0 ? undefined : Promise.all(gone.map(free))
+  })
 }

@@ -39,7 +39,7 @@ import { entityKeyOf } from '../entities.ts'
 import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../entity-rows.ts'
 import type { EventWindowRow } from '../entity-rows.ts'
 import type { KeyRecord } from '../entity-table.ts'
-import { decodePayload, sizeOf } from '../events.ts'
+import { decodeEventPayload, sizeOfEvent } from '../events.ts'
 import {
   APPLIED_KEY,
   INITIAL_POINT,
@@ -472,13 +472,13 @@ function emptied(row: EventWindowRow): EventWindowRow {
 
 /** Adds an event to the end of a window. `known` is the original window. */
 function extended(row: EventWindowRow, known: EventWindowRow, number: number, payload: Buffer): EventWindowRow {
-  const { eventId, timeMs } = decodePayload(payload)
+  const { eventId, timeMs } = decodeEventPayload(payload)
   const trimmedThrough = number === known.firstNumber ? known.trimmedThrough : eventId - 1
   return {
     ...row,
     ...(row.sizeBytes === 0 ? { firstNumber: number, oldestTimeMs: timeMs, trimmedThrough } : {}),
     nextNumber: number + 1,
-    sizeBytes: row.sizeBytes + sizeOf(payload),
+    sizeBytes: row.sizeBytes + sizeOfEvent(payload),
     lastEventId: Math.max(row.lastEventId, eventId),
   }
 }

@@ -7,7 +7,7 @@ import {
   WATCH_UNWATCHED_BYTES_MAX,
   WATCH_UNWATCHED_REVISIONS_MAX,
 } from '../../../src/services/change-window.ts'
-import type { WriteChange } from '../../../src/services/change-window.ts'
+import type { WriteChange } from '../../../src/state/changes.ts'
 
 const BEGIN = 100
 

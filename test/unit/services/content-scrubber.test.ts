@@ -45,7 +45,7 @@ test('damaged, truncated and missing content is replaced with that of another no
   files.contents.set(idOf('truncated'), Buffer.from('the'))
   files.contents.delete(idOf('missing'))
 
-  await scrubContent({ ...here, repair }, new AbortController().signal)
+  await scrubContent(here, repair, new AbortController().signal)
   await eventually(
     'all content is intact again',
     async () =>

@@ -1,7 +1,7 @@
 // Subscription slots are acquired and released through the log, and corrected if the state differs from the actual subscribers.
 import { SLOT_CHECK_INTERVAL_MS } from '../../../src/contract/limits.ts'
 import { Proposer } from '../../../src/services/proposer.ts'
-import { SubscriptionLeases, SubscriptionSlots } from '../../../src/services/events/subscription-slots.ts'
+import { createSlotReclaimer, SubscriptionSlots } from '../../../src/services/events/subscription-slots.ts'
 import type { LiveMembers } from '../../../src/services/events/subscription-slots.ts'
 import { serviceNode, sharedDeps } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'
@@ -29,8 +29,7 @@ const totalBecomes = (count: number): Promise<true> =>
 const limit = (subscribers: number): Promise<unknown> =>
   proposer.apply({ type: 'limits.set', timeMs: node.clock.nowMs(), entityId: 0, limits: { subscribers } })
 
-const newLeases = (liveMembers: LiveMembers): SubscriptionLeases =>
-  new SubscriptionLeases({ ...sharedDeps(node), liveMembers })
+const newReclaimer = (liveMembers: LiveMembers) => createSlotReclaimer(sharedDeps(node), liveMembers)
 const acquire = (memberId: string): Promise<unknown> =>
   proposer.apply({ type: 'subscription.acquire', timeMs: node.clock.nowMs(), entityId: 0, memberId })
 
@@ -135,14 +134,14 @@ test('a node that stops releases everything', async () => {
 
 test('the leader frees the slots of a member only after several seconds of silence', async () => {
   let live: ReadonlySet<string> | null = new Set(['here', 'there'])
-  const leases = newLeases(() => live)
+  const reclaimer = newReclaimer(() => live)
   await acquire('here')
   await acquire('there')
-  leases.start()
+  reclaimer.start()
   node.clock.advance(60_000)
-  await leases.stop()
+  await reclaimer.stop()
   expect(total()).toBe(2)
-  leases.start()
+  reclaimer.start()
   live = null
   node.clock.advance(60_000)
   live = new Set(['here'])
@@ -151,24 +150,24 @@ test('the leader frees the slots of a member only after several seconds of silen
   node.clock.advance(2_000)
   live = new Set(['here'])
   node.clock.advance(2_500)
-  await leases.stop()
+  await reclaimer.stop()
   expect(total()).toBe(2)
-  leases.start()
+  reclaimer.start()
   node.clock.advance(4_000)
-  await leases.stop()
+  await reclaimer.stop()
   expect([...node.state.reader.subscriberCounts(0).byMember]).toEqual([['here', 1]])
 })
 
 test('a leader that is elected again starts measuring the silence of members from zero', async () => {
   let live: ReadonlySet<string> | null = new Set()
-  const leases = newLeases(() => live)
+  const reclaimer = newReclaimer(() => live)
   await acquire('there')
-  leases.start()
+  reclaimer.start()
   node.clock.advance(2_000)
   live = null
   node.clock.advance(60_000)
   live = new Set()
   node.clock.advance(2_500)
-  await leases.stop()
+  await reclaimer.stop()
   expect(total()).toBe(1)
 })
