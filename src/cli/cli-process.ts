@@ -11,7 +11,7 @@ export interface Terminal {
   readonly leave: () => void
 }
 
-export interface Stdin {
+interface Stdin {
   /** Whether a person is typing. */
   readonly isTerminal: boolean
   /** The whole input, in chunks. Fails when `signal` aborts. */

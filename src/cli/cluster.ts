@@ -61,7 +61,7 @@ export function stepCommand(action: Action): Run {
   }
 }
 
-export async function planStep(context: CommandContext): Promise<void> {
+export async function showNextStep(context: CommandContext): Promise<void> {
   const word = argument(context, 0)
   const action = STEP_ACTIONS.find((one) => one === word)
   if (action === undefined) throw new UsageFailure('cluster plan: unknown step', { given: word })

@@ -42,7 +42,7 @@ export async function deleteKey(context: CommandContext): Promise<void> {
   succeed(context)
 }
 
-export async function listKeys(context: CommandContext): Promise<void> {
+export async function listApiKeys(context: CommandContext): Promise<void> {
   const keys = await new Keys(context.http()).list()
   const rows = keys.map((key) => [key.id, rightsText(key), timeText(key.expiresAt), timeText(key.lastUsedAt)])
   const headings = ['ID', 'NAME AND RIGHTS', 'EXPIRES', 'LAST USED (HOUR)']

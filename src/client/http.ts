@@ -24,7 +24,7 @@ import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryPolicy } fro
 import { FetchTransport } from './fetch-transport.ts'
 import type { SharedResults } from './call-queue.ts'
 import { buildRequest, fieldsOf } from './request.ts'
-import type { Fields } from './request.ts'
+import type { RequestFields } from './request.ts'
 import { isNodeSpecific, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
 import type { RetryAdvice } from './retry.ts'
 import { TransportFailure, endingOnSilence } from './transport.ts'
@@ -107,7 +107,7 @@ export class HttpClient {
 
   async #ask(
     route: Route,
-    fields: Fields,
+    fields: RequestFields,
     options: SendOptions,
     isConclusive?: (output: unknown) => boolean,
   ): Promise<unknown> {
@@ -272,7 +272,7 @@ export class HttpClient {
   async #send(
     endpoint: ParsedEndpoint,
     route: Route,
-    fields: Fields,
+    fields: RequestFields,
     options: StreamOptions,
   ): Promise<{ readonly answer: Answer; readonly asked: AskedFor }> {
     const request = buildRequest(endpoint, route, fields, options.consistency ?? this.#options.consistency)

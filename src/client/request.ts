@@ -7,10 +7,10 @@ import { requireArgument, requireFinite, requireKnown } from './errors.ts'
 import { URL_CHARS_MAX } from './options.ts'
 
 /** Request fields by their API names. Undefined fields are not sent. */
-export type Fields = Readonly<Record<string, unknown>>
+export type RequestFields = Readonly<Record<string, unknown>>
 
 /** Request fields by their API names. */
-export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): Fields {
+export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): RequestFields {
   const values = input as Readonly<Record<string, unknown>>
   if (route.isExact === true)
     requireKnown(
@@ -22,14 +22,14 @@ export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): Field
     requireFinite(name, value)
     return [name, shape === undefined || value === undefined ? value : shape.toWire(value)]
   })
-  return Object.fromEntries(fields) as Fields
+  return Object.fromEntries(fields) as RequestFields
 }
 
 /** The request for one endpoint. Reads send their fields in the query, unless that would make the URL too long. */
 export function buildRequest(
   endpoint: ParsedEndpoint,
   route: Route,
-  fields: Fields,
+  fields: RequestFields,
   consistency: Consistency | undefined,
 ): { readonly method: string; readonly url: URL; readonly body: string | undefined } {
   const url = endpointUrl(endpoint, route)

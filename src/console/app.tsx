@@ -8,13 +8,13 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
 import { linkTo, useView } from './address.ts'
-import { AuditPage } from './audit-page.tsx'
+import { AuditLogPage } from './audit-page.tsx'
 import { ClusterPage } from './cluster-page.tsx'
 import { EntitiesPage } from './entities-page.tsx'
 import { EventsPage } from './events-page.tsx'
 import { FilesPage } from './files-page.tsx'
 import { nameText } from './format.ts'
-import { KeysPage } from './keys-page.tsx'
+import { ApiKeysPage } from './keys-page.tsx'
 import { ActionForm, Button, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
 import { insi, lookAt, may, mayList, otherTabs, impatient, signIn, signOut } from './session.ts'
 import type { Identity } from './session.ts'
@@ -46,11 +46,11 @@ const TABS: readonly Tab[] = [
     page: 'keys',
     title: 'API keys',
     isFor: (identity) => may(identity, 'manage') && !isRoot(identity),
-    Page: KeysPage,
+    Page: ApiKeysPage,
   },
   { page: 'usage', title: 'Usage', isFor: (identity) => !isRoot(identity), Page: UsagePage },
   { page: 'entities', title: 'Entities', isFor: isRoot, Page: EntitiesPage },
-  { page: 'audit', title: 'Audit log', isFor: isRoot, Page: AuditPage },
+  { page: 'audit', title: 'Audit log', isFor: isRoot, Page: AuditLogPage },
   { page: 'cluster', title: 'Cluster', isFor: isRoot, Page: ClusterPage },
 ]
 

@@ -9,7 +9,7 @@ import { insi } from './session.ts'
 const COLUMNS = ['Time', 'Action', 'Entity', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50
 
-export function AuditPage() {
+export function AuditLogPage() {
   const { entity = '' } = useView()
   return (
     <>

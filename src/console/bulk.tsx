@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-value-store.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
 import { number, ttlOf } from './format.ts'
-import { keyPages } from './key-tree.ts'
+import { keysUnder } from './key-tree.ts'
 import type { ListKeys } from './key-tree.ts'
 import { LabeledInput, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
 import { insi } from './session.ts'
@@ -23,7 +23,7 @@ async function keysOf({ chosen, list }: BulkProps, signal: AbortSignal): Promise
   const keys: string[] = []
   for (const path of chosen) {
     if (!/[:/]$/.test(path)) keys.push(path)
-    else for await (const page of keyPages(list, path, signal)) for (const key of page) keys.push(key)
+    else for await (const page of keysUnder(list, path, signal)) for (const key of page) keys.push(key)
   }
   return [...new Set(keys)]
 }

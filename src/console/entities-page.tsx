@@ -9,7 +9,7 @@ import { linkTo, open, replace, useView } from './address.ts'
 import { nameText, number, time } from './format.ts'
 import {
   Button,
-  Copy,
+  CopyButton,
   Empty,
   LabeledInput,
   Filter,
@@ -19,7 +19,7 @@ import {
   useLoaded,
   Dialog,
   FactList,
-  Usage,
+  UsageMeter,
   useInterval,
 } from './parts.tsx'
 import { insi } from './session.ts'
@@ -79,7 +79,7 @@ export function EntitiesPage() {
       </div>
       {created === null ? null : (
         <p role="status" class="notice">
-          Its API key is <code>{created}</code> <Copy text={created} />
+          Its API key is <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
       <Problem error={error} />
@@ -128,7 +128,7 @@ function EntityRow({ entity, onChange }: EntityProps) {
       </td>
       {RESOURCES.map(([resource, title, format]) => (
         <td key={resource}>
-          <Usage title={title} resource={resource} of={usage} format={format} />
+          <UsageMeter title={title} resource={resource} of={usage} format={format} />
         </td>
       ))}
       <td class="buttons">
@@ -277,7 +277,7 @@ function Result({ onClose, restored }: { readonly restored: RestoredEntity; read
     <Dialog title={`${name} is restored`} onClose={onClose}>
       {key === null ? null : (
         <p class="notice">
-          Its API key is <code>{key}</code> <Copy text={key} />
+          Its API key is <code>{key}</code> <CopyButton text={key} />
         </p>
       )}
       <FactList

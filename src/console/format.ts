@@ -29,7 +29,7 @@ export function duration(durationMs: number): string {
 }
 
 /** The inverse of duration(), in milliseconds. Null for empty text, undefined if it is invalid. */
-export function parseDuration(text: string): number | null | undefined {
+export function typedDurationMs(text: string): number | null | undefined {
   if (text.trim() === '') return null
   const [, count, unit] = DURATION.exec(text.trim()) ?? []
   const unitMs = DURATION_UNITS.find(([name]) => name === unit)?.[1]
@@ -38,7 +38,7 @@ export function parseDuration(text: string): number | null | undefined {
 
 /** The TTL that a user has entered, or null for none. Throws if it is invalid. */
 export function ttlOf(text: string): number | null {
-  const ttlMs = parseDuration(text)
+  const ttlMs = typedDurationMs(text)
   if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 90s, 30m, 12h or 7d.')
   return ttlMs
 }
@@ -139,7 +139,7 @@ const QUOTAS: Readonly<Record<string, string>> = {
   MEMORY_LIMIT_EXCEEDED: 'The cache',
 }
 
-export function errorText(error: unknown): string {
+export function errorNotice(error: unknown): string {
   if (!(error instanceof ClientError)) return error instanceof Error ? error.message : 'Something went wrong.'
   const { quota } = error.facts
   const resource = QUOTAS[error.code]

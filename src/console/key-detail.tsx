@@ -13,7 +13,7 @@ import { folderOf } from './key-tree.ts'
 import {
   ActionForm,
   Button,
-  Copy,
+  CopyButton,
   Empty,
   FactList,
   LabeledInput,
@@ -107,7 +107,7 @@ function Value({ entry }: { readonly entry: StoredValue }) {
       {problem === null ? null : <p class="problem">{problem}</p>}
       <figure class="value">
         <Editor label="Value" text={indented(entry.value)} />
-        <Copy text={entry.value} />
+        <CopyButton text={entry.value} />
       </figure>
     </>
   )

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState, useLayoutEffect } from 'preact/hooks'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, open, replace, useView } from './address.ts'
 import { nameText, number } from './format.ts'
-import { VALUE_KINDS, PAGE_ROWS, folderOf, keyPages, listLevel, searchKeys } from './key-tree.ts'
+import { VALUE_KINDS, PAGE_ROWS, folderOf, keysUnder, listLevel, searchKeys } from './key-tree.ts'
 import type { ValueKind, Level, ListKeys, Row } from './key-tree.ts'
 import { Button, Problem, useListener, useLoaded } from './parts.tsx'
 import type { Loaded } from './parts.tsx'
@@ -30,7 +30,7 @@ export function useLevel({ list, listKind, page }: Source, prefix: string): Load
     if (find === '' && kind === '') return listLevel(list, prefix, rowsMax.current)
     const pages =
       kind === '' || listKind === undefined
-        ? keyPages(list, prefix, signal)
+        ? keysUnder(list, prefix, signal)
         : listKind(kind as ValueKind, prefix, signal)
     let level: Level = { rows: [], hasMore: false }
     for await (level of searchKeys(pages, find, rowsMax.current)) show(level)

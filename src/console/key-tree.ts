@@ -77,7 +77,7 @@ export async function* searchKeys(
 }
 
 /** All keys with a prefix, in pages. */
-export async function* keyPages(
+export async function* keysUnder(
   list: ListKeys,
   prefix: string,
   signal?: AbortSignal,

@@ -2,8 +2,8 @@
 import { useState } from 'preact/hooks'
 import type { KeyInfo } from '../client/keys.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
-import { nameText, parseDuration, time } from './format.ts'
-import { Copy, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
+import { nameText, typedDurationMs, time } from './format.ts'
+import { CopyButton, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
 import { insi } from './session.ts'
 
 const MEANINGS = {
@@ -15,7 +15,7 @@ const MEANINGS = {
 } as const
 const SPACE_NAMES = { value: 'values', cache: 'the cache', blob: 'files' } as const
 
-export function KeysPage() {
+export function ApiKeysPage() {
   const { error, reload, value: keys = [] } = useLoaded((signal) => insi.keys.list({ signal }), [])
   const [created, setCreated] = useState<string | null>(null)
   const remove = async ({ id }: KeyInfo): Promise<void> => {
@@ -37,7 +37,7 @@ export function KeysPage() {
       <Problem error={error} />
       {created === null ? null : (
         <p role="status" class="notice">
-          Copy the new key now, because it is only shown once: <code>{created}</code> <Copy text={created} />
+          Copy the new key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
       <Table label="API keys" columns={['Name', 'May', 'Only', 'Last used', 'Expires']} hasActions>
@@ -80,7 +80,7 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
     return parts.length === 0 ? undefined : parts
   }
   const create = async (field: (name: string) => string): Promise<void> => {
-    const ttlMs = parseDuration(field('ttl'))
+    const ttlMs = typedDurationMs(field('ttl'))
     if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 12h or 30d.')
     const permissions = PERMISSIONS.filter((one) => field(one) !== '')
     const [keyPrefixes, topics] = [listOf(field('prefixes')), listOf(field('topics'))]

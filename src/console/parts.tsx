@@ -3,7 +3,7 @@ import type { ComponentChildren, InputHTMLAttributes } from 'preact'
 import { useCallback, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ClientError } from '../client/errors.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
-import { errorText, formatJson, nameText } from './format.ts'
+import { errorNotice, formatJson, nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
 
 const COPIED_SHOWN_MS = 1_500
@@ -87,7 +87,7 @@ export function Problem({ about, error }: { readonly about?: string; readonly er
   return (
     <p role="alert" class="problem">
       {about === undefined ? null : <strong>{nameText(about)}: </strong>}
-      {errorText(error)}
+      {errorNotice(error)}
     </p>
   )
 }
@@ -109,7 +109,7 @@ interface ButtonProps {
   readonly onClick: () => void
 }
 
-export function Copy({ text }: { readonly text: string }) {
+export function CopyButton({ text }: { readonly text: string }) {
   const [isCopied, setCopied] = useState(false)
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(text)
@@ -332,7 +332,7 @@ export function Table({ children, columns, hasActions = false, label }: TablePro
   )
 }
 
-interface UsageProps {
+interface UsageMeterProps {
   readonly title: string
   readonly resource: keyof EntityInsight['usage']['usage']
   readonly of: EntityInsight['usage']
@@ -340,7 +340,7 @@ interface UsageProps {
 }
 
 /** How much of a limit is used, as text and as a bar. */
-export function Usage({ format, of: { limits, usage }, resource, title }: UsageProps) {
+export function UsageMeter({ format, of: { limits, usage }, resource, title }: UsageMeterProps) {
   const used = usage[resource]
   const limit = limits[resource === 'events' ? 'eventsPerDay' : resource]
   if (limit === null) return <>{format(used)}</>
@@ -367,7 +367,7 @@ export function Snippets({ snippets }: { readonly snippets: Readonly<Record<stri
       {Object.entries(snippets).map(([language, text]) => (
         <figure key={language}>
           <figcaption>
-            {language} <Copy text={text} />
+            {language} <CopyButton text={text} />
           </figcaption>
           <pre>
             <code>{text}</code>

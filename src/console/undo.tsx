@@ -1,6 +1,6 @@
 // Messages at the bottom of the page that offer to undo something for ten seconds, or for longer if undoing it fails.
 import { render } from 'preact'
-import { errorText, nameText } from './format.ts'
+import { errorNotice, nameText } from './format.ts'
 import { Button } from './parts.tsx'
 
 const SHOWN_MS = 10_000
@@ -35,7 +35,7 @@ export function offerUndo(
   const hasFailed = failure !== undefined
   const offer: Offer = {
     role: hasFailed ? 'alert' : 'status',
-    text: hasFailed ? `${message} It could not be undone: ${errorText(failure)}` : message,
+    text: hasFailed ? `${message} It could not be undone: ${errorNotice(failure)}` : message,
     undo: () => void undo().catch((error: unknown) => offerUndo(message, target, undo, entity, error)),
     entity,
     target,

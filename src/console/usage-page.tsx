@@ -3,7 +3,7 @@ import type { KeyGroup } from '../client/key-value-store.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, useView } from './address.ts'
 import { nameText, number } from './format.ts'
-import { Problem, Table, Usage, useInterval, useLoaded } from './parts.tsx'
+import { Problem, Table, UsageMeter, useInterval, useLoaded } from './parts.tsx'
 import { insi, may, mayList } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 
@@ -37,7 +37,7 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
             <div key={resource}>
               <dt>{title}</dt>
               <dd>
-                <Usage title={title} resource={resource} of={found} format={format} />
+                <UsageMeter title={title} resource={resource} of={found} format={format} />
               </dd>
             </div>
           ))}

@@ -23,7 +23,7 @@ import {
 import { PEER_MEMORY_PATH } from '../replication/membership/peer-memory.ts'
 import { REPAIR_PATH } from '../replication/membership/repair-record.ts'
 import { encodeAuditNote } from '../services/audit-note.ts'
-import { allBlobs, nameOf } from '../services/blobs/blob-storage.ts'
+import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
 import { ContentWriter } from '../services/blobs/content-writer.ts'
 import { assertReadable } from '../state/backup-records.ts'
 import type { StateReader } from '../state/state-reader.ts'
@@ -164,7 +164,7 @@ export async function* restoreBlobs(frames: AsyncIterable<Frame>, files: BlobFil
   const finish = async (): Promise<void> => {
     const sha256 = await writer?.finish()
     // The frames have their own checksums, so the damage is older than the backup.
-    if (head !== undefined && sha256?.equals(head.sha256) === false) await files.remove(nameOf(head.contentId))
+    if (head !== undefined && sha256?.equals(head.sha256) === false) await files.remove(contentNameOf(head.contentId))
     writer = undefined
   }
   try {
@@ -176,7 +176,7 @@ export async function* restoreBlobs(frames: AsyncIterable<Frame>, files: BlobFil
       await finish()
       if (typeCode === FRAME_TYPES.content) {
         head = decodeContentHead(payload)
-        writer = new ContentWriter(await files.create(nameOf(head.contentId)))
+        writer = new ContentWriter(await files.create(contentNameOf(head.contentId)))
       } else yield bytes
     }
   } finally {
@@ -191,7 +191,7 @@ async function countFiles(reader: StateReader, files: BlobFiles): Promise<Restor
   let fileCount = 0
   for await (const { blob } of allBlobs(reader)) {
     fileCount += 1
-    const content = await files.open(nameOf(blob.contentId))
+    const content = await files.open(contentNameOf(blob.contentId))
     if (content === undefined) lostFiles.push(String(blob.key))
     else await content.close()
   }

@@ -20,7 +20,7 @@ import { DATA_COMMANDS } from './data-commands.ts'
 import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
-import { NO_AUTH, RedisError, WRONG_PASS, errorText, wrongCount } from './errors.ts'
+import { NO_AUTH, RedisError, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
 import type { PlanContext } from './plan.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
@@ -264,7 +264,7 @@ export class RedisConnection {
         throw new RedisError('ERR too many commands are arriving at the same time')
       }
     } catch (error) {
-      this.out.error(errorText(error))
+      this.out.error(errorReplyText(error))
       this.out.sendTo(this.#socket)
       this.#isEnding = true
     } finally {
@@ -314,7 +314,7 @@ export class RedisConnection {
       if (this.transaction !== null && !TRANSACTION_COMMANDS.has(name)) this.#queue(this.transaction, name, request)
       else await this.#runSession(name, request)
     } catch (error) {
-      this.out.error(errorText(error))
+      this.out.error(errorReplyText(error))
       if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
     }
   }
@@ -342,7 +342,7 @@ export class RedisConnection {
       const caller = this.authenticated()
       await this.runner.run(await caller, commands)
     } catch (error) {
-      for (const _command of commands) this.out.error(errorText(error))
+      for (const _command of commands) this.out.error(errorReplyText(error))
       if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
     }
   }

@@ -16,7 +16,7 @@ import type { RateVerdict } from '../services/rates/limiter.ts'
 import { hasLostAccess } from '../services/stream-admission.ts'
 import type { CommandResult, Compare } from '../state/commands.ts'
 import type { RedisDeps } from './deps.ts'
-import { RedisError, errorText, isServerError, isUnavailable } from './errors.ts'
+import { RedisError, errorReplyText, isServerError, isUnavailable } from './errors.ts'
 import { authorize, isRead } from './plan.ts'
 import type { CommandPlan, UpdateOperation } from './plan.ts'
 import type { ReplyWriter } from './reply-writer.ts'
@@ -211,7 +211,7 @@ export class DataRunner {
       if (failure !== undefined) {
         // Programs that publish messages do not expect errors, and many would end.
         if (name === 'PUBLISH' && isUnavailable(failure)) this.#out.null()
-        else this.#out.error(errorText(failure))
+        else this.#out.error(errorReplyText(failure))
       }
       this.#deps.metrics.onCommand(name, failure === undefined ? 'ok' : 'error', durationMs)
       this.note(caller, { name, route }, durationMs, failure)

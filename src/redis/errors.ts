@@ -32,7 +32,7 @@ const BEGINNINGS: Readonly<Record<string, string>> = {
 }
 
 /** Errors after which nothing has changed, and that go away by themselves, begin with TRYAGAIN, because many clients then try again. */
-export function errorText(error: unknown): string {
+export function errorReplyText(error: unknown): string {
   if (error instanceof RedisError) return error.message
   if (!(error instanceof InsiError) || !isErrorCode(error.code)) return 'ERR internal error'
   return codeText(error.code, messageOf(error))

@@ -9,7 +9,7 @@ import type { Caller } from '../services/caller.ts'
 import { integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
-import { RedisError, SYNTAX_ERROR, errorText } from './errors.ts'
+import { RedisError, SYNTAX_ERROR, errorReplyText } from './errors.ts'
 import { globOf } from './glob.ts'
 import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
 import { routesOf } from './plan.ts'
@@ -273,7 +273,7 @@ async function list(
     failure = error
   }
   runner.note(caller, { name: route.name, route }, deps.clock.monotonicMs() - startedMs, failure)
-  if (failure !== undefined) throw new RedisError(errorText(failure))
+  if (failure !== undefined) throw new RedisError(errorReplyText(failure))
 }
 
 async function flushSpaces(

@@ -17,7 +17,7 @@ import type {
 } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { stepOf } from './idempotency.ts'
-import type { Operation, RequestOf } from './operation-commands.ts'
+import type { ParsedOperation, RequestOf } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
 import type { AppliedResult } from './proposer.ts'
@@ -61,7 +61,7 @@ export interface EntriesRequest extends Abortable {
   readonly reverse: boolean
 }
 
-export interface EntriesPage extends ListPage {
+export interface FoundEntries extends ListPage {
   /** The page contains every write up to this index. */
   readonly asOf: number
 }
@@ -100,7 +100,7 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
 
   async function run(
     caller: Caller,
-    operation: Exclude<Operation, { readonly op: 'publish' }>,
+    operation: Exclude<ParsedOperation, { readonly op: 'publish' }>,
   ): Promise<AppliedResult> {
     const result = await proposer.submitFor(caller, commandOf(caller, operation))
     if (result.ok) return result
@@ -131,7 +131,7 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
     },
 
     /** Keys with their values, revisions and expirations. */
-    async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<EntriesPage> {
+    async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<FoundEntries> {
       const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
       return inTurn(caller, consistency, async (nowMs) => {
         const asOf = reader.revisionIn(space)
@@ -233,7 +233,7 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
 }
 
 /** Says why an operation was rejected. */
-export function rejectionText(code: RejectionCode, operation?: Operation): string {
+export function rejectionText(code: RejectionCode, operation?: ParsedOperation): string {
   const isKeyNamed = code === 'KEY_EXISTS' && operation !== undefined && 'key' in operation
   return isKeyNamed ? `key '${shownKey(operation.key)}' already exists` : ERRORS[code].meaning
 }

@@ -7,16 +7,19 @@ import type { OperationCommand, Space } from '../state/commands.ts'
 import type { Copy, Update } from '../state/update-codec.ts'
 import type { Caller } from './caller.ts'
 
-export type Operation = ParsedVariant<typeof OPERATIONS>
+export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
 
 /** Operations that only other protocols than HTTP have. */
 export type StoreOperation =
-  | Operation
+  | ParsedOperation
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
   | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
 
 /** Parameters of operation `Op`. */
-export type RequestOf<Op extends Operation['op']> = Omit<Extract<Operation, { readonly op: Op }>, 'op' | 'space'>
+export type RequestOf<Op extends ParsedOperation['op']> = Omit<
+  Extract<ParsedOperation, { readonly op: Op }>,
+  'op' | 'space'
+>
 
 export interface OperationOptions {
   /** Default TTL by space. 0 means no expiration. */

@@ -26,13 +26,13 @@ import type {
 } from '../state/commands.ts'
 import { operationSizeBytes } from '../state/operation-codec.ts'
 import type { Caller } from './caller.ts'
-import type { Operation, StoreOperation } from './operation-commands.ts'
+import type { ParsedOperation, StoreOperation } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
 import type { AppliedResult } from './proposer.ts'
 import { Turns } from './turns.ts'
 
-export interface TxnOutcome {
+export interface TxnResult {
   /** True if all comparisons were true and `then` ran. Otherwise `else` ran. */
   readonly succeeded: boolean
   readonly results: readonly AppliedResult[]
@@ -44,7 +44,7 @@ type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boo
 
 /** More reads than this wait for the entity's turn. */
 const BRIEF_READS_MAX = 64
-type Get = Extract<Operation, { readonly op: 'get' }>
+type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
 export class TransactionService {
   readonly #deps: TransactionServiceDeps
@@ -69,7 +69,7 @@ export class TransactionService {
    */
   async batch(
     caller: Caller,
-    operations: readonly Operation[],
+    operations: readonly ParsedOperation[],
     signal?: AbortSignal,
   ): Promise<readonly CommandResult[]> {
     if (operations.every((operation) => operation.op === 'get')) return this.#readAll(caller, operations, signal)
@@ -186,7 +186,7 @@ export class TransactionService {
     caller: Caller,
     { compare: comparisons, ...branches }: ParsedInputOf<typeof TRANSACTIONS.txn>,
     signal?: AbortSignal,
-  ): Promise<TxnOutcome> {
+  ): Promise<TxnResult> {
     const compare = comparisons.map(({ op, ...target }) => {
       // A missing key has revision 0, as for `cas`.
       const type = 'revision' in target && target.revision === 0 ? 'missing' : op
@@ -226,7 +226,7 @@ export class TransactionService {
     return this.#turns.run(caller.entityId, submit, operationCount)
   }
 
-  #commandsOf(caller: Caller, operations: readonly Operation[]): OperationCommand[] {
+  #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {
     return operations.map((operation) => this.#deps.commandOf(caller, operation))
   }
 }

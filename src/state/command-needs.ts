@@ -43,11 +43,11 @@ export function usesAny(command: Command | undefined, held: ReadonlySet<string>)
     const prefix = dataKey(CACHE_PREFIX, direct.entityId, direct.prefix).toString('latin1')
     return [...held].some((key) => key.startsWith(prefix))
   }
-  return [...entriesIn(direct)].some((key) => held.has(key))
+  return [...cacheEntriesUsedBy(direct)].some((key) => held.has(key))
 }
 
 /** The cache entries that a command uses. */
-export function entriesIn(direct: DirectCommand): ReadonlySet<string> {
+export function cacheEntriesUsedBy(direct: DirectCommand): ReadonlySet<string> {
   if (!('entityId' in direct)) return new Set()
   const parts = isOperation(direct) ? [direct] : [...comparesIn(direct), ...(operationsIn(direct) ?? [])]
   return entriesUsedBy(direct.entityId, parts)

@@ -2,10 +2,10 @@
 // outcome may or may not be included.
 import { LATE_MS } from './key-history.ts'
 import { violation } from './operation.ts'
-import type { Operation, Violation } from './operation.ts'
+import type { RecordedOperation, Violation } from './operation.ts'
 
 export interface CounterCall {
-  readonly operation: Operation
+  readonly operation: RecordedOperation
   /** 0 for a read. */
   readonly increment: number
   /** The counter had at least this value when the call started. */
@@ -21,12 +21,12 @@ export class CounterHistory {
   #sum = 0
   /** The highest value that was returned. */
   #highest = 0
-  #last: Operation | null = null
+  #last: RecordedOperation | null = null
   #startedCount = 0
   readonly #inProgress = new Set<CounterCall>()
   #unknown: CounterCall[] = []
 
-  begin(operation: Operation, increment: number): CounterCall {
+  begin(operation: RecordedOperation, increment: number): CounterCall {
     const atLeast = Math.max(this.#sum, this.#highest) + increment
     const startedAlone = this.#inProgress.size === 0
     const call = { operation, increment, atLeast, startedCount: ++this.#startedCount, startedAlone }

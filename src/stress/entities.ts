@@ -5,7 +5,7 @@ import type { LimitChanges } from '../client/entities.ts'
 import { UNLIMITED } from '../contract/limits.ts'
 import type { Sender } from './sender.ts'
 import type { ValueTexts } from './load.ts'
-import type { Operation } from './operation.ts'
+import type { RecordedOperation } from './operation.ts'
 
 /** What the parts of a run share. */
 export interface RunContext {
@@ -28,9 +28,9 @@ export interface TenantContext {
   /** The content of files. */
   readonly fileTexts: ValueTexts
   /** The order of all writes in the cluster. The cache has its own. */
-  readonly writes: Readonly<Record<StoreName, RealTimeOrder<Operation>>>
+  readonly writes: Readonly<Record<StoreName, RealTimeOrder<RecordedOperation>>>
   /** The order of all events in the cluster. */
-  readonly events: RealTimeOrder<Operation>
+  readonly events: RealTimeOrder<RecordedOperation>
 }
 
 /** Creates an entity with only the given limits, and returns its API key. Null if the cluster did not respond in time. */

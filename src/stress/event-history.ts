@@ -5,19 +5,19 @@ import { findStreamAnomaly, positionOf } from '../check/stream-order.ts'
 import type { Expected, Received } from '../check/stream-order.ts'
 import { LATE_MS } from './key-history.ts'
 import { violation } from './operation.ts'
-import type { Operation, Violation } from './operation.ts'
+import type { RecordedOperation, Violation } from './operation.ts'
 
 export interface PublishCall {
-  readonly operation: Operation
+  readonly operation: RecordedOperation
   /** The event, as JSON. Unique in the run. */
   readonly json: string
   /** The ID of the event will be higher than this. */
-  readonly floor: Floor<Operation>
+  readonly floor: Floor<RecordedOperation>
 }
 
 export class EventHistory {
   /** The order of all events in the cluster. */
-  readonly #order: RealTimeOrder<Operation>
+  readonly #order: RealTimeOrder<RecordedOperation>
   readonly #inProgress = new Set<PublishCall>()
   /** Events published without a response, by JSON. Their IDs are unknown. */
   readonly #unknown = new Map<string, PublishCall>()
@@ -27,7 +27,7 @@ export class EventHistory {
   /** Everything up to this ID has been checked. */
   #position = 0
 
-  constructor(order: RealTimeOrder<Operation>) {
+  constructor(order: RealTimeOrder<RecordedOperation>) {
     this.#order = order
   }
 
@@ -41,7 +41,7 @@ export class EventHistory {
     return this.#received.length > 0 ? positionOf(this.#received) : this.#position
   }
 
-  begin(operation: Operation, json: string): PublishCall {
+  begin(operation: RecordedOperation, json: string): PublishCall {
     const call = { operation, json, floor: this.#order.floor }
     this.#inProgress.add(call)
     return call
@@ -102,7 +102,7 @@ export class EventHistory {
   }
 
   /** Forgets events that can no longer arrive, because the subscriber has received one that was published much later. */
-  #forgetUnknown({ startedMs }: Operation): void {
+  #forgetUnknown({ startedMs }: RecordedOperation): void {
     for (const [json, { operation }] of this.#unknown) {
       if ((operation.endedMs ?? Number.POSITIVE_INFINITY) + LATE_MS < startedMs) this.#unknown.delete(json)
     }

@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers'
 import type { Due } from './sender.ts'
 import { violation } from './operation.ts'
-import type { Operation, Violation } from './operation.ts'
+import type { RecordedOperation, Violation } from './operation.ts'
 import type { TenantContext } from './entities.ts'
 
 const FILES_PER_TENANT = 8
@@ -10,7 +10,7 @@ const FILES_PER_TENANT = 8
 interface File {
   readonly key: string
   /** The uploads whose content the file may have. Includes null if the file may not exist. */
-  candidates: readonly (Operation | null)[]
+  candidates: readonly (RecordedOperation | null)[]
   /** Increases when an upload starts or ends, so it is odd during an upload. */
   version: number
 }
@@ -85,8 +85,8 @@ export class Files {
 
   #problemWith(
     content: string | null,
-    candidates: readonly (Operation | null)[],
-    operation: Operation,
+    candidates: readonly (RecordedOperation | null)[],
+    operation: RecordedOperation,
   ): Violation | null {
     const id = content === null ? null : this.#context.fileTexts.idOf(content)
     const isDamaged = content !== null && id === null

@@ -3,7 +3,7 @@
 import { RealTimeOrder } from '../check/real-time-order.ts'
 import type { Floor } from '../check/real-time-order.ts'
 import { violation } from './operation.ts'
-import type { Operation, Violation } from './operation.ts'
+import type { RecordedOperation, Violation } from './operation.ts'
 
 /**
  * A write without a response may still be applied for this long, for example by a node that was paused. It must be longer than any pause,
@@ -12,10 +12,10 @@ import type { Operation, Violation } from './operation.ts'
 export const LATE_MS = 60_000
 
 export interface KeyCall {
-  readonly operation: Operation
+  readonly operation: RecordedOperation
   /** `swap` replaces the state with the revision `floor.place`. */
   readonly type: 'read' | 'set' | 'delete' | 'swap'
-  readonly floor: Floor<Operation>
+  readonly floor: Floor<RecordedOperation>
 }
 
 /** A state of the key, from its revision until the next one. `writerId` is null if the key was missing. */
@@ -31,7 +31,7 @@ export interface ReadResult {
 }
 
 export class KeyHistory {
-  readonly #order = new RealTimeOrder<Operation>()
+  readonly #order = new RealTimeOrder<RecordedOperation>()
   readonly #states = new Map<number, State>()
   readonly #inProgress = new Set<KeyCall>()
   /** Writes that may have been applied, but whose revision is unknown: those in progress, and those with an unknown outcome. */
@@ -55,7 +55,7 @@ export class KeyHistory {
     return this.#order.floor.place
   }
 
-  begin(operation: Operation, type: KeyCall['type']): KeyCall {
+  begin(operation: RecordedOperation, type: KeyCall['type']): KeyCall {
     const call = { operation, type, floor: this.#order.floor }
     this.#inProgress.add(call)
     if (type !== 'read') this.#open.set(operation.id, call)

@@ -2,7 +2,7 @@
 import { createHistogram } from 'node:perf_hooks'
 import type { RecordableHistogram } from 'node:perf_hooks'
 
-export const OPERATION_KINDS = [
+export const MEASURED_KINDS = [
   'get',
   'set',
   'cas',
@@ -15,9 +15,9 @@ export const OPERATION_KINDS = [
   'download',
 ] as const
 /** The operations that can be part of the mix. */
-export type OperationKind = (typeof OPERATION_KINDS)[number]
+export type MeasuredKind = (typeof MEASURED_KINDS)[number]
 /** `deliver`: the time from when an event was due until its subscriber received it. */
-export type Measured = OperationKind | 'deliver'
+export type Measured = MeasuredKind | 'deliver'
 
 const MICROS_PER_MS = 1_000
 const LATENCY_MICROS_MAX = 3_600_000_000
@@ -64,7 +64,7 @@ export class Measurements {
 
   /** Count and latencies in ms of each kind of operation. */
   rows() {
-    return ([...OPERATION_KINDS, 'deliver'] as const).flatMap((operation) => {
+    return ([...MEASURED_KINDS, 'deliver'] as const).flatMap((operation) => {
       const histogram = this.#histograms.get(operation)
       if (histogram === undefined) return []
       const at = (percentile: number): number => histogram.percentile(percentile) / MICROS_PER_MS

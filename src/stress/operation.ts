@@ -1,6 +1,6 @@
 // What the checkers remember about an operation, and what they have verified: which promises were kept, and which were broken.
 
-export interface Operation {
+export interface RecordedOperation {
   /** Unique in the run. Written values start with it. */
   readonly id: number
   /** Human-readable, such as `set tenant-3/key-7`. */
@@ -33,13 +33,13 @@ export type PromiseName = keyof typeof PROMISES
 export interface Violation {
   readonly promise: PromiseName
   readonly message: string
-  readonly operations: readonly Operation[]
+  readonly operations: readonly RecordedOperation[]
 }
 
 export function violation(
   promise: PromiseName,
   message: string,
-  ...operations: readonly (Operation | null | undefined)[]
+  ...operations: readonly (RecordedOperation | null | undefined)[]
 ): Violation {
   const known = new Set(operations.filter((operation) => operation !== null && operation !== undefined))
   return { promise, message, operations: [...known].sort((one, other) => one.startedMs - other.startedMs) }

@@ -4,7 +4,7 @@ import { RateExcess } from '../check/rate-excess.ts'
 import { createEntity, deleteEntity } from './entities.ts'
 import type { RunContext } from './entities.ts'
 import { violation } from './operation.ts'
-import type { Operation } from './operation.ts'
+import type { RecordedOperation } from './operation.ts'
 
 const QUOTA_BYTES = 20_000
 const QUOTA_VALUE_BYTES_MAX = 4_000
@@ -30,7 +30,7 @@ async function fillOnce(context: RunContext): Promise<void> {
   const { sender, random } = context
   const apiKey = await createEntity(context, 'quota', { diskBytes: QUOTA_BYTES })
   if (apiKey === null) return
-  const writes: Operation[] = []
+  const writes: RecordedOperation[] = []
   let usedBytes = 0
   for (let number = 0; ; number++) {
     const key = `key-${number}`

@@ -2,7 +2,7 @@
 import { styleText, stripVTControlCharacters } from 'node:util'
 import type { LatencyRow } from './measurements.ts'
 import { PROMISES } from './operation.ts'
-import type { Operation, PromiseName, Violation } from './operation.ts'
+import type { RecordedOperation, PromiseName, Violation } from './operation.ts'
 import type { Phase, StressRun } from './run.ts'
 
 const WIDTH = 78
@@ -199,7 +199,7 @@ function violationOf({ message, operations, promise }: Violation): string[] {
   return [`${styled('red', `✘ ${PROMISES[promise]}: `)}${message}`, ...operations.map(operationText)]
 }
 
-function operationText({ endedMs, id, name, node, outcome, startedMs }: Operation): string {
+function operationText({ endedMs, id, name, node, outcome, startedMs }: RecordedOperation): string {
   const time = new Date(startedMs).toISOString().slice(11, 23)
   const duration = endedMs === null ? '' : ` +${endedMs - startedMs} ms`
   return `    ${time}${duration.padEnd(10)} ${node ?? 'no node'}  #${id} ${name}: ${outcome}`

@@ -15,10 +15,10 @@ import { Chaos } from './chaos.ts'
 import { ValueTexts, keyWeights, weightedChoice, runLoad } from './load.ts'
 import { createEntity, deleteEntities } from './entities.ts'
 import type { RunContext } from './entities.ts'
-import { OPERATION_KINDS, Measurements } from './measurements.ts'
-import type { OperationKind } from './measurements.ts'
+import { MEASURED_KINDS, Measurements } from './measurements.ts'
+import type { MeasuredKind } from './measurements.ts'
 import { violation, Scorecard } from './operation.ts'
-import type { Operation } from './operation.ts'
+import type { RecordedOperation } from './operation.ts'
 import { probeQuotas, probeRates } from './probes.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
 
@@ -30,7 +30,7 @@ export interface RunOptions {
   readonly keyCount: number
   readonly durationMs: number
   readonly ratePerSecond: number
-  readonly mix: ReadonlyMap<OperationKind, number>
+  readonly mix: ReadonlyMap<MeasuredKind, number>
   readonly valueSizeBytes: number
   readonly distribution: 'uniform' | 'skewed'
   readonly isChaotic: boolean
@@ -209,8 +209,8 @@ export class StressRun {
       random,
       texts: new ValueTexts(valueSizeBytes, random),
       fileTexts: new ValueTexts(FILE_BYTES, random),
-      writes: { values: new RealTimeOrder<Operation>(), cache: new RealTimeOrder<Operation>() },
-      events: new RealTimeOrder<Operation>(),
+      writes: { values: new RealTimeOrder<RecordedOperation>(), cache: new RealTimeOrder<RecordedOperation>() },
+      events: new RealTimeOrder<RecordedOperation>(),
     }
     const names = Array.from({ length: entityCount }, (_, at) => `tenant-${at + 1}`)
     const create = async (name: string): Promise<Tenant> => {
@@ -234,13 +234,13 @@ export class StressRun {
     const signal = AbortSignal.any([over.signal, ending])
     setMaxListeners(0, signal)
     const pickKind = weightedChoice(
-      OPERATION_KINDS.map((kind) => mix.get(kind) ?? 0),
+      MEASURED_KINDS.map((kind) => mix.get(kind) ?? 0),
       random,
     )
     const pickKey = weightedChoice(keyWeights(entityCount * keyCount, distribution), random)
     const send = async (dueMs: number): Promise<void> => {
       const at = pickKey()
-      const kind = must(OPERATION_KINDS[pickKind()], 'a kind')
+      const kind = must(MEASURED_KINDS[pickKind()], 'a kind')
       await tenants[at % entityCount]?.run(Math.floor(at / entityCount), { kind, dueMs })
     }
     const recovered = async (): Promise<void> => {

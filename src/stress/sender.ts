@@ -13,9 +13,9 @@ import type { EndpointOptions } from '../client/options.ts'
 import { RedisClient, RedisReplyError } from '../client/redis-client.ts'
 import type { Reply } from '../client/redis-client.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
-import type { OperationKind, Measurements } from './measurements.ts'
+import type { MeasuredKind, Measurements } from './measurements.ts'
 import { violation } from './operation.ts'
-import type { Operation, Scorecard } from './operation.ts'
+import type { RecordedOperation, Scorecard } from './operation.ts'
 
 /** The cluster under test. */
 export interface TestedCluster {
@@ -34,7 +34,7 @@ interface SenderParts extends TestedCluster {
 
 /** The kind of a request, and when it was due in monotonic time. */
 export interface Due {
-  readonly kind: OperationKind
+  readonly kind: MeasuredKind
   readonly dueMs: number
 }
 
@@ -50,7 +50,7 @@ interface ConnectOptions {
 }
 
 interface Judged<Value> {
-  readonly operation: Operation
+  readonly operation: RecordedOperation
   /** If given, the latency since then is recorded. */
   readonly due?: Due | undefined
   /** Error codes that are a normal response to this operation. */
@@ -96,7 +96,7 @@ export class Sender {
     return this.#redisUrls.length > 0
   }
 
-  operation(name: string): Operation {
+  operation(name: string): RecordedOperation {
     return {
       id: this.#nextId++,
       name,
@@ -155,7 +155,11 @@ export class Sender {
     this.#transport.close()
   }
 
-  #failed(error: unknown, expected: readonly string[], operation: Operation): Exclude<Outcome<never>, { type: 'ok' }> {
+  #failed(
+    error: unknown,
+    expected: readonly string[],
+    operation: RecordedOperation,
+  ): Exclude<Outcome<never>, { type: 'ok' }> {
     if (!(error instanceof ClientError)) throw error
     const { code, facts } = error
     operation.outcome = code

@@ -10,7 +10,7 @@ import { Files } from './files.ts'
 import { KeyHistory } from './key-history.ts'
 import type { ReadResult, KeyCall } from './key-history.ts'
 import { violation } from './operation.ts'
-import type { Operation, PromiseName, Violation } from './operation.ts'
+import type { RecordedOperation, PromiseName, Violation } from './operation.ts'
 import type { Due } from './sender.ts'
 import { Topic } from './topic.ts'
 
@@ -99,7 +99,7 @@ export class Tenant {
     while (!this.topic.isComplete && sender.clock.monotonicMs() < endMs) await delay(sender.clock, EVENTS_POLL_MS)
     this.topic.finish()
     for (let attempt = 1; ; attempt++) {
-      const operations: Operation[] = []
+      const operations: RecordedOperation[] = []
       const stored = { values: 0, cache: 0 }
       for (const space of STORE_NAMES) {
         const entries = await this.#listed(space, operations)
@@ -130,7 +130,7 @@ export class Tenant {
   }
 
   /** Lists all entries of a space and checks them against the histories. Null if the cluster did not respond. */
-  async #listed(space: StoreName, operations: Operation[]): Promise<ReadonlyMap<string, string> | null> {
+  async #listed(space: StoreName, operations: RecordedOperation[]): Promise<ReadonlyMap<string, string> | null> {
     const { apiKey, sender, name } = this.context
     const operation = sender.operation(`list ${space} of ${name}`)
     operations.push(operation)
@@ -214,7 +214,7 @@ export class Tenant {
     this.#judge(history, 'reads', isExplained ? found : await this.#explained(space, key, call, found))
   }
 
-  #get(space: StoreName, key: string, operation: Operation, { due, isRedis }: SendOptions) {
+  #get(space: StoreName, key: string, operation: RecordedOperation, { due, isRedis }: SendOptions) {
     const { apiKey, sender, texts } = this.context
     const describe = (found: ReadResult | undefined): string =>
       found === undefined ? 'not found' : found.revision === undefined ? 'found' : `revision ${found.revision}`

@@ -2,7 +2,7 @@
 // else is left.
 import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
-import { nameOf } from '../../src/services/blobs/blob-storage.ts'
+import { contentNameOf } from '../../src/services/blobs/blob-storage.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
 import { ROOT_CALLER } from '../support/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
@@ -137,7 +137,7 @@ class BlobRun {
 
 function has(node: SimNode, key: string, content: Buffer): boolean {
   const blob = node.state?.inner.reader.blob(ROOT_ENTITY_ID, Buffer.from(key))
-  return blob !== undefined && node.disk.blobFiles.contents.get(nameOf(blob.contentId))?.equals(content) === true
+  return blob !== undefined && node.disk.blobFiles.contents.get(contentNameOf(blob.contentId))?.equals(content) === true
 }
 
 /** Whether a node stores only the content of blobs that are in its state. */

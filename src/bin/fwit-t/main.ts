@@ -7,8 +7,8 @@ import { parseTypedDurationMs, parseSizeBytes } from '../../config/amounts.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
 import { VALUE_BYTES_MAX_DEFAULT } from '../../contract/limits.ts'
 import type { TestedCluster } from '../../stress/sender.ts'
-import { OPERATION_KINDS } from '../../stress/measurements.ts'
-import type { OperationKind } from '../../stress/measurements.ts'
+import { MEASURED_KINDS } from '../../stress/measurements.ts'
+import type { MeasuredKind } from '../../stress/measurements.ts'
 import { jsonOf, progressOf, screenOf, summaryOf, Screen, shownLine } from '../../stress/report.ts'
 import { SetupError, StressRun } from '../../stress/run.ts'
 import type { RunOptions } from '../../stress/run.ts'
@@ -37,7 +37,7 @@ interface Flags {
   readonly keys: number
   readonly duration?: number
   readonly rate: number
-  readonly mix?: ReadonlyMap<OperationKind, number>
+  readonly mix?: ReadonlyMap<MeasuredKind, number>
   readonly valueSize?: number
   readonly distribution: (typeof DISTRIBUTIONS)[number]
   readonly output: (typeof OUTPUTS)[number]
@@ -61,7 +61,7 @@ Examples:
   fwit-t --target http://localhost:8080 --private http://localhost:8081 --key "$(insic root-key)"
                                               test an existing cluster, using new entities that are deleted at the end
 
-Operations for --mix, each with a weight: ${OPERATION_KINDS.join(', ')}
+Operations for --mix, each with a weight: ${MEASURED_KINDS.join(', ')}
 
 fwit-t checks every response. Exit codes:
   ${EXIT.kept}  the cluster kept its promises, even if you ended the run with Ctrl-C
@@ -220,12 +220,12 @@ function sizeOf(text: string): number {
   throw new InvalidArgumentError(`Use a size such as 4KiB, up to ${VALUE_BYTES_MAX_DEFAULT / 2 ** 20} MiB.`)
 }
 
-function mixOf(text: string): ReadonlyMap<OperationKind, number> {
-  const mix = new Map<OperationKind, number>()
+function mixOf(text: string): ReadonlyMap<MeasuredKind, number> {
+  const mix = new Map<MeasuredKind, number>()
   for (const part of text.split(',')) {
     const [name = '', weight = ''] = part.split('=')
-    const kind = OPERATION_KINDS.find((kind) => kind === name)
-    if (kind === undefined) throw new InvalidArgumentError(`${name} is not one of ${OPERATION_KINDS.join(', ')}.`)
+    const kind = MEASURED_KINDS.find((kind) => kind === name)
+    if (kind === undefined) throw new InvalidArgumentError(`${name} is not one of ${MEASURED_KINDS.join(', ')}.`)
     if (!/^\d{1,6}$/.test(weight)) throw new InvalidArgumentError('Use a format such as get=80,set=20.')
     mix.set(kind, Number(weight))
   }

@@ -128,7 +128,7 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
     summary: "List your entity's API keys with their permissions and last use.",
     failure: 'Listing keys failed',
     examples: { 'insic key list': 'shows the beginning of each key, never the whole key' },
-    load: async () => (await import('../keys.ts')).listKeys,
+    load: async () => (await import('../keys.ts')).listApiKeys,
   },
   'key rotate': {
     summary: 'Replace an API key with a new one that has the same permissions.',

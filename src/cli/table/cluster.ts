@@ -44,7 +44,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [INCARNATION, MEMBER, FORCE],
     failure: 'Planning failed',
     examples: { 'insic --root cluster plan remove node2': 'voters and quorum before and after' },
-    load: async () => (await import('../cluster.ts')).planStep,
+    load: async () => (await import('../cluster.ts')).showNextStep,
   },
   'cluster add': {
     summary: 'Add a running node as a learner. It becomes a voter once it has caught up.',

@@ -8,7 +8,7 @@ import type { ValueOf } from '../../contract/shape.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/caller.ts'
 import { rejectionText } from '../../services/key-values.ts'
-import type { Operation } from '../../services/operation-commands.ts'
+import type { ParsedOperation } from '../../services/operation-commands.ts'
 import type { CommandResult } from '../../state/commands.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
 import { payloadWords } from '../fields.ts'
@@ -44,7 +44,7 @@ export function transactionHandlers({ services }: HttpDeps): Handlers {
 }
 
 /** Counts each operation like a request to the route with the same name. */
-async function limit(admission: Admission, caller: Caller, ...branches: (readonly Operation[])[]): Promise<void> {
+async function limit(admission: Admission, caller: Caller, ...branches: (readonly ParsedOperation[])[]): Promise<void> {
   const publishCounts = branches.map((operations) => operations.filter(({ op }) => op === 'publish').length)
   const eventCount = Math.max(...publishCounts)
   const dataCount = Math.max(...branches.map(({ length }, at) => length - (publishCounts[at] ?? 0)))
@@ -53,7 +53,7 @@ async function limit(admission: Admission, caller: Caller, ...branches: (readonl
   if (dataCount > 0 || eventCount === 0) await limitOperations(admission, caller, 'data', Math.max(1, dataCount))
 }
 
-function resultOf(result: CommandResult, operation?: Operation): ValueOf<typeof OPERATION_RESULT> {
+function resultOf(result: CommandResult, operation?: ParsedOperation): ValueOf<typeof OPERATION_RESULT> {
   if (!result.ok) {
     const { current, limit } = result.details ?? {}
     const message = rejectionText(result.code, operation)

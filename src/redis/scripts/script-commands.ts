@@ -6,7 +6,7 @@ import type { Space } from '../../state/commands.ts'
 import { integerOf, keyOf, word } from '../arguments.ts'
 import type { ClusterQuestions } from '../cluster-questions.ts'
 import type { RedisConnection, SessionCommand } from '../connection.ts'
-import { RedisError, errorText, wrongCount } from '../errors.ts'
+import { RedisError, errorReplyText, wrongCount } from '../errors.ts'
 import { routesOf } from '../plan.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { bufferOf } from './script-data.ts'
@@ -52,7 +52,7 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
     await admit(requests.length)
   } catch (error) {
     // Each command has a reply. The connection adds the last one.
-    for (const _other of requests.slice(1)) out.error(errorText(error))
+    for (const _other of requests.slice(1)) out.error(errorReplyText(error))
     throw error
   }
   const scripts: (Script | Error)[] = []
@@ -64,7 +64,7 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
   for (const [at, outcome] of outcomes.entries()) {
     const name = word(requests[at]?.[0])
     const failure: unknown = outcome.status === 'rejected' ? outcome.reason : undefined
-    if (outcome.status === 'rejected') out.error(errorText(failure))
+    if (outcome.status === 'rejected') out.error(errorReplyText(failure))
     else {
       writeValue(out, outcome.value.reply)
       operationCount += outcome.value.operationCount

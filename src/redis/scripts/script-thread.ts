@@ -3,7 +3,7 @@
 import { parentPort } from 'node:worker_threads'
 import { integerOf, word } from '../arguments.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
-import { RedisError, errorText } from '../errors.ts'
+import { RedisError, errorReplyText } from '../errors.ts'
 import { authorize, isRead } from '../plan.ts'
 import type { Replies } from '../plan.ts'
 import type { EntityId, Space } from '../../state/commands.ts'
@@ -62,7 +62,7 @@ class ScriptCommands {
       this.#answer(reply, given)
       return reply.value
     } catch (error) {
-      return { err: Buffer.from(errorText(error)) }
+      return { err: Buffer.from(errorReplyText(error)) }
     }
   }
 

@@ -5,7 +5,7 @@ import { PEER_BATCH_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Caller } from '../../services/caller.ts'
 import { RecentMap } from '../../services/recent-map.ts'
-import { RedisError, errorText } from '../errors.ts'
+import { RedisError, errorReplyText } from '../errors.ts'
 import { countWithRoom } from './script-messages.ts'
 import type { Script, ScriptOutcome } from './script-messages.ts'
 
@@ -70,13 +70,17 @@ export async function answerScripts(
   run: (caller: Caller, script: Script, term: number | undefined) => Promise<ScriptOutcome>,
 ): Promise<string> {
   const { caller, scripts, term } = valueOf(text) as Request
-  const outcomes = scripts.map((script) => run(caller, script, term).catch((error) => ({ error: errorText(error) })))
+  const outcomes = scripts.map((script) =>
+    run(caller, script, term).catch((error) => ({ error: errorReplyText(error) })),
+  )
   let sizeBytes = 0
   const texts = (await Promise.all(outcomes)).map((outcome) => {
     const one = textOf(outcome)
     sizeBytes += one.length
     // The script has run, but the message has no room for its reply.
-    return sizeBytes <= PEER_BATCH_SIZE_BYTES_MAX ? one : textOf({ error: errorText(insiError('OUTCOME_UNKNOWN')) })
+    return sizeBytes <= PEER_BATCH_SIZE_BYTES_MAX
+      ? one
+      : textOf({ error: errorReplyText(insiError('OUTCOME_UNKNOWN')) })
   })
   return `[${texts.join(',')}]`
 }

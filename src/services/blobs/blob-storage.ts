@@ -68,7 +68,7 @@ export interface NewContent {
 }
 
 /** The text form of a content ID, in file names and messages. */
-export function nameOf(contentId: Uint8Array): string {
+export function contentNameOf(contentId: Uint8Array): string {
   return Buffer.from(contentId).toString('hex')
 }
 
@@ -117,5 +117,5 @@ export function isCurrent(
   { contentId, key }: Pick<StoredBlob, 'contentId' | 'key'>,
 ): boolean {
   const current = reader.blob(entityId, key)
-  return current !== undefined && nameOf(current.contentId) === nameOf(contentId)
+  return current !== undefined && contentNameOf(current.contentId) === contentNameOf(contentId)
 }

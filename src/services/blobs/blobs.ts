@@ -20,7 +20,7 @@ import type { Caller } from '../caller.ts'
 import { readKeyPage } from '../key-values.ts'
 import type { KeyPage, ListRequest } from '../key-values.ts'
 import { Turns } from '../turns.ts'
-import { isCurrent, nameOf } from './blob-storage.ts'
+import { isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobDeps, FileUpload } from './upload.ts'
 import type { BlobNode } from './blob-storage.ts'
 import { answerHolds } from './content-copies.ts'
@@ -189,7 +189,7 @@ export class BlobService {
   /** Reads this node's copy. The other nodes provide what is missing or damaged, and the copy is repaired. */
   async *#chunksOf(blob: OwnedContent, start: number, end: number): AsyncGenerator<Buffer> {
     const { channel, exchange, files } = this.#deps
-    const name = nameOf(blob.contentId)
+    const name = contentNameOf(blob.contentId)
     const content = await files.open(name)
     const isWhole = content?.sizeBytes === blob.sizeBytes
     let isWanted = false

@@ -8,7 +8,7 @@ import type { Change } from '../../state/changes.ts'
 import type { EntityId } from '../../state/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 import { RecentMap } from '../recent-map.ts'
-import { allBlobs, isCurrent, nameOf } from './blob-storage.ts'
+import { allBlobs, isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentRepair } from './content-repair.ts'
 
@@ -93,7 +93,7 @@ export class ContentKeeper {
       if (change.contentId === null) this.#deletions.set(place, this.#deps.clock.monotonicMs())
       else {
         this.#deletions.delete(place)
-        this.#unclaimed.delete(nameOf(change.contentId))
+        this.#unclaimed.delete(contentNameOf(change.contentId))
       }
       if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#missedChanges()
       else this.#follow(change)
@@ -155,7 +155,7 @@ export class ContentKeeper {
         await files.hide(this.#scopeOf(scopeUuid), key)
         if (contentId !== null) repair.want(entityId, key)
       }
-      if (previousId === null || (contentId !== null && nameOf(previousId) === nameOf(contentId))) return
+      if (previousId === null || (contentId !== null && contentNameOf(previousId) === contentNameOf(contentId))) return
       await this.#removeOld(previousId)
     })
   }
@@ -163,9 +163,9 @@ export class ContentKeeper {
   /** Removes the content of a deleted or replaced blob, unless a backup may still need it. */
   async #removeOld(contentId: Uint8Array): Promise<void> {
     if (this.#pins.size > 0) {
-      this.#unclaimed.set(nameOf(contentId), 0)
+      this.#unclaimed.set(contentNameOf(contentId), 0)
       this.#isKeeping = true
-    } else await this.#deps.files.remove(nameOf(contentId))
+    } else await this.#deps.files.remove(contentNameOf(contentId))
   }
 
   /** The blob may have changed while its content was being copied. */
@@ -204,7 +204,7 @@ export class ContentKeeper {
     if (due.length === 0) return
     if (due.some(([, untilMs]) => reader.timeMs <= untilMs)) await proposer.advanceTime(clock)
     // Check all blobs again, because removing a blob's content would be worse than keeping too much.
-    for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(nameOf(blob.contentId))
+    for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(contentNameOf(blob.contentId))
     const endedMs = clock.monotonicMs()
     this.#removeAtMs = endedMs + REMOVAL_PAUSE_FACTOR * (endedMs - startedMs)
     let hasDeadNames = false
@@ -247,7 +247,7 @@ export class ContentKeeper {
     for (const contentId of contentIds) if (!this.#unclaimed.has(contentId)) this.#unclaimed.set(contentId, unknownMs)
     let isComplete = false
     try {
-      for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(nameOf(blob.contentId))
+      for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(contentNameOf(blob.contentId))
       isComplete = this.#isUpToDate && !this.#isStopped
     } finally {
       const untilMs = this.#deps.clock.nowMs() + BLOB_COMMIT_MS_MAX
@@ -263,7 +263,7 @@ export class ContentKeeper {
   async #show(contentId: Uint8Array, scopeUuid: string, key: Uint8Array): Promise<boolean> {
     const { files, log } = this.#deps
     try {
-      return await files.show(nameOf(contentId), this.#scopeOf(scopeUuid), key)
+      return await files.show(contentNameOf(contentId), this.#scopeOf(scopeUuid), key)
     } catch (error) {
       log.warn({ reason: messageOf(error) }, "could not create a blob's named file")
       return true

@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.ts'
 import { BLOB_FETCH_RETRY_MS, SCRUB_FIRST_PAUSE_MS_MAX, SCRUB_PAUSE_MS } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
-import { allBlobs, isCurrent, nameOf, sha256Of } from './blob-storage.ts'
+import { allBlobs, isCurrent, contentNameOf, sha256Of } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentFetcher } from './content-fetcher.ts'
 
@@ -103,7 +103,7 @@ export class ContentRepair {
     const { channel, clock, fetcher, reader, replicator } = this.#deps
     const blob = reader.blob(entityId, key)
     if (blob === undefined) return
-    const sha256 = await fetcher.fetch(nameOf(blob.contentId), channel.otherAddresses(), blob.sha256)
+    const sha256 = await fetcher.fetch(contentNameOf(blob.contentId), channel.otherAddresses(), blob.sha256)
     const name = nameIn(entityId, key)
     // Every failed download requests the content again.
     this.#endDelay(name)
@@ -144,7 +144,7 @@ export async function scrubContent(deps: BlobNode, repair: ContentRepair, signal
   for await (const { blob, entityId } of allBlobs(reader)) {
     // The blob may have been replaced while its content was being read.
     if ((await isIntact(deps, blob, signal)) || !isCurrent(reader, entityId, blob)) continue
-    log.error({ contentId: nameOf(blob.contentId) }, "a blob's content is damaged or missing on this node")
+    log.error({ contentId: contentNameOf(blob.contentId) }, "a blob's content is damaged or missing on this node")
     repair.want(entityId, blob.key)
   }
 }
@@ -154,7 +154,7 @@ async function isIntact(
   { contentId, sha256, sizeBytes }: StoredBlob,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const content = await files.open(nameOf(contentId))
+  const content = await files.open(contentNameOf(contentId))
   if (content === undefined) return false
   try {
     if (content.sizeBytes !== sizeBytes) return false

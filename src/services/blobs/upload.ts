@@ -10,7 +10,7 @@ import type { BlobExpectation } from '../../state/blob-codec.ts'
 import { refusalOf } from '../../state/blobs.ts'
 import type { Caller } from '../caller.ts'
 import { isRepeated, requiringSame } from '../idempotency.ts'
-import { CONTENT_ID_BYTES, nameOf } from './blob-storage.ts'
+import { CONTENT_ID_BYTES, contentNameOf } from './blob-storage.ts'
 import type { KeptContent } from './blob-storage.ts'
 import { ContentCopies } from './content-copies.ts'
 import type { ContentExchange } from './content-exchange.ts'
@@ -124,7 +124,7 @@ export class Upload {
   }
 
   get contentName(): string {
-    return nameOf(this.#contentId)
+    return contentNameOf(this.#contentId)
   }
 
   /** Call this if the command was rejected for good. */

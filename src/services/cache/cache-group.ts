@@ -16,10 +16,10 @@ import {
 } from '../../state/command-codec.ts'
 import { directOf, rejected } from '../../state/commands.ts'
 import type { Command, CommandResult } from '../../state/commands.ts'
-import { entriesIn, placesUsedBy } from '../../state/command-needs.ts'
+import { cacheEntriesUsedBy, placesUsedBy } from '../../state/command-needs.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { CacheFollower } from './cache-follower.ts'
-import { noLeader, outcomeUnknown } from './cache-leader.ts'
+import { noCacheLeader, unconfirmedWrite } from './cache-leader.ts'
 import type { CacheLeader } from './cache-leader.ts'
 import { runMixedBatch, runMixedTxn } from './mixed-txn.ts'
 import { loadCopy, saveCopy, sendCopy } from './whole-copy.ts'
@@ -212,26 +212,26 @@ export class CacheGroup {
     const epoch = channel.leadershipEpoch
     const answer = await channel.ask(address, { type: 'cache-write', command }, WRITE_MS)
     if (answer?.outcome === 'log') {
-      if (channel.leadershipEpoch !== epoch) throw noLeader()
+      if (channel.leadershipEpoch !== epoch) throw noCacheLeader()
       return null
     }
     const code = answer?.errorCode ?? ''
     if (isErrorCode(code)) throw insiError(code)
     const [found] = answer?.result ? new ResultReader().read(answer.result, true) : []
-    if (found === undefined) throw outcomeUnknown()
+    if (found === undefined) throw unconfirmedWrite()
     return found[1] as CommandResult
   }
 
   /** Runs a command if this node leads the cache. */
   async #proposeHere(command: Uint8Array): Promise<CommandResult | null> {
-    if (!this.#succession.isStarted) throw noLeader()
+    if (!this.#succession.isStarted) throw noCacheLeader()
     this.#succession.poll()
     if (!this.#succession.isSupported) return null
     const mixed = mixedIn(command)
     // It was applied before the cache moved into memory.
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     if ((command[0] ?? 0) > COMMAND_VERSION) throw insiError('UPGRADE_PENDING')
-    if (this.#succession.leader === null || !this.#succession.isWritable) throw noLeader()
+    if (this.#succession.leader === null || !this.#succession.isWritable) throw noCacheLeader()
     return mixed === null
       ? this.#succession.leader.propose(command)
       : this.#runMixed(this.#succession.leader, mixed, command)
@@ -240,7 +240,7 @@ export class CacheGroup {
   /** Null if the leader does not support the cache in memory. */
   async #addressOfLeader(): Promise<string | null> {
     const { leaderAddress, leaderCommandVersion } = this.#deps.replicator.channel
-    if (leaderAddress === null || leaderCommandVersion === null) throw noLeader()
+    if (leaderAddress === null || leaderCommandVersion === null) throw noCacheLeader()
     if (leaderCommandVersion >= CACHE_VERSION) return leaderAddress
     await this.#succession.leaveMemory()
     return null
@@ -255,7 +255,7 @@ export class CacheGroup {
     const isTxn = direct.type === 'txn' || (direct.type === 'guarded' && direct.isAtomic)
     const run = isTxn ? runMixedTxn : runMixedBatch
     const isHolder = direct.type !== 'batch'
-    return leader.holding(isHolder ? entriesIn(direct) : new Set(), async () => {
+    return leader.holding(isHolder ? cacheEntriesUsedBy(direct) : new Set(), async () => {
       // An earlier attempt may have ended while this one waited.
       const isRepeated = reader.remembers(encoded)
       const isFinished = machine.reader.remembers(encoded)
@@ -269,14 +269,14 @@ export class CacheGroup {
           const tried = await leader.try(txn)
           // A former leader's entries may be outdated.
           await replicator.readBarrier().catch(() => {
-            throw noLeader()
+            throw noCacheLeader()
           })
           return tried
         },
         changeState: async (part) => (await replicator.propose(encodeCommand(part), isWanted)) as CommandResult,
         changeCache: async (part) => {
           // The entries have not been held since the first attempt, so others may have changed them.
-          if (isHolder && isRepeated && !isFinished) throw outcomeUnknown()
+          if (isHolder && isRepeated && !isFinished) throw unconfirmedWrite()
           return this.#finish(leader, part, { isHolder, isDecided: isTxn, isRepeated })
         },
       })
@@ -296,11 +296,11 @@ export class CacheGroup {
       // Old data is still being removed to make room.
       if (result?.code !== 'EXPIRED_DATA_LEFT') break
     }
-    throw outcomeUnknown()
+    throw unconfirmedWrite()
   }
 
   async #confirm(): Promise<boolean> {
-    if (!this.#succession.isStarted) throw noLeader()
+    if (!this.#succession.isStarted) throw noCacheLeader()
     const { channel } = this.#deps.replicator
     if (channel.leadsSinceMs !== null) return this.#confirmHere()
     const address = await this.#addressOfLeader()
@@ -308,25 +308,25 @@ export class CacheGroup {
     const epoch = channel.leadershipEpoch
     const answer = await channel.ask(address, { type: 'cache-read' }, ASK_MS)
     // What an earlier leader says may no longer hold.
-    if (channel.leadershipEpoch !== epoch) throw noLeader()
+    if (channel.leadershipEpoch !== epoch) throw noCacheLeader()
     if (answer?.isInMemory === false) {
       await this.#succession.leaveMemory()
       return false
     }
-    if (answer === null || answer.point === null) throw noLeader()
+    if (answer === null || answer.point === null) throw noCacheLeader()
     await this.#follower.reach(answer.point)
     return true
   }
 
   /** Resolves when the leader's copy has everything that was acknowledged. Resolves with false if the cache is in the replicated state. */
   async #confirmHere(): Promise<boolean> {
-    if (!this.#succession.isStarted) throw noLeader()
+    if (!this.#succession.isStarted) throw noCacheLeader()
     this.#succession.poll()
     const leader = this.#succession.leader
     if (!this.#succession.isSupported) return false
-    if (leader === null) throw noLeader()
+    if (leader === null) throw noCacheLeader()
     await this.#deps.replicator.readBarrier().catch(() => {
-      throw noLeader()
+      throw noCacheLeader()
     })
     await leader.settled()
     return true

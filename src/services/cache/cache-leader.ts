@@ -88,7 +88,7 @@ export class CacheLeader {
 
   /** `isHolder`: the command holds its entries. `isDecided`: it also fits into the cache, as was decided before. */
   async propose(command: Uint8Array, { isHolder = false, isDecided = false } = {}): Promise<CommandResult> {
-    if (this.isEnded) throw noLeader()
+    if (this.isEnded) throw noCacheLeader()
     if (this.#openBytes > OPEN_BYTES_MAX) throw insiError('OVERLOADED')
     this.#openBytes += command.length
     try {
@@ -97,7 +97,7 @@ export class CacheLeader {
         const start = (): void => this.#enqueue({ command, isDecided, sinceMs, resolve, reject })
         const waits = isHolder || this.#held.isEmpty ? undefined : decodeCommand(command)
         if (waits === undefined) start()
-        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noLeader()) })
+        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noCacheLeader()) })
       })
     } finally {
       this.#openBytes -= command.length
@@ -131,7 +131,7 @@ export class CacheLeader {
    * NO_LEADER or READ_TIMEOUT.
    */
   async settled(isRead = true): Promise<void> {
-    if (this.isEnded) throw isRead ? noLeader() : outcomeUnknown()
+    if (this.isEnded) throw isRead ? noCacheLeader() : unconfirmedWrite()
     await this.#writing
     if (this.#copies.isSettled) return
     await new Promise<void>((resolve, reject) => {
@@ -158,19 +158,19 @@ export class CacheLeader {
     this.isEnded = true
     this.#timer.cancel()
     this.#copies.end()
-    for (const { reject } of this.#queue.splice(0)) reject(noLeader())
+    for (const { reject } of this.#queue.splice(0)) reject(noCacheLeader())
     this.#held.drop(Number.POSITIVE_INFINITY)
-    for (const { isRead, settle } of this.#waiting) settle(isRead ? noLeader() : outcomeUnknown())
+    for (const { isRead, settle } of this.#waiting) settle(isRead ? noCacheLeader() : unconfirmedWrite())
   }
 
   /** Keeps other commands away from the entries that a txn uses while `work` runs. */
   async holding<Result>(keys: ReadonlySet<string>, work: () => Promise<Result>): Promise<Result> {
     const sinceMs = this.#deps.clock.monotonicMs()
     await new Promise<void>((start, reject) => {
-      this.#held.hold(keys, { sinceMs, start, drop: () => reject(noLeader()) })
+      this.#held.hold(keys, { sinceMs, start, drop: () => reject(noCacheLeader()) })
     })
     try {
-      if (this.isEnded) throw noLeader()
+      if (this.isEnded) throw noCacheLeader()
       return await work()
     } finally {
       this.#held.release(keys)
@@ -179,7 +179,7 @@ export class CacheLeader {
 
   /** What a txn would do, after everything that was proposed before. */
   try(txn: TxnCommand): Promise<TriedTxn> {
-    if (this.isEnded) return Promise.reject(noLeader())
+    if (this.isEnded) return Promise.reject(noCacheLeader())
     const sinceMs = this.#deps.clock.monotonicMs()
     return new Promise((resolve, reject) => this.#enqueue({ txn, sinceMs, resolve, reject }))
   }
@@ -235,12 +235,12 @@ export class CacheLeader {
     this.#writing = promise
     const isFull = this.#isFull && taken[0]?.isDecided !== true
     const results = await machine.apply(entries, isFull).catch((error: unknown) => {
-      for (const { reject } of taken) reject(outcomeUnknown())
+      for (const { reject } of taken) reject(unconfirmedWrite())
       throw error
     })
     const applied = taken.splice(0, results.length)
     // The state machine may apply only part of a batch.
-    if (this.isEnded) for (const { reject } of taken) reject(noLeader())
+    if (this.isEnded) for (const { reject } of taken) reject(noCacheLeader())
     else this.#queue.unshift(...taken)
     this.#makeRoom(applied[0]?.isTrim === true ? results[0] : undefined)
     this.#copies.add({ through: { index: machine.appliedIndex, term }, records: stores.lastOps.map(recordOf) })
@@ -257,7 +257,7 @@ export class CacheLeader {
     await this.settled(false)
     if (this.#copies.hasMajority) return
     await this.#deps.proveLeadership().catch(() => {
-      throw outcomeUnknown()
+      throw unconfirmedWrite()
     })
   }
 
@@ -278,12 +278,12 @@ export class CacheLeader {
   #poll(): void {
     const beforeMs = this.#deps.clock.monotonicMs() - ANSWER_MS_MAX
     for (const { isRead, settle, sinceMs } of this.#waiting) {
-      if (sinceMs <= beforeMs) settle(isRead ? insiError('READ_TIMEOUT') : outcomeUnknown())
+      if (sinceMs <= beforeMs) settle(isRead ? insiError('READ_TIMEOUT') : unconfirmedWrite())
     }
     // Commands that have not been applied in time changed nothing.
     this.#held.drop(beforeMs)
     const isLate = ({ sinceMs }: Proposal | Trial): boolean => sinceMs <= beforeMs
-    for (const { reject } of this.#queue.filter(isLate)) reject(noLeader())
+    for (const { reject } of this.#queue.filter(isLate)) reject(noCacheLeader())
     this.#queue = this.#queue.filter((one) => !isLate(one))
   }
 }
@@ -293,11 +293,11 @@ function recordOf(op: CacheState['stores']['lastOps'][number]): CacheBatch['reco
   return op.type === 'put' ? { key, value: op.value, revision: 0 } : { key, value: null, revision: op.revision ?? 0 }
 }
 
-export function noLeader(): InsiError {
+export function noCacheLeader(): InsiError {
   return new InsiError('NO_LEADER', 'the cache has no leader at the moment. Nothing was changed')
 }
 
-export function outcomeUnknown(): InsiError {
+export function unconfirmedWrite(): InsiError {
   return new InsiError(
     'OUTCOME_UNKNOWN',
     'not all copies confirmed the write in time. The write may have been applied or may still be applied',

@@ -1,7 +1,7 @@
 // Lets only one txn at a time use a cache entry. All other commands on the entry wait, and then run in the order in which they arrived.
 import { directOf } from '../../state/commands.ts'
 import type { Command } from '../../state/commands.ts'
-import { entriesIn, usesAny } from '../../state/command-needs.ts'
+import { cacheEntriesUsedBy, usesAny } from '../../state/command-needs.ts'
 
 interface Turn {
   readonly sinceMs: number
@@ -35,7 +35,7 @@ export class HeldEntries {
     this.#add({
       ...turn,
       isTxn: false,
-      keys: entriesIn(directOf(command)),
+      keys: cacheEntriesUsedBy(directOf(command)),
       uses: (blocked) => usesAny(command, blocked),
     })
   }

@@ -2,7 +2,7 @@
 import { BLOB_COMMIT_MS_MAX } from '../../../src/contract/limits.ts'
 import { BLOB_KEY_RESERVED_MS, ContentKeeper } from '../../../src/services/blobs/content-keeper.ts'
 import type { ContentKeeperDeps } from '../../../src/services/blobs/content-keeper.ts'
-import { nameOf } from '../../../src/services/blobs/blob-storage.ts'
+import { contentNameOf } from '../../../src/services/blobs/blob-storage.ts'
 import type { StoredBlob } from '../../../src/state/state-reader.ts'
 import { ROOT_CALLER as ROOT } from '../../support/root-caller.ts'
 import { MemoryBlobFiles } from '../../support/memory-blob-files.ts'
@@ -129,7 +129,7 @@ test('a backup can still read a file that was deleted while this node was copyin
   const keeper = new ContentKeeper({ files, repair, reader: { blob: () => undefined } } as unknown as ContentKeeperDeps)
   const release = keeper.pin(() => {})
   for (const expected of [['copied'], []]) {
-    files.contents.set(nameOf(blob.contentId), Buffer.from('copied'))
+    files.contents.set(contentNameOf(blob.contentId), Buffer.from('copied'))
     repair.onObtained(ROOT.entityId, blob)
     await pass(node, 0)
     expect([...files.contents.values()].map(String)).toEqual(expected)

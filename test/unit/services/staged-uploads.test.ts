@@ -8,7 +8,7 @@ import {
   BLOB_TRANSFERS_PER_ENTITY_MAX,
 } from '../../../src/contract/limits.ts'
 import { STAGED_UPLOAD_MS_MAX } from '../../../src/services/blobs/staged-uploads.ts'
-import { nameOf } from '../../../src/services/blobs/blob-storage.ts'
+import { contentNameOf } from '../../../src/services/blobs/blob-storage.ts'
 import type { FilePart } from '../../../src/services/blobs/staged-uploads.ts'
 import { encodeCommand } from '../../../src/state/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
@@ -137,6 +137,6 @@ test('after a planned restart, uploads continue where they were', async () => {
     await blobs.staged.commit(ROOT_CALLER, 'a', { key: Buffer.from(key), expected: 'nothing' })
     const blob = must(state.reader.blob(ROOT_ENTITY_ID, Buffer.from(key)), 'it is a blob')
     expect(blob).toMatchObject({ contentType: 'text/html', sha256: createHash('sha256').update(text).digest() })
-    expect(String(files.contents.get(nameOf(blob.contentId)))).toBe(text)
+    expect(String(files.contents.get(contentNameOf(blob.contentId)))).toBe(text)
   }
 })

@@ -5,14 +5,14 @@ import type { Received } from '../../../src/check/stream-order.ts'
 import { EventHistory } from '../../../src/stress/event-history.ts'
 import type { PublishCall } from '../../../src/stress/event-history.ts'
 import { LATE_MS } from '../../../src/stress/key-history.ts'
-import type { Operation } from '../../../src/stress/operation.ts'
+import type { RecordedOperation } from '../../../src/stress/operation.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { operation } from './recorded-operation.ts'
 import { runCount } from '../../support/run-count.ts'
 
 let history: EventHistory
 beforeEach(() => {
-  history = new EventHistory(new RealTimeOrder<Operation>())
+  history = new EventHistory(new RealTimeOrder<RecordedOperation>())
 })
 
 function published(eventId: number): void {
@@ -90,7 +90,7 @@ test('an event must get a higher ID than all that were acknowledged before it', 
 /** Publishes at a random moment between the start and the end of a call, and delivers late. Some responses are lost. Returns a violation. */
 function runStream(seed: number): unknown {
   const random = new SeededRandom(seed)
-  const order = new RealTimeOrder<Operation>()
+  const order = new RealTimeOrder<RecordedOperation>()
   const histories = [new EventHistory(order), new EventHistory(order)].map((checked) => ({
     checked,
     stored: [] as Received[],

@@ -1,9 +1,9 @@
 // Creates operations for the tests of the checkers.
-import type { Operation } from '../../../src/stress/operation.ts'
+import type { RecordedOperation } from '../../../src/stress/operation.ts'
 
 let lastId = 0
 
 /** `atMs`: when it starts. */
-export function operation(name = 'operation', atMs = 0): Operation {
+export function operation(name = 'operation', atMs = 0): RecordedOperation {
   return { id: ++lastId, name, startedMs: atMs, endedMs: null, node: null, outcome: '' }
 }

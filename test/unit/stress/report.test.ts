@@ -1,6 +1,6 @@
 // What people see of a run: the live screen fits on a terminal, and the summary explains a violation.
 import { systemClock } from '../../../src/base/clock.ts'
-import { OPERATION_KINDS } from '../../../src/stress/measurements.ts'
+import { MEASURED_KINDS } from '../../../src/stress/measurements.ts'
 import { violation } from '../../../src/stress/operation.ts'
 import { jsonOf, screenOf, summaryOf, Screen, shownLine } from '../../../src/stress/report.ts'
 import { StressRun } from '../../../src/stress/run.ts'
@@ -25,7 +25,7 @@ function newRun(target: RunOptions['target'] = null): StressRun {
 
 test('the live screen fits into 80 columns and 24 rows', () => {
   const run = newRun()
-  for (const kind of [...OPERATION_KINDS, 'deliver'] as const) run.measurements.record(kind, 123_456)
+  for (const kind of [...MEASURED_KINDS, 'deliver'] as const) run.measurements.record(kind, 123_456)
   run.measurements.failed('OUTCOME_UNKNOWN')
   for (let count = 0; count < 123_456; count++) run.scorecard.checked('writes')
   for (let second = 0; second < 100; second++) run.measurements.tick()
