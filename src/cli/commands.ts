@@ -1,14 +1,9 @@
 // The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
 import type { CliCommand } from './command.ts'
 import { ADMIN_COMMANDS, ALIAS_COMMANDS, KEY_COMMANDS, OWN_KEY_COMMANDS } from './table/admin.ts'
-import {
-  BLOB_COMMANDS,
-  CACHE_COMMANDS,
-  VALUE_COMMANDS,
-  LOCK_COMMANDS,
-  TRANSACTION_COMMANDS,
-  EVENT_COMMANDS,
-} from './table/data.ts'
+import { CACHE_COMMANDS, VALUE_COMMANDS, LOCK_COMMANDS, TRANSACTION_COMMANDS } from './table/data.ts'
+import { BLOB_COMMANDS } from './table/blobs.ts'
+import { EVENT_COMMANDS } from './table/events.ts'
 import { CONTEXT_COMMANDS, INSIC_COMMANDS } from './table/session.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
 

@@ -1,6 +1,7 @@
 // publish, subscribe, purge, shake.
 import { Events } from '../client/events.ts'
-import { integerFlag, argument, invalidArgument, succeed } from './command.ts'
+import { argument, invalidArgument, succeed } from './command.ts'
+import { integerFlag } from './arguments.ts'
 import type { CommandContext } from './command.ts'
 import { timeText } from './console.ts'
 import type { Line } from './console.ts'

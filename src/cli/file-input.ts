@@ -9,7 +9,8 @@ import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { messageOf } from '../base/errors.ts'
 import { peek } from '../base/peek.ts'
 import type { Value } from '../client/bytes.ts'
-import { textFlag, argument, invalidArgument } from './command.ts'
+import { argument, invalidArgument } from './command.ts'
+import { textFlag } from './arguments.ts'
 import type { CommandContext } from './command.ts'
 
 /** Means stdin, or stdout if the command writes a file. */

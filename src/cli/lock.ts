@@ -4,7 +4,8 @@ import { constants } from 'node:os'
 import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { InsiClient } from '../client/client.ts'
-import { durationFlag, textFlag, CommandFailure, UsageFailure, argument } from './command.ts'
+import { CommandFailure, UsageFailure, argument } from './command.ts'
+import { durationFlag, textFlag } from './arguments.ts'
 import type { CommandContext } from './command.ts'
 
 /** As in shells. */

@@ -10,7 +10,7 @@ import type { LogLevel } from '../base/log.ts'
 import { singleLine, tableLines } from './columns.ts'
 import type { CommandContext } from './command.ts'
 import type { Line } from './console.ts'
-import { durationFlag, integerFlag, textFlag } from './command.ts'
+import { durationFlag, integerFlag, textFlag } from './arguments.ts'
 
 const STEP_MS = 5 * 60_000
 /** The position of the hours and minutes in an ISO time. */

@@ -16,17 +16,8 @@ import { encodeValue } from '../contract/encoded-value.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 import { row, tableLines } from './columns.ts'
-import {
-  durationFlag,
-  parseDuration,
-  textFlag,
-  CommandFailure,
-  argument,
-  succeed,
-  integerFlag,
-  pageOf,
-  invalidArgument,
-} from './command.ts'
+import { CommandFailure, argument, succeed, invalidArgument } from './command.ts'
+import { durationFlag, parseDuration, textFlag, integerFlag, pageOf } from './arguments.ts'
 import type { CommandContext, Run } from './command.ts'
 import { OK_LINE, timeText } from './console.ts'
 import { STDIO, valueArgument } from './file-input.ts'

@@ -1,5 +1,5 @@
 // Looks on the disk for the configuration file, and for what the paths in it refer to.
-import { existsSync, statSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import path from 'node:path'
 
@@ -48,28 +48,4 @@ const UTF16_STARTS: ReadonlyMap<number | undefined, string> = new Map([
 export function fileTextOf(content: Buffer): string {
   const utf16 = UTF16_STARTS.get(content[0])
   return utf16 === undefined ? content.toString('utf8') : new TextDecoder(utf16).decode(content)
-}
-
-interface DataPlace {
-  readonly insiHome: string
-  readonly identityMarkerFile: string | null
-  readonly nodeIds: readonly string[]
-}
-
-/**
- * Whether a cluster existed before this start, so that what its data depends on must keep working: one of the nodes has data on this
- * machine, or an identity marker contains the ID of their cluster.
- */
-export function hasCluster({ identityMarkerFile, insiHome, nodeIds }: DataPlace): boolean {
-  const own = nodeIds.flatMap((nodeId) => [`${nodeId}/identity.json`, `${nodeId}.cluster-id`])
-  const files = own.map((name) => path.join(insiHome, name))
-  return (identityMarkerFile === null ? files : [...files, identityMarkerFile]).some(hasContent)
-}
-
-function hasContent(file: string): boolean {
-  try {
-    return statSync(file).size > 0
-  } catch {
-    return false
-  }
 }

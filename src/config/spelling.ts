@@ -1,5 +1,5 @@
 // Accepted spellings of the keys in cluster.yaml, and suggestions for unknown keys.
-import { restrictionNamed } from '../contract/grant.ts'
+import { restrictionNamed } from '../contract/restriction-names.ts'
 
 /** Additional spellings: an older name for the data directory, and an acronym. */
 const EXTRA_SPELLINGS: Readonly<Record<string, readonly string[]>> = {

@@ -123,6 +123,7 @@ async function fill(disk: NodeDisk, node: RestoredNode, backup: IncomingBackup):
   } finally {
     await state.close()
   }
+  // The node becomes the only member of a new cluster whose log continues after `meta`.
   const log = await openLog(disk, { create: true })
   try {
     log.resetTo(meta)

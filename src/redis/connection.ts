@@ -12,7 +12,7 @@ import {
 } from '../contract/limits.ts'
 import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
-import { hasLostAccess } from '../services/stream-admission.ts'
+import { hasLostAccess } from '../services/stream-access.ts'
 import type { Compare, Space } from '../state/commands.ts'
 import { word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'

@@ -13,7 +13,7 @@ import {
 import type { Route } from '../contract/route.ts'
 import type { Caller } from '../services/caller.ts'
 import type { RateVerdict } from '../services/rates/limiter.ts'
-import { hasLostAccess } from '../services/stream-admission.ts'
+import { hasLostAccess } from '../services/stream-access.ts'
 import type { CommandResult, Compare } from '../state/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import { RedisError, errorReplyText, isServerError, isUnavailable } from './errors.ts'

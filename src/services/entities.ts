@@ -1,18 +1,14 @@
-// The administration of entities: creates and deletes them, sets their limits, and shows what they use.
+// The administration of entities: creates and deletes them, and sets and shows their limits.
 import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
 import type { UsageAndLimits } from '../contract/entity-routes.ts'
 import { insiError } from '../contract/errors.ts'
-import type { EntityInsight, INSIGHT } from '../contract/insight-routes.ts'
-import { ENTITIES_PER_PAGE_MAX, UNLIMITED } from '../contract/limits.ts'
-import type { Consistency, OutputOf } from '../contract/route.ts'
+import { UNLIMITED } from '../contract/limits.ts'
+import type { Consistency } from '../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../state/commands.ts'
 import type { EntityId, EntityLimits } from '../state/commands.ts'
-import type { EntityRecord } from '../state/state-reader.ts'
-import { aliasTokens } from './api-keys.ts'
 import type { ApiKeyParts } from './api-keys.ts'
 import { tokenDigest } from './authorization/tokens.ts'
-import type { TokenCodec } from './authorization/tokens.ts'
 import type { Caller } from './caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from './idempotency.ts'
 import type { Requester } from './idempotency.ts'
@@ -121,59 +117,6 @@ export function createLimits({ clock, authenticator, proposer, reader, readGate,
       const command = { type: 'limits.set', timeMs: clock.nowMs(), entityId, limits } as const
       const result = await proposer.submit(once(requester, command))
       if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
-    },
-  }
-}
-
-/** Shows root the keys, aliases, usage and limits of entities. */
-export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts) {
-  function insightOf(entity: EntityRecord, codec: TokenCodec): EntityInsight {
-    const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
-    return {
-      token: secret.issuedToken(codec, { kind: 'entity', keyUuid }),
-      aliases: aliasTokens(secret, codec, entity, reader),
-      name,
-      scopeUuid,
-      keyUuid,
-      status,
-      usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
-    }
-  }
-
-  return {
-    /** Rejects with API_KEY_NOT_FOUND or KEY_IS_ALIAS. */
-    async entity(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
-      await readGate.enter(caller, consistency)
-      const found = authenticator.resolveIfKnown(token)
-      if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
-      if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
-      return insightOf(found.entity, await secret.needed())
-    },
-
-    /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
-    async entityByAlias(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
-      await readGate.enter(caller, consistency)
-      const found = authenticator.resolveIfKnown(token)
-      if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
-      return insightOf(found.entity, await secret.needed())
-    },
-
-    /** Entities by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
-    async entities(
-      caller: Caller,
-      { limit, offset }: { readonly offset: number | null; readonly limit: number | null },
-      consistency: Consistency,
-    ): Promise<OutputOf<typeof INSIGHT.entities>> {
-      await readGate.enter(caller, consistency)
-      const from = offset ?? 0
-      const countMax = Math.min(limit ?? ENTITIES_PER_PAGE_MAX, ENTITIES_PER_PAGE_MAX)
-      const found = reader.listEntities(from, countMax + 1)
-      if (found.length === 0) return { entities: [], nextOffset: null }
-      const codec = await secret.needed()
-      return {
-        entities: found.slice(0, countMax).map((entity) => insightOf(entity, codec)),
-        nextOffset: found.length > countMax ? from + countMax : null,
-      }
     },
   }
 }

@@ -13,7 +13,8 @@ import type { TopicFilter } from './events/topics.ts'
 import type { RequestOf } from './operation-commands.ts'
 import type { CommonParts, Parts } from './parts.ts'
 import type { RegularWork } from './regular-work.ts'
-import { StreamPlaces, refusalOfStream } from './stream-admission.ts'
+import { StreamPlaces } from './stream-places.ts'
+import { refusalOfStream } from './stream-access.ts'
 
 /** Subscribers are disconnected over this period when the node stops, so that they do not all reconnect at once. */
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000

@@ -1,4 +1,4 @@
-// The operations of the value store and the cache.
+// The operations of the value store and the cache. Blobs share the way in which they list keys.
 import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import type { StoreRoutes } from '../contract/data-routes.ts'

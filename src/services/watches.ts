@@ -16,8 +16,8 @@ import type { RecordedChange, RecordedRevision } from './change-window.ts'
 import { EventFrame, FramesInFlight, UnsentFrames } from './events/frame.ts'
 import type { EventSink } from './events/subscriber.ts'
 import type { Parts } from './parts.ts'
-import { refusalOfStream } from './stream-admission.ts'
-import type { StreamPlaces } from './stream-admission.ts'
+import { refusalOfStream } from './stream-access.ts'
+import type { StreamPlaces } from './stream-places.ts'
 
 /** Unsent bytes for all watchers of an entity together. One change can be very large, and each watcher can want a different part of it. */
 export const WATCH_UNSENT_BYTES_PER_ENTITY_MAX = 16 * 1024 * 1024

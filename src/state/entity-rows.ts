@@ -124,7 +124,7 @@ function isIn(sessions: EndedSessions, sessionId: Uint8Array): boolean {
   return sessions.some((one) => one.equals(sessionId))
 }
 
-/** Counts lost values and cache entries. salvage.ts replaces damaged ones with a marker that remains until the key is written or deleted. */
+/** Counts lost values and cache entries. A salvage replaces damaged ones with a marker that remains until the key is written or deleted. */
 export class LostValuesTable extends RowTable<number> {
   constructor() {
     super(lostValuesKey, uint48)

@@ -54,8 +54,12 @@ export class FrameEncoder {
 /** Decodes frames from chunks that can end anywhere. Throws InsiError SNAPSHOT_CORRUPT. */
 export class FrameDecoder {
   readonly #reader = new FrameReader()
+  #streamHash = 0
+
   /** Hash of all frames so far. */
-  streamHash = 0
+  get streamHash(): number {
+    return this.#streamHash
+  }
 
   /** Number of bytes received so far for an incomplete frame. */
   get pendingSizeBytes(): number {
@@ -69,7 +73,7 @@ export class FrameDecoder {
   #decode({ typeCode, payload, checksum }: Frame): SnapshotFrame {
     try {
       const frame = decodePayload(typeCode, payload)
-      if (frame.type !== 'trailer') this.streamHash = mix(this.streamHash, checksum)
+      if (frame.type !== 'trailer') this.#streamHash = mix(this.#streamHash, checksum)
       return frame
     } catch (error) {
       if (error instanceof MalformedBytes) throw snapshotCorrupt('a frame has the wrong layout')

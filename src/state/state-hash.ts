@@ -50,15 +50,19 @@ export class HashCheckpoints {
 
 /** Computes the content sum of a store, to compare it with the sum that was updated with each write. */
 export class ContentAudit {
-  sum = 0
+  #sum = 0
+
+  get sum(): number {
+    return this.#sum
+  }
 
   /** Verifies a record and adds it to the sum. Throws InsiError RECORD_CORRUPT. */
   add({ key, value }: StoreEntry): void {
     if (key[0] === EXPIRY_PREFIX || key[0] === EVICTION_PREFIX) {
-      this.sum = addToSum(this.sum, markerChecksum(key))
+      this.#sum = addToSum(this.#sum, markerChecksum(key))
       return
     }
     decodeRecord(key, value)
-    if (key[0] !== META_PREFIX) this.sum = addToSum(this.sum, recordChecksum(value))
+    if (key[0] !== META_PREFIX) this.#sum = addToSum(this.#sum, recordChecksum(value))
   }
 }

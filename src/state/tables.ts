@@ -127,24 +127,28 @@ const NO_SECRET = Buffer.alloc(0)
  * services/authorization/token-secret.ts).
  */
 class KeySecretTable {
-  /** As seen by the transaction. Empty if there is none. */
-  sealed: Buffer = NO_SECRET
+  #sealed: Buffer = NO_SECRET
   #committed: Buffer = NO_SECRET
 
   /** Loads the record from the store on startup. Throws InsiError RECORD_CORRUPT. */
   load(key: Buffer, value: Buffer): void {
-    this.sealed = Buffer.from(decodeRecord(key, value).payload)
+    this.#sealed = Buffer.from(decodeRecord(key, value).payload)
     this.commit()
+  }
+
+  /** As seen by the transaction. Empty if there is none. */
+  get sealed(): Buffer {
+    return this.#sealed
   }
 
   set(tx: EntryWrites, sealed: Buffer): void {
     const record = encodeRecord(KEY_SECRET_KEY, tx.index, 0, sealed)
     tx.writes.put(KEY_SECRET_KEY, record, tx.writes.get(KEY_SECRET_KEY))
-    this.sealed = sealed
+    this.#sealed = sealed
   }
 
   commit(): void {
-    this.#committed = this.sealed
+    this.#committed = this.#sealed
   }
 
   /** As seen by readers. */

@@ -3,7 +3,7 @@ import { enlargeThreadPool } from '../../config/environment.ts'
 
 export async function runInsid(words: readonly string[]): Promise<never> {
   enlargeThreadPool()
-  // Until the node is running, a stop signal ends the process immediately. After that, signals.ts handles it. A command, such as
+  // Until the node is running, a stop signal ends the process immediately. After that, stopRequested() handles it. A command, such as
   // verify-backup, must not look successful then.
   const isCommand = /^[a-z]/.test(words[0] ?? '')
   if (!isCommand) for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exit(0))

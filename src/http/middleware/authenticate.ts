@@ -4,9 +4,8 @@ import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
 import type { Caller } from '../../services/caller.ts'
-import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
-import { clientAddressOf } from './filter-address.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
 const BEARER = /^Bearer +/i
@@ -31,19 +30,6 @@ export function authenticate({ services }: HttpDeps): Middleware {
       )
     }
     admit(ctx, caller)
-    return next()
-  }
-}
-
-/** Notes who is making a change, for the audit log. The contract decides which routes are recorded. */
-export function noteForAudit({ services, trustedProxies }: AppDeps): Middleware {
-  return (ctx, next) => {
-    const { endpoint, node, requestId } = ctx.state
-    if (endpoint?.route.audited === true) {
-      ctx.state.caller = services.admission.audited(callerOf(ctx), endpoint.route, () => {
-        return { address: clientAddressOf(ctx, trustedProxies), requestId, nodeId: node.nodeId }
-      })
-    }
     return next()
   }
 }

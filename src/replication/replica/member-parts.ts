@@ -1,4 +1,4 @@
-// What the parts of a member share.
+// What the parts of a member share: access to each other, and what they know about changes of the leader.
 import type { Raft } from '../../raft/raft.ts'
 import type { MemberId, Term } from '../../raft/types.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'

@@ -1,5 +1,5 @@
-// Completes a repair. On startup, open-data.ts has set damaged data aside. Its replacement is complete when the node is a voter and has
-// passed a read barrier. Until then, no read may use the node's own state without a barrier.
+// Completes a repair. On startup, open-data.ts has set damaged data aside, and the node asks for the state that it lacks. The replacement is
+// complete when the node is a voter and has passed a read barrier. Until then, no read may use the node's own state without a barrier.
 import { messageOf } from '../../base/errors.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { ReplicaDeps } from '../replica-options.ts'

@@ -1,6 +1,6 @@
 // Builds a valid state from a damaged one. If all records are intact, they are copied unchanged. Otherwise, intact records are kept,
 // damaged values are replaced with a marker, and everything derived from the records (usage, indexes, sums) is recomputed. The result
-// differs from the state of other members, so it must only be used on a node that has no others.
+// then differs from the state of other members, so it must only be used on a node that has no others.
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../base/assert.ts'
 import { UNLIMITED } from '../../contract/limits.ts'

@@ -18,7 +18,7 @@ export class SalvagedState {
   /** Applied index and related data of the damaged state. */
   readonly applied: AppliedPoint
   readonly #store: OrderedStore
-  writes: PendingWrites
+  #writes: PendingWrites
   #sizeBytes = 0
   #nextEntityId: number
 
@@ -26,23 +26,27 @@ export class SalvagedState {
     this.#store = store
     this.applied = applied
     this.#nextEntityId = applied.nextEntityId
-    this.writes = new PendingWrites(store, applied.stateHash, 0)
+    this.#writes = new PendingWrites(store, applied.stateHash, 0)
+  }
+
+  get writes(): PendingWrites {
+    return this.#writes
   }
 
   /** For the tables, which write their own records. These records get the revision of the newest entry. */
   get tx(): Transaction {
     const changes = new ChangeCollector(null)
     const counts = { evictionCount: 0, readBytes: 0, isCacheFull: false }
-    return { ...this.applied, writes: this.writes, tables: this.tables, changes, ...counts }
+    return { ...this.applied, writes: this.#writes, tables: this.tables, changes, ...counts }
   }
 
   get(key: Buffer): Buffer | undefined {
-    return this.writes.get(key)
+    return this.#writes.get(key)
   }
 
   /** Adds a record unchanged. */
   async put({ key, value }: StoreEntry): Promise<void> {
-    this.writes.put(key, value, undefined)
+    this.#writes.put(key, value, undefined)
     await this.#grow(key.length + value.length)
   }
 
@@ -52,7 +56,7 @@ export class SalvagedState {
     const sizeBytes = key.length - DATA_KEY_OFFSET + payload.length
     this.tables.usage.charge(this.tx, entityId, key[0] === CACHE_PREFIX ? 'cache' : 'value', sizeBytes)
     if (isLost) this.tables.lostValues.change(this.tx, entityId, 1)
-    if (expiresAtMs !== 0) this.writes.putMarker(expiryKey(expiresAtMs, key))
+    if (expiresAtMs !== 0) this.#writes.putMarker(expiryKey(expiresAtMs, key))
     await this.put({ key, value })
   }
 
@@ -61,7 +65,7 @@ export class SalvagedState {
     const entityId = entityIdOfKey(key)
     const row = this.tables.usage.get(entityId)
     this.tables.usage.set(this.tx, entityId, { ...row, evictableCount: row.evictableCount + 1 })
-    this.writes.putMarker(key)
+    this.#writes.putMarker(key)
     await this.#grow(key.length)
   }
 
@@ -71,17 +75,17 @@ export class SalvagedState {
   }
 
   async flush(): Promise<void> {
-    this.tables.writeRows(this.writes)
-    await this.#store.batch(this.writes.ops(), { sync: false })
+    this.tables.writeRows(this.#writes)
+    await this.#store.batch(this.#writes.ops(), { sync: false })
     this.tables.commit()
-    this.writes = new PendingWrites(this.#store, this.writes.hash, this.writes.contentSum)
+    this.#writes = new PendingWrites(this.#store, this.#writes.hash, this.#writes.contentSum)
     this.#sizeBytes = 0
   }
 
   /** Writes the remaining records and the applied index. After losses, the state must not appear identical to that of other members. */
   async finish(hasLosses: boolean, metaRecords: readonly StoreEntry[]): Promise<void> {
     await this.flush()
-    const { contentSum, hash } = this.writes
+    const { contentSum, hash } = this.#writes
     const stateHash = hasLosses ? hash : this.applied.stateHash
     const point = { ...this.applied, contentSum, stateHash, nextEntityId: this.#nextEntityId }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }

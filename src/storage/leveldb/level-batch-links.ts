@@ -2,14 +2,14 @@
 //
 // After a power failure, or if a log is damaged, LevelDB drops everything it cannot read and continues. It may lose the unsynced end of an
 // older log file, or records in the middle of one, but keep later batches. Each batch therefore writes its number into slot `number mod
-// SLOT_COUNT` of a ring:
+// LINK_SLOT_COUNT` of a ring:
 //
 //     slot     0       1      ...   6      7      ...  16383
 //     number   32768   32769  ...   32774  16391  ...  32767        newest = 32774
-//                                   ^ newest ^ oldest = newest - SLOT_COUNT + 1
+//                                   ^ newest ^ oldest = newest - LINK_SLOT_COUNT + 1
 //
-// If the batches [a, b] are lost, slot (b mod SLOT_COUNT) has an older number than expected, unless there were SLOT_COUNT batches after b.
-// The number of batches that are not in tables yet must therefore always be less than SLOT_COUNT. LevelStore flushes in time.
+// If the batches [a, b] are lost, slot (b mod LINK_SLOT_COUNT) has an older number than expected, unless the ring has wrapped since b.
+// The number of batches that are not in tables yet must therefore always be less than LINK_SLOT_COUNT. LevelStore flushes in time.
 import { InsiError } from '../../base/errors.ts'
 import { assert } from '../../base/assert.ts'
 import { STORE_PREFIX } from '../keyspace.ts'

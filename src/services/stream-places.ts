@@ -1,11 +1,6 @@
-// Decides whether a subscription or watch may start: the node must have a place for it, and its caller must still have access.
-import type { Clock } from '../base/clock.ts'
+// The places that a node has for subscriptions and watches.
 import { insiError } from '../contract/errors.ts'
-import { STREAM_ENDS } from '../contract/stream-ends.ts'
-import type { StreamEnd } from '../contract/stream-ends.ts'
 import type { EntityId } from '../state/commands.ts'
-import type { StateReader } from '../state/state-reader.ts'
-import type { Caller } from './caller.ts'
 
 interface StreamPlacesOptions {
   /** For all entities together. */
@@ -73,19 +68,4 @@ export class StreamPlaces {
   #countOf(entityId: EntityId): number {
     return this.#counts.get(entityId) ?? 0
   }
-}
-
-/** Why a stream of the caller must not start, or null if it may. Its API key may have been deleted since it was authenticated. */
-export function refusalOfStream(reader: StateReader, { entityId, kind, presentedKeyUuid }: Caller): StreamEnd | null {
-  if (kind === 'root') return null
-  const key = reader.key(presentedKeyUuid)
-  if (key === undefined) return STREAM_ENDS.keyDeleted
-  // A restore gives the entity a new ID, and its keys then refer to that ID.
-  return key.entityId === entityId ? null : STREAM_ENDS.restored
-}
-
-/** Whether the caller's key was deleted or has expired since the caller was authenticated. */
-export function hasLostAccess(reader: StateReader, clock: Clock, caller: Caller): boolean {
-  const isOver = caller.endsAtMs !== null && caller.endsAtMs <= clock.monotonicMs()
-  return isOver || refusalOfStream(reader, caller) !== null
 }

@@ -1,0 +1,42 @@
+// Reads the flags and arguments of a command as text, integers, durations and pages.
+import { parseTypedDurationMs } from '../config/amounts.ts'
+import { invalidArgument } from './command.ts'
+import type { CommandContext } from './command.ts'
+
+/** The value of a text flag, if it is set. */
+export function textFlag({ flags }: CommandContext, name: string): string | undefined {
+  const value = flags[name]
+  return typeof value === 'string' ? value : undefined
+}
+
+/** The value of an integer flag, if it is set. */
+export function integerFlag({ flags }: CommandContext, name: string): number | undefined {
+  const value = flags[name]
+  return typeof value === 'number' ? value : undefined
+}
+
+/** The value of a duration flag in milliseconds, if it is set. */
+export function durationFlag(context: CommandContext, name: string): number | undefined {
+  const text = textFlag(context, name)
+  return text === undefined ? undefined : parseDuration(text)
+}
+
+/** Converts `30s` or `1h30m` to milliseconds. Rejects numbers without a unit, because they are ambiguous. */
+export function parseDuration(text: string): number {
+  const durationMs = parseTypedDurationMs(text)
+  if (durationMs !== undefined) return durationMs
+  throw invalidArgument(`'${text}' is not a duration. Examples: 500ms, 30s, 15m, 1h30m.`)
+}
+
+/** Parses the optional arguments `offset` and `limit`. */
+export function pageOf([offset, limit]: readonly string[]): { offset: number | undefined; limit: number | undefined } {
+  return { offset: parseInteger('offset', offset), limit: parseInteger('limit', limit) }
+}
+
+function parseInteger(name: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(value)) return value
+  const reason = Number.isNaN(value) ? 'not an integer' : 'value out of range'
+  throw invalidArgument(`Invalid ${name} '${text}': ${reason}`)
+}

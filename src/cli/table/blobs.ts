@@ -1,0 +1,70 @@
+// The commands for blobs.
+import { commandsOf, parameter } from '../command.ts'
+import type { Run } from '../command.ts'
+import { flag } from '../flags.ts'
+
+const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
+
+const blobCommand =
+  (name: 'cancel' | 'remove' | 'download' | 'iterate' | 'upload' | 'uploads') => async (): Promise<Run> =>
+    (await import('../blobs.ts'))[name]
+
+export const BLOB_COMMANDS = commandsOf('key', {
+  'blob upload': {
+    summary: 'Upload a file.',
+    details: 'If a large upload is interrupted, run the same command again within 15 minutes to continue it.',
+    args: [BLOB_KEY, parameter('<file>', 'The file to upload, or - for stdin.', { content: 'path' })],
+    flags: [flag('--overwrite', 'Replace the blob if the key exists.')],
+    flagsAround: true,
+    examples: {
+      'insic blob upload photos/1 photo.jpg': 'exits with 1 if the key already exists',
+      'insic blob upload photos/1 photo.jpg --overwrite': 'replaces it in one step',
+      'tar cz photos | insic blob upload photos.tar.gz -': 'uploads what another program writes',
+    },
+    load: blobCommand('upload'),
+  },
+  'blob uploads': {
+    summary: 'List unfinished uploads of large files.',
+    details: 'Prints the key, the ID of the upload, how many bytes have arrived, and the size of the file.',
+    args: [parameter('[prefix]', 'Only keys with this prefix.')],
+    examples: { 'insic blob uploads photos/': 'those to keys that start with photos/' },
+    load: blobCommand('uploads'),
+  },
+  'blob cancel': {
+    summary: 'Remove the unfinished uploads to a key.',
+    args: [BLOB_KEY, parameter('[upload]', 'The ID of one upload. By default, all are removed.')],
+    examples: { 'insic blob cancel photos/1': 'exits with 1 if there are none' },
+    load: blobCommand('cancel'),
+  },
+  'blob download': {
+    summary: 'Download a blob to a file.',
+    args: [
+      BLOB_KEY,
+      parameter(
+        '<out>',
+        'The file to write, or - for stdout. An existing file is replaced only once the download is complete.',
+        { content: 'path' },
+      ),
+    ],
+    failure: 'GetBlob failed',
+    examples: { 'insic blob download photos/1 copy.jpg': 'prints OK' },
+    load: blobCommand('download'),
+  },
+  'blob delete': {
+    summary: 'Delete a blob.',
+    args: [BLOB_KEY],
+    examples: { 'insic blob delete photos/1': 'exits with 1 if the key does not exist' },
+    load: blobCommand('remove'),
+  },
+  'blob iterate': {
+    summary: 'List blob keys in byte order, one per line.',
+    details: 'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\.',
+    args: [
+      parameter('<prefix>', "The prefix of the keys. Use '*' for all keys."),
+      parameter('[offset]', 'How many to skip (default 0).'),
+      parameter('[limit]', 'Maximum number of keys (default 100, up to 10000).'),
+    ],
+    examples: { 'insic blob iterate photos/': 'the first 100' },
+    load: blobCommand('iterate'),
+  },
+})

@@ -1,0 +1,27 @@
+// Whether a cluster existed before this start. What its data depends on must keep working.
+import { statSync } from 'node:fs'
+import path from 'node:path'
+
+interface DataPlace {
+  readonly insiHome: string
+  readonly identityMarkerFile: string | null
+  readonly nodeIds: readonly string[]
+}
+
+/**
+ * Whether a cluster existed before this start, so that what its data depends on must keep working: one of the nodes has data on this
+ * machine, or an identity marker contains the ID of their cluster.
+ */
+export function hasCluster({ identityMarkerFile, insiHome, nodeIds }: DataPlace): boolean {
+  const own = nodeIds.flatMap((nodeId) => [`${nodeId}/identity.json`, `${nodeId}.cluster-id`])
+  const files = own.map((name) => path.join(insiHome, name))
+  return (identityMarkerFile === null ? files : [...files, identityMarkerFile]).some(hasContent)
+}
+
+function hasContent(file: string): boolean {
+  try {
+    return statSync(file).size > 0
+  } catch {
+    return false
+  }
+}
