@@ -1,14 +1,20 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
+import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
+import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import { metricsSourcesOf } from '../support/metrics-sources.ts'
 
-const SERIES_MAX = 1_500
+const HTTP_ONLY_SERIES_MAX = 1_500
+const SERIES_MAX = 2_000
+/** For the series of Node.js, which depend on its handles and on the kinds of garbage collection that have run. */
+const RUNTIME_SERIES_MAX = 150
 const TENANTS = 100
 const SHOW_ENTITIES = 'metrics: { entities: true, entitiesTop: 3 }'
 
 const seriesLines = (text: string): string[] => text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
+const ownSeries = (text: string): string[] => seriesLines(text).filter((line) => line.startsWith('insi_'))
 
 async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[] }> {
   const node = await HttpNode.start({ config })
@@ -17,9 +23,9 @@ async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[]
   return { node, tokens }
 }
 
-test('a node with many tenants and every route in use has fewer than 1 500 series, none of them per tenant', async () => {
+test('a node with many tenants and every route in use has fewer than 1 500 series of its own, none of them per tenant', async () => {
   const { node, tokens } = await busyNode()
-  const before = seriesLines((await node.call('ops', '/metrics')).text)
+  const before = ownSeries((await node.call('ops', '/metrics')).text)
   const routes = ROUTES.filter(({ name, stream }) => stream !== true && name !== 'cluster.leaveGate' && name !== 'join')
   for (const { listener, path, methods } of routes) {
     const token = tokens[0] ?? ''
@@ -28,14 +34,30 @@ test('a node with many tenants and every route in use has fewer than 1 500 serie
   }
   for (const token of tokens) await node.call('public', '/db/api/v1/set', { token, body: { key: 'a', value: 'b' } })
   const { text } = await node.call('ops', '/metrics')
-  const after = seriesLines(text)
-  expect(after.length).toBeLessThan(SERIES_MAX)
+  const after = ownSeries(text)
+  expect(after.length).toBeLessThan(HTTP_ONLY_SERIES_MAX)
   // Except those of requests, all label sets exist from the start. Those of individual peers and reasons come from the sample.
   const others = (lines: string[]): string[] => lines.filter((line) => /^insi_(?!http_request)/.test(line))
   expect(others(after).length).toBe(others(before).length)
   expect(text).toContain(`insi_entities{status="active"} ${TENANTS}\n`)
   for (const token of tokens) expect(text).not.toContain(token)
   await node.stop()
+})
+
+test('with every status of every route and every Redis command, a node has fewer than 2 000 series', async () => {
+  const node = await HttpNode.start()
+  node.metrics.readFrom(metricsSourcesOf(node))
+  for (const route of [...ROUTES.map(({ name }) => name), 'none']) {
+    for (const status of [101, 200, 400, 500]) {
+      node.metrics.onArrived()
+      node.metrics.onRequest(route, status, 1)
+    }
+  }
+  for (const name of Object.keys({ ...DATA_COMMANDS, ...SESSION_COMMANDS })) node.metrics.redis.onCommand(name, 'ok', 1)
+  const { text } = await node.call('ops', '/metrics')
+  await node.stop()
+  expect(seriesLines(text).length - ownSeries(text).length).toBeLessThan(RUNTIME_SERIES_MAX)
+  expect(ownSeries(text).length + RUNTIME_SERIES_MAX).toBeLessThan(SERIES_MAX)
 })
 
 test('series of individual entities have their own endpoint, which is disabled by default', async () => {
