@@ -71,6 +71,7 @@ export class BusyCluster {
     const { cluster } = this.scraped
     const leader = await cluster.leader()
     await cluster.kill(leader)
+    this.load.avoid(leader)
     const others = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
     await eventually('another node leads', async () => ((await cluster.leader(others)) === leader ? undefined : true))
     cluster.start(leader)

@@ -26,6 +26,7 @@ export class ClusterLoad {
   readonly #watches: Promise<unknown>[] = []
   /** Connections to the nodes as a Redis client. */
   readonly #redis = new Map<string, Socket>()
+  #avoidedNodeId: string | null = null
   #running: Promise<void> = Promise.resolve()
   #round = 0
   /** Number of requests by HTTP status. 0: no response. */
@@ -58,8 +59,14 @@ export class ClusterLoad {
     return load
   }
 
-  /** Connects new subscribers and watchers to a node after it was restarted. */
+  /** Sends no requests to a node that is down, like a load balancer. */
+  avoid(nodeId: string): void {
+    this.#avoidedNodeId = nodeId
+  }
+
+  /** Sends requests to a node again after it was restarted, and connects new subscribers and watchers to it. */
   async reconnect(nodeId: string): Promise<void> {
+    this.#avoidedNodeId = null
     await this.#connect([nodeId])
   }
 
@@ -115,7 +122,7 @@ export class ClusterLoad {
 
   /** Sends writes and reads, and in some rounds also an event, a read of a missing key and a listing. */
   async #oneRound(round: number): Promise<void> {
-    const { nodeIds } = this.#cluster
+    const nodeIds = this.#cluster.nodeIds.filter((id) => id !== this.#avoidedNodeId)
     const nodeId = nodeIds[round % nodeIds.length] ?? ''
     const { token = '', valueBytes = 0 } = this.#tenants[round % this.#tenants.length] ?? {}
     const key = `k${round % KEYS}`
