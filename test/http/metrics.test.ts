@@ -23,7 +23,7 @@ async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[]
   return { node, tokens }
 }
 
-test('a node with many tenants and every route in use has fewer than 1 500 series of its own, none of them per tenant', async () => {
+test('with many tenants and all routes in use, there are fewer than 1,500 insi_ series, and none for a tenant', async () => {
   const { node, tokens } = await busyNode()
   const before = ownSeries((await node.call('ops', '/metrics')).text)
   const routes = ROUTES.filter(({ name, stream }) => stream !== true && name !== 'cluster.leaveGate' && name !== 'join')
@@ -44,7 +44,7 @@ test('a node with many tenants and every route in use has fewer than 1 500 serie
   await node.stop()
 })
 
-test('with every status of every route and every Redis command, a node has fewer than 2 000 series', async () => {
+test('with every status of every route and every Redis command, a node has fewer than 2,000 series', async () => {
   const node = await HttpNode.start()
   node.metrics.readFrom(metricsSourcesOf(node))
   for (const route of [...ROUTES.map(({ name }) => name), 'none']) {
