@@ -10,6 +10,7 @@ import { chartSurface, optionSurface } from './surface/configuration.ts'
 import { httpSurface } from './surface/http.ts'
 import { monitoringSurface } from './surface/monitoring.ts'
 import { programSurface } from './surface/programs.ts'
+import { redisSurface } from './surface/redis.ts'
 import { extended } from './surface/surface.ts'
 import type { Surface } from './surface/surface.ts'
 import { withNames, withoutNames } from './surface/type-names.ts'
@@ -32,6 +33,7 @@ export async function surfaces(): Promise<RecordedSurface[]> {
     monitoring: await monitoringSurface(),
     options: optionSurface(),
     programs: programSurface(),
+    redis: redisSurface(),
   }
   return Promise.all(
     Object.entries(current).map(async ([name, surface]) => {

@@ -1,4 +1,5 @@
-// The content of the data in this directory. It is written and read with plain HTTP requests, which every release understands.
+// The content of the data in this directory. It is read with plain HTTP requests, which every release understands.
+import { RedisClient } from '../../src/client/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import type { ProcessCluster } from '../support/process-cluster.ts'
 
@@ -77,6 +78,31 @@ async function writeFile(cluster: ProcessCluster, token: string): Promise<void> 
   if (answer.status !== 200 && answer.status !== 404) throw new Error(`the upload returned ${answer.status}`)
 }
 
+/** Redis commands have their own kinds of log entries. */
+async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<void> {
+  const lines = [
+    `SET redis:text first PX ${NINE_YEARS_MS}`,
+    'APPEND redis:text -second',
+    'SETRANGE redis:text 2 RST',
+    'INCRBYFLOAT redis:number 1.5',
+    'COPY redis:text redis:copy',
+    'RENAME redis:copy redis:renamed',
+    'MSETNX redis:one 1 redis:two 2',
+    'WATCH redis:one',
+    'MULTI',
+    'INCR redis:one',
+    'GETDEL redis:two',
+    'EXEC',
+  ]
+  const script = ['EVAL', "redis.call('SET', KEYS[1], string.char(0, 255, 254))", '1', 'redis:bytes']
+  for (const database of [0, 1]) {
+    const url = `redis://${cluster.layout.host}:${cluster.node('node0').redisPort}/${database}`
+    const client = await RedisClient.connect(url, token, new AbortController().signal)
+    await client.ask([...lines.map((line) => line.split(' ')), script])
+    client.close()
+  }
+}
+
 /** Writes the data of root, and of a tenant with limits, an alias and, if possible, a key with limited permissions. Returns all tokens. */
 export async function writeContent(cluster: ProcessCluster): Promise<readonly string[]> {
   const root = new Caller(cluster, cluster.rootKey)
@@ -88,6 +114,7 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
   await root.send('/admin/limits/set', { api_key: token, limits }, true)
   await writeData(tenant)
   await writeFile(cluster, token)
+  await writeWithRedis(cluster, token)
   const { alias } = (await tenant.send('/alias/set', {})) as { alias: string }
   const { alias: deleted } = (await tenant.send('/alias/set', {})) as { alias: string }
   await tenant.send('/alias/delete', { alias: deleted })

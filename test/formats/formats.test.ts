@@ -1,5 +1,6 @@
 // Data directories and backups of all releases, which write.ts has stored here, must open whole with this release.
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, readdir, rename, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { systemRandom } from '../../src/base/random.ts'
@@ -38,11 +39,13 @@ async function unpack(cluster: ProcessCluster, home: string, state: string, node
   execFileSync('tar', ['-xzf', path.join(home, `${state}.tar.gz`), '-C', data, node])
 }
 
-/** Starts the nodes, and compares what they return with what the older release returned. */
-async function expectContent(cluster: ProcessCluster, home: string): Promise<void> {
+/** Starts the nodes, and compares what they return with what the older release returned. A crash of all nodes empties a cache in memory. */
+async function expectContent(cluster: ProcessCluster, home: string, state = 'stopped'): Promise<void> {
+  const afterCrash = path.join(home, 'content-after-crash.json')
+  const file = state !== 'stopped' && existsSync(afterCrash) ? afterCrash : path.join(home, 'content.json')
   cluster.startAll()
   await cluster.ready()
-  const readings = JSON.parse(await readFile(path.join(home, 'content.json'), 'utf8')) as readonly Reading[]
+  const readings = JSON.parse(await readFile(file, 'utf8')) as readonly Reading[]
   // If expired data had not been removed yet, it still counts as usage for a moment.
   await eventually('the content is the same', async () => {
     const found: unknown[] = []
@@ -70,7 +73,7 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     'the data of nodes after: %s',
     async (state) => {
       await unpack(cluster, home, state)
-      await expectContent(cluster, home)
+      await expectContent(cluster, home, state)
     },
     TEST_TIMEOUT_MS,
   )
@@ -129,7 +132,7 @@ test.each(COMMITS)(
     const found = await cluster.insid('repair', '--as', 'node0')
     expect([found.code, found.stdout]).toEqual([1, expect.stringMatching(/identity\.json.*Nothing was changed/s)])
     expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0 })
-    await expectContent(cluster, home)
+    await expectContent(cluster, home, 'killed')
   },
   TEST_TIMEOUT_MS,
 )

@@ -2,8 +2,10 @@
 // 1606b950, because its nodes cannot be in a cluster with newer ones.
 import { readFile, readdir } from 'node:fs/promises'
 import path from 'node:path'
-import { decodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
+import { SERVICE_REQUESTS } from '../../src/base/service-messages.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { stableText } from '../sim/stable-text.ts'
+import { sentMessages } from './peer-messages.ts'
 import type { SentMessage } from './peer-messages.ts'
 
 const FILES = (await readdir(import.meta.dirname, { recursive: true })).filter((name) =>
@@ -16,4 +18,9 @@ test.each(FILES)('%s', async (file) => {
   for (const { bytes, kind, text } of sent) {
     expect([kind, stableText(decodePeerMessage(Buffer.from(bytes, 'hex')))]).toEqual([kind, text])
   }
+})
+
+test('the sample of the next release will have every request between services, and its response', () => {
+  const expected = Object.keys(SERVICE_REQUESTS).flatMap((type) => [`Request ${type}`, `Response ${type}`])
+  expect(sentMessages(encodePeerMessage).map(({ kind }) => kind)).toEqual(expect.arrayContaining(expected))
 })

@@ -16,10 +16,11 @@ const SIZE_BYTES_MAX = 400
 /** `encode` is the release's encodePeerMessage(). */
 export function sentMessages(encode: (message: PeerMessage) => Buffer): SentMessage[] {
   const kinds = new Map<string, SentMessage>()
-  for (const message of fc.sample(peerMessage, { seed: 1, numRuns: 3_000 })) {
+  for (const message of fc.sample(peerMessage, { seed: 1, numRuns: 10_000 })) {
     const kind = kindOf(message)
     const bytes = encode(message)
-    if (kinds.has(kind) || bytes.length > SIZE_BYTES_MAX) continue
+    // The longest one has the fewest empty lists and nulls.
+    if (bytes.length > SIZE_BYTES_MAX || 2 * bytes.length <= (kinds.get(kind)?.bytes.length ?? 0)) continue
     kinds.set(kind, { kind, bytes: bytes.toString('hex'), text: stableText(message) })
   }
   return [...kinds.values()].toSorted((one, other) => (one.kind < other.kind ? -1 : 1))

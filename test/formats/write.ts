@@ -38,7 +38,7 @@ await store('three-nodes', 3)
 async function store(name: string, nodeCount: number): Promise<void> {
   const target = path.join(home, name)
   await mkdir(target)
-  const cluster = await ProcessCluster.create({ nodeCount, extraYaml: LOG })
+  const cluster = await ProcessCluster.create({ nodeCount, extraYaml: LOG, hasRedis: true })
   cluster.nodeProgram = path.join(program, 'insid.ts')
   const data = path.join(cluster.layout.home, 'data')
   const pack = (state: string): void => {
@@ -60,21 +60,27 @@ async function store(name: string, nodeCount: number): Promise<void> {
     }
     await restart()
     const tokens = await writeContent(cluster)
-    const readings = await readContent(cluster, tokens)
-    await writeFile(path.join(target, 'content.json'), `${JSON.stringify(readings, null, 2)}\n`)
+    const record = async (file: string): Promise<void> => {
+      await writeFile(path.join(target, file), `${JSON.stringify(await readContent(cluster, tokens), null, 2)}\n`)
+    }
+    await record('content.json')
     const words = ['--config', cluster.configPath, '--root', 'cluster', 'backup', path.join(target, 'backup.insi')]
     execFileSync(process.execPath, [path.join(program, 'insic.ts'), ...words])
-    await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)))
+    // The files of a paused process are those that a kill would leave, and the cache stays in its memory for the next step.
+    for (const nodeId of cluster.nodeIds) cluster.process(nodeId)?.kill('SIGSTOP')
     pack('killed')
-    await restart()
+    for (const nodeId of cluster.nodeIds) cluster.process(nodeId)?.kill('SIGCONT')
     await Promise.all(cluster.nodeIds.map((nodeId) => cluster.end(nodeId, 'SIGTERM')))
     pack('stopped')
     // The state is not synced with each write, but the log is. After a power failure, the state can therefore be much older.
     for (const nodeId of cluster.nodeIds) {
+      await rm(cluster.dataOf(nodeId, 'cache'))
       await rm(cluster.dataOf(nodeId, 'state'), { recursive: true })
       await cp(path.join(synced, nodeId), cluster.dataOf(nodeId, 'state'), { recursive: true })
     }
     pack('power-failure')
+    await restart()
+    await record('content-after-crash.json')
   } finally {
     await cluster.destroy()
   }

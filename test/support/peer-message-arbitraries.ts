@@ -76,6 +76,11 @@ const raftMessage: fc.Arbitrary<Message> = fc.oneof(
 const type = <const Type extends string>(name: Type): fc.Arbitrary<Type> => fc.constant(name)
 const double = fc.double({ noNaN: true })
 
+const cachePoint = fc.record({ term: uint, index: uint })
+const fewBytes = fc.uint8Array({ maxLength: 20 })
+const cacheRecord = fc.record({ key: fewBytes, value: fc.option(fewBytes, { nil: null }), revision: uint })
+const cacheRecords = fc.array(cacheRecord, { maxLength: 3 })
+
 const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('identity') }),
   fc.record({ type: type('join'), nodeId: text, memberId: id, raftAddress: text }),
@@ -109,6 +114,21 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('requests') }),
   fc.record({ type: type('problems') }),
   fc.record({ type: type('uploads'), entityId: uint }),
+  fc.record({ type: type('redis'), json: text }),
+  fc.record({ type: type('cache-write'), command: bytes }),
+  fc.record({ type: type('cache-read') }),
+  fc.record({
+    type: type('cache-changes'),
+    term: uint,
+    after: cachePoint,
+    commonIndex: uint,
+    batches: fc.array(fc.record({ through: cachePoint, records: cacheRecords }), { maxLength: 3 }),
+    partCount: uint,
+  }),
+  fc.record({ type: type('cache-part'), term: uint, part: uint, records: cacheRecords }),
+  fc.record({ type: fc.constantFrom('cache-join' as const, 'cache-fetch' as const), term: uint }),
+  fc.record({ type: type('cache-copy'), term: uint, part: uint, data: bytes }),
+  fc.record({ type: type('cache-used'), keys: fc.array(fewBytes, { maxLength: 3 }) }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -157,6 +177,26 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     type: type('uploads'),
     uploads: fc.array(fc.record({ upload: text, key: bytes, receivedBytes: uint, sizeBytes: uint }), { maxLength: 3 }),
   }),
+  fc.record({ type: type('redis'), json: text }),
+  fc.record({
+    type: type('cache-write'),
+    outcome: fc.constantFrom('applied' as const, 'failed' as const, 'log' as const),
+    result: fc.option(bytes, { nil: null }),
+    errorCode: text,
+  }),
+  fc.record({ type: type('cache-read'), point: fc.option(cachePoint, { nil: null }), isInMemory: fc.boolean() }),
+  fc.record({
+    type: fc.constantFrom('cache-changes' as const, 'cache-part' as const, 'cache-copy' as const),
+    isAccepted: fc.boolean(),
+  }),
+  fc.record({
+    type: type('cache-join'),
+    points: fc.array(cachePoint, { maxLength: 3 }),
+    runId: uint,
+    isLoading: fc.boolean(),
+  }),
+  fc.record({ type: type('cache-fetch'), isDone: fc.boolean() }),
+  fc.record({ type: type('cache-used') }),
 )
 
 /** Any message that one node may send to another. */

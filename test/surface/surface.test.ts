@@ -22,6 +22,7 @@ Recording rule: put the old one back into scripts/alerts. Alert: keep the old na
   If src/cli/cluster-file.ts reads it, let it accept both.`,
   'test/surface/programs.yaml': `Flag: put the old one back. Give the new one no default, and use \`flags.name ?? flags.oldName\`.
 Command: put the old one back into src/cli/table, with the same \`load\`.`,
+  'test/surface/redis.yaml': `Command: put it back into src/redis.`,
 }
 
 describe('the public surface', () => {
