@@ -35,7 +35,7 @@ export const RECONCILER_SERIES = seriesTable({
   insi_reconciler_writes_total: {
     unit: 'count',
     labels: ['object'],
-    help: 'Writes to Kubernetes; none in steady state.',
+    help: 'Writes to Kubernetes, except for heartbeats; none in steady state.',
   },
   insi_reconciler_api_requests_total: {
     unit: 'count',

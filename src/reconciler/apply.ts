@@ -11,11 +11,13 @@ import { nodesIn, nodesOf, render } from './render.ts'
 import type { Addressing } from './render.ts'
 import { freezeOf } from './snapshot.ts'
 import type { SetView } from './snapshot.ts'
-import { deniedStatusData, statusData } from './status.ts'
+import { statusData, uncheckedStatusData } from './status.ts'
 
 /** The same Event is not written again within this time. */
 const EVENT_REPEAT_MS = 600_000
 const EVENTS_MAX = 200
+/** Shorter than the time between two idle passes. */
+const HEARTBEAT_MS = 20_000
 
 const EVENT_REASONS: Readonly<Record<Action['type'], string>> = {
   add: 'MemberAdded',
@@ -65,17 +67,23 @@ export class Applier {
     return plan
   }
 
-  /** Call this after a failed pass. Reports the permissions that the Role lacks, as far as it allows this. Rejects with KubeFailure. */
-  async reportDenials(): Promise<void> {
+  /** Replaces the status with why it is no longer checked, and reports the permissions that the Role lacks. Rejects with KubeFailure. */
+  async reportUnchecked(why: string): Promise<void> {
     const { clock, denials, kube, names } = this.#deps
-    const denied = denials.requests
-    if (denied.length === 0) return
     await this.#tellDenials()
     const status = await kube.readConfigMap(names.status)
     if (status === null) return
     const now = new Date(clock.nowMs()).toISOString()
-    const data = deniedStatusData({ denied, previous: status, now })
+    const data = uncheckedStatusData(why, { denied: denials.requests, previous: status, now })
     if (!isIn(status, data)) await kube.applyConfigMap(names.status, data)
+  }
+
+  /** Call this after a successful pass. The time shows that the status is outdated if the reconciler is killed or cut off. */
+  async reportChecked({ status }: Observation): Promise<void> {
+    const { clock, kube, names } = this.#deps
+    const ageMs = Math.abs(clock.nowMs() - Date.parse(status?.['checkedAt'] ?? ''))
+    if (status === null || ageMs < HEARTBEAT_MS) return
+    await kube.applyHeartbeat(names.status, { checkedAt: new Date(clock.nowMs()).toISOString() })
   }
 
   async #tellDenials(): Promise<void> {

@@ -136,12 +136,21 @@ export class Kube {
 
   /** Sets these keys and takes ownership of them. Does not change fields owned by others. The object must exist. */
   async applyConfigMap(name: string, data: ConfigMapData): Promise<void> {
+    await this.#applyData(name, data, FIELD_MANAGER)
+    this.#hooks.onWrite('configmap')
+  }
+
+  /** Like applyConfigMap(), but leaves its keys alone. Like a renewal of the Lease, this does not count as a write. */
+  applyHeartbeat(name: string, data: ConfigMapData): Promise<void> {
+    return this.#applyData(name, data, `${FIELD_MANAGER}-heartbeat`)
+  }
+
+  async #applyData(name: string, data: ConfigMapData, fieldManager: string): Promise<void> {
     const { namespace } = this
     const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace }, data }
     await this.#call(`patch configmaps/${name}`, () =>
-      this.#core.patchNamespacedConfigMap({ name, namespace, body, fieldManager: FIELD_MANAGER, force: true }),
+      this.#core.patchNamespacedConfigMap({ name, namespace, body, fieldManager, force: true }),
     )
-    this.#hooks.onWrite('configmap')
   }
 
   /** When a CronJob last succeeded, or was created if it never has. Null if it does not exist. */

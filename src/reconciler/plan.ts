@@ -93,11 +93,22 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   const first = rulings.find((ruling) => ruling !== null)
   if (first === undefined) {
     const [refusal] = refusals
-    const reason = refusal?.reason ?? 'the membership matches the StatefulSet'
+    const reason = refusal?.reason ?? idleReason(context)
     return { ...common, state: refusal === undefined ? 'idle' : 'refused', reason, action: null }
   }
   if ('wait' in first) return { ...common, state: 'waiting', reason: first.wait, action: null }
   return { ...common, state: 'acting', reason: first.reason, action: first.action }
+}
+
+/** There can be nothing to do although the membership differs. */
+function idleReason({ placed, raft }: Context): string {
+  const differences = raft.members.flatMap((member) => {
+    const isCondemned = placed.find((one) => one.member === member)?.isCondemned
+    if (isCondemned === undefined) return [`${member.nodeId} is not a pod of the StatefulSet`]
+    if (isCondemned) return [`${member.nodeId} is no longer needed, but its pod is not stopping yet`]
+    return member.demoted ? [`${member.nodeId} was demoted`] : []
+  })
+  return differences.join('; ') || 'the membership matches the StatefulSet'
 }
 
 /** Without reliable information, earlier observations no longer count. */

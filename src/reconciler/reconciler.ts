@@ -62,10 +62,12 @@ export class Reconciler {
   /** Runs until the signal aborts, then releases the lease. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.poke(), { once: true })
+    // The lease is kept until the last write, which would otherwise overwrite the status of the next holder.
+    const finished = new AbortController()
     await Promise.all([
-      this.#election.run(signal, () => this.poke()),
+      this.#election.run(finished.signal, () => this.poke()),
       this.#watch(signal),
-      this.#loop(signal),
+      this.#loop(signal).finally(() => finished.abort()),
       this.#followBackups(signal),
     ])
     this.#deps.raft.close()
@@ -125,11 +127,20 @@ export class Reconciler {
       this.#deps.metrics.set('insi_reconciler_is_lease_holder', this.#election.isHolder ? 1 : 0)
       await this.#sleep(pauseMs, signal)
     }
+    if (this.#election.isHolder) await this.#reportUnchecked('the reconciler has stopped')
+  }
+
+  /** Never rejects. If the status cannot be written, only its `checkedAt` shows that it is outdated. */
+  async #reportUnchecked(why: string): Promise<void> {
+    await this.#applier.reportUnchecked(why).catch(() => undefined)
   }
 
   /** Another process has the lease, or access to the lease is denied. Resolves with the time until the next attempt. */
   async #standBy(): Promise<number> {
-    await this.#applier.reportDenials().catch(() => undefined)
+    const { denials, names } = this.#deps
+    // All reconcilers have the same Role, so none of them has the lease.
+    const isDenied = denials.requests.some((request) => request.endsWith(` leases/${names.lease}`))
+    if (isDenied) await this.#reportUnchecked('the reconciler is not allowed to use its lease')
     return IDLE_MS
   }
 
@@ -138,7 +149,12 @@ export class Reconciler {
     const { clock, metrics, random } = this.#deps
     const startedAtMs = clock.monotonicMs()
     try {
-      const { observed, plan: planned } = await this.pass()
+      const { observed, plan: intended } = await this.look().catch(async (error: unknown) => {
+        await this.#reportUnchecked('the reconciler cannot read from Kubernetes. Its log says why')
+        throw error
+      })
+      const planned = await this.#applier.apply(observed, intended)
+      await this.#applier.reportChecked(observed)
       this.#failures = 0
       this.#failing.succeeded()
       this.#lastSuccessMs = clock.monotonicMs()
@@ -155,7 +171,6 @@ export class Reconciler {
       this.#failures += 1
       metrics.count('insi_reconciler_passes_total', { result: 'failed' })
       this.#failing.failed(messageOf(error))
-      await this.#applier.reportDenials().catch(() => undefined)
       const backoffMs = Math.min(IDLE_MS, FAILED_MIN_MS * 2 ** Math.min(this.#failures - 1, 5))
       return backoffMs + random.int(backoffMs)
     }

@@ -72,13 +72,25 @@ function areMembersWanted({ members }: RaftView, set: SetView): boolean {
   return members.length === set.replicas && members.every(isRight)
 }
 
-/** The data after a pass that could only determine which requests are denied. All other conditions remain unchanged. */
-export function deniedStatusData({ denied, now, previous }: StatusContext): Record<string, string> {
+/** The data while no reconciler checks the cluster. It keeps only the cluster ID, because everything else can change unnoticed. */
+export function uncheckedStatusData(why: string, { denied, now, previous }: StatusContext): Record<string, string> {
   const earlier = conditionsIn(previous['conditions.json'] ?? '')
-  const finding = denialOf(denied)
-  const condition = conditionOf('RBACDenied', finding, earlier, now)
-  const conditions = [...earlier.filter(({ type }) => type !== 'RBACDenied'), condition]
-  return { ...previous, RBACDenied: finding.status, 'conditions.json': JSON.stringify(conditions, null, 2) }
+  const unknown: Finding = { status: 'Unknown', reason: 'Unchecked', message: why }
+  const conditions = CONDITION_TYPES.map((type) =>
+    conditionOf(type, type === 'RBACDenied' ? denialOf(denied) : unknown, earlier, now),
+  )
+  return {
+    ...Object.fromEntries(conditions.map(({ type, status }) => [type, status])),
+    clusterId: previous['clusterId'] ?? '',
+    leader: '',
+    voters: '',
+    learners: '',
+    replicas: '',
+    settledReplicas: '',
+    state: 'unchecked',
+    reason: why,
+    'conditions.json': JSON.stringify(conditions, null, 2),
+  }
 }
 
 function conditionOf(type: ConditionType, finding: Finding, earlier: readonly Condition[], now: string): Condition {

@@ -1,7 +1,7 @@
 // The content of the status ConfigMap.
 import { Evidence, plan } from '../../../src/reconciler/plan.ts'
 import type { PodView, RaftMember, Snapshot } from '../../../src/reconciler/snapshot.ts'
-import { deniedStatusData, statusData } from '../../../src/reconciler/status.ts'
+import { statusData, uncheckedStatusData } from '../../../src/reconciler/status.ts'
 import { member, pod, set } from './samples.ts'
 
 const OPTIONS = { settleMs: 30_000, inviteMs: 5_000 }
@@ -112,10 +112,26 @@ test('missing permissions have their own condition, even if nothing else is know
   const denied = statusOf(healthy, 3, allowed, NOON, ['list pods'])
   expect([denied['RBACDenied'], denied['Available']]).toEqual(['True', 'True'])
   expect(denied['conditions.json']).toContain('the Role does not allow: list pods')
-  const blind = deniedStatusData({ denied: ['list pods'], previous: allowed, now: NOON })
-  expect(blind).toEqual({ ...allowed, RBACDenied: 'True', 'conditions.json': expect.any(String) })
-  expect(blind['conditions.json']).toBe(denied['conditions.json'])
-  expect(deniedStatusData({ denied: ['list pods'], previous: {}, now: NOON })).toMatchObject({
+  const blind = uncheckedStatusData('no pods', { denied: ['list pods'], previous: allowed, now: NOON })
+  expect(blind['RBACDenied']).toBe('True')
+  expect(blind['conditions.json']).toContain('the Role does not allow: list pods')
+  expect(uncheckedStatusData('no pods', { denied: ['list pods'], previous: {}, now: NOON })).toMatchObject({
     RBACDenied: 'True',
   })
+})
+
+test('an unchecked status keeps nothing but the cluster ID', () => {
+  const previous = statusOf([member(0), member(1), member(2)])
+  const unchecked = uncheckedStatusData('it has stopped', { denied: [], previous, now: NOON })
+  expect(Object.keys(unchecked).toSorted()).toEqual(Object.keys(previous).toSorted())
+  const kept = Object.keys(previous).filter((key) => previous[key] !== '' && previous[key] === unchecked[key])
+  expect(kept).toEqual(['RBACDenied', 'clusterId'])
+  expect(unchecked).toMatchObject({ state: 'unchecked', reason: 'it has stopped', Available: 'Unknown' })
+})
+
+test('the reason says that the membership matches only if it does', () => {
+  const reasonOf = (members: readonly RaftMember[], replicas: number) => statusOf(members, replicas)['reason']
+  expect(reasonOf([member(0), member(1), member(2)], 3)).toBe('the membership matches the StatefulSet')
+  expect(reasonOf([member(0), member(1), member(2)], 2)).toContain('insi-2 is no longer needed')
+  expect(reasonOf([member(0), member(1), member(2, { role: 'learner', demoted: true })], 3)).toBe('insi-2 was demoted')
 })
