@@ -7,6 +7,7 @@ import { systemRandom } from '../base/random.ts'
 import type { Config } from '../config/config.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
 import type { LogIndex, Member, Term } from '../raft/types.ts'
+import type { DiskReport } from './choose-survivor.ts'
 import { LOG_DIRECTORY, openIdentity, openLog, openState, whileLocked, withCopy } from './node-files.ts'
 import { takeBackSetAside } from './open-data.ts'
 import { markOutdatedLog, marked } from './outdated-log.ts'
@@ -68,6 +69,20 @@ export async function recoverNode(
     })
   })
 }
+
+/** Says what the disk of a stopped node contains. Rejects like recoverNode(), except if the node has never been a member. */
+export async function describeDisk(config: Config, nodeId: string): Promise<DiskReport> {
+  try {
+    const { members, ...rest } = (await recoverNode(config, nodeId, () => false)).plan
+    return { nodeId, data: { ...rest, members: members?.map(({ id, role }) => ({ id, role })) ?? null } }
+  } catch (error) {
+    if (error instanceof NoClusterError) return { nodeId, data: null }
+    throw error
+  }
+}
+
+/** The data of another node or of a newer release has the same error code, but must never pass as an empty disk. */
+class NoClusterError extends InsiError {}
 
 async function recoverData({ directory, nodeId, raftAddress }: RestoredNode, isConfirmed: boolean): Promise<Recovery> {
   const disk = new NodeDisk(directory)
@@ -142,7 +157,7 @@ function memberOf(identity: NodeIdentity): Pick<RecoveryPlan, 'clusterId' | 'mem
     throw new InsiError('NODE_QUARANTINED', `its data must not be used anymore: ${quarantined}`)
   }
   if (clusterId === null) {
-    throw new InsiError(
+    throw new NoClusterError(
       'IDENTITY_MISMATCH',
       'its data directory does not belong to a cluster, so there is nothing to recover',
     )

@@ -2,13 +2,15 @@
 //
 // start:   a node opens its data. In a cluster, damaged data is copied from other members. A lone node salvages what is readable.
 // repair:  the same for a lone node when something would be lost, so that an operator has to confirm it.
-// recover: turns one node into a new cluster after the quorum was lost.
+// recover: chooses one node after the quorum was lost, and turns it into a new cluster.
 // restore: fills an empty directory from a backup. A drill does this to check the backup.
 export { freeSpace, isCuredByStart, openData } from './open-data.ts'
 export { isSound, repairNode } from './repair-node.ts'
 export type { Repair } from './repair-node.ts'
 export type { LogRepair } from './repair-log.ts'
-export { recoverNode } from './recover-node.ts'
+export { chooseSurvivor, parseReports } from './choose-survivor.ts'
+export type { DiskReport } from './choose-survivor.ts'
+export { describeDisk, recoverNode } from './recover-node.ts'
 export type { Recovery } from './recover-node.ts'
 export { restoreNode, restoredNode } from './restore-node.ts'
 export { drillRestore } from './restore-drill.ts'

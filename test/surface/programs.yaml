@@ -339,6 +339,8 @@ insic:
         --incarnation: text
         --force: no value
         --plan: no value
+    cluster release:
+      requires: --root <node>
     cluster transfer:
       requires: --root
       accepts:
@@ -448,6 +450,12 @@ insid:
       requires: nothing
       flags:
         --ready: no value
+    describe-disk:
+      requires: nothing
+      flags:
+        --id: no value
+    choose-survivor:
+      requires: <nodes>
     recover-alone:
       requires: nothing
       flags:

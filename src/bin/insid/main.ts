@@ -47,6 +47,7 @@ interface Flags {
   readonly maxAge?: number
   readonly directory?: string
   readonly json?: boolean
+  readonly id?: boolean
 }
 
 const SOURCE = 'a backup file, a directory or s3://BUCKET/PREFIX/ (uses the newest backup), or - for stdin'
@@ -128,6 +129,19 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .description('check a node on this machine; exits with 0 if it is alive')
     .option('--ready', 'also check that the node is ready')
     .action(exitWith(runHealthcheck))
+  program
+    .command('describe-disk')
+    .description('print what the disk of a stopped node contains, as input for choose-survivor')
+    .option('--id', 'print only the ID of its cluster')
+    .action(exitWith(runDescribeDisk))
+  program
+    .command('choose-survivor')
+    .description('read the output of describe-disk from stdin; exits with 0 and names a node if it should be recovered')
+    .argument('<nodes...>', 'all nodes whose disks are not lost')
+    .action(async (nodeIds: string[], _: unknown, command: Command) => {
+      const { config } = await loadWith(command.optsWithGlobals(), false)
+      setExitCode(await (await import('./survivor.ts')).choose(config, nodeIds))
+    })
   program
     .command('recover-alone')
     .description('turn a stopped node into a new cluster after most disks were lost')
@@ -224,6 +238,10 @@ function childWords(flags: Flags, nodeId: string, format: string): string[] {
 
 async function runHealthcheck(flags: Flags): Promise<number> {
   return onNode(flags, ({ loaded, nodeId }) => healthcheck(loaded.config, nodeId, flags.ready === true))
+}
+
+async function runDescribeDisk(flags: Flags): Promise<number> {
+  return onNode(flags, async (node) => (await import('./survivor.ts')).describe(node, flags.id === true))
 }
 
 /** Runs a command that changes nothing until it is confirmed. */

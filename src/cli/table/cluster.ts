@@ -83,6 +83,15 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     },
     load: async () => (await import('../cluster.ts')).stepCommand('remove'),
   },
+  'cluster release': {
+    summary: 'Prepare a node for the deletion of its disk.',
+    details:
+      'Exits with 0 only if the disk can be deleted. Hands over the leadership and demotes the node, unless the cluster needs its vote or its files. With an empty disk, the node joins as a new member. To keep the disk after all, run cluster promote.',
+    args: [NODE],
+    failure: 'Releasing the disk failed',
+    examples: { 'insic --root cluster release node2': 'safe to repeat' },
+    load: async () => (await import('../release-disk.ts')).release,
+  },
   'cluster transfer': {
     summary: 'Transfer leadership to another node.',
     args: [parameter('[node]', 'The new leader (default: the up-to-date voter whose name ends in the lowest number).')],

@@ -1,11 +1,11 @@
 // What `insid recover-alone` leaves behind if it is interrupted.
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { systemRandom } from '../../../src/base/random.ts'
 import { encodeMembership } from '../../../src/raft/membership.ts'
 import type { Member } from '../../../src/raft/types.ts'
-import { recoverNode } from '../../../src/recovery/recover-node.ts'
+import { describeDisk, recoverNode } from '../../../src/recovery/recover-node.ts'
 import type { Recovery, RecoveryPlan } from '../../../src/recovery/recover-node.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
@@ -81,4 +81,15 @@ test('a node whose log has lost the latest entries is recovered with those in it
   const { newClusterId, plan } = await recoverNode(config, 'node0', () => true)
   expect(plan).toMatchObject({ clusterId: 'old', members: MEMBERS, lastIndex: 3 })
   expect(newClusterId).not.toBeNull()
+})
+
+test('only a disk that never belonged to a cluster is described as empty', async () => {
+  const config = configOf(`insiHome: ${home}`)
+  const directory = path.join(config.insiHome, 'node0')
+  expect(await describeDisk(config, 'node0')).toEqual({ nodeId: 'node0', data: null })
+  await rm(directory, { recursive: true })
+  await writeData(directory)
+  expect(await describeDisk(config, 'node0')).toMatchObject({ data: { clusterId: 'old', lastIndex: 2, lastTerm: 1 } })
+  await writeFile(path.join(directory, 'identity.json'), '{"version": 2}')
+  await expect(describeDisk(config, 'node0')).rejects.toThrow('written by a different release')
 })
