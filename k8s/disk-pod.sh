@@ -1,52 +1,67 @@
+# shellcheck shell=bash
 # Runs insid on the disk of a stopped node, in a temporary pod with the settings of the release. Sourced by the scripts next to it, which
 # set `namespace` and `release`.
-kube() { kubectl --namespace "$namespace" "$@"; }
+#
+# `set -e` ignores a failure inside a condition, a word list or a here-document, and in every function that is called from one. So always
+# assign the output of kubectl to a variable first, and check each call in a function.
+kube() { kubectl --namespace "${namespace:?}" "$@"; }
 json() { kube get "$1" --output "jsonpath=$2"; }
+names() { kube get "$1" --selector "$ours" "${@:2}" --output 'jsonpath={.items[*].metadata.name}'; } # KIND [OPTION...]
 stop() { printf '%s\n' "$@" >&2; exit 1; }
 
-ours=app.kubernetes.io/instance=$release,app.kubernetes.io/component=server
-set=$(kube get statefulset --selector "$ours" --output 'jsonpath={.items[*].metadata.name}')
-[ -n "$set" ] && [[ $set != *' '* ]] || stop "the namespace $namespace has no release $release"
+ours=app.kubernetes.io/instance=${release:?},app.kubernetes.io/component=server
+set=$(names statefulset)
+[[ -n $set && $set != *' '* ]] || stop "the namespace $namespace has no release $release"
 
-part() { # PATH OTHERWISE: JSON of a part of the StatefulSet
-  local found
-  found=$(json "statefulset/$set" "{.spec$1}")
-  printf '%s' "${found:-$2}"
+# Sets pod_fields, container_fields, mounts and volumes to the JSON of these parts of the StatefulSet.
+read_template() {
+  local pod=.spec.template.spec container='.spec.template.spec.containers[0]' found
+  local account security secrets selector tolerations image pull env resources restrictions
+  found=$(json "statefulset/$set" "$(printf '{%s}{"\\n"}' \
+    "$pod".{serviceAccountName,securityContext,imagePullSecrets,nodeSelector,tolerations,volumes} \
+    "$container".{imagePullPolicy,env,resources,securityContext,volumeMounts,image})") || stop "The StatefulSet $set could not be read."
+  {
+    read -r account; read -r security; read -r secrets; read -r selector; read -r tolerations; read -r volumes
+    read -r pull; read -r env; read -r resources; read -r restrictions; read -r mounts; read -r image
+  } <<<"$found"
+  pod_fields="\"serviceAccountName\": \"$account\", \"securityContext\": ${security:-null}, \"imagePullSecrets\": ${secrets:-null},
+    \"nodeSelector\": ${selector:-null}, \"tolerations\": ${tolerations:-null}"
+  # A node takes its name from its pod. The temporary pod has it in an annotation, so that it works for a node that cluster.yaml lacks.
+  local own_name='"metadata.name"' annotation="\"metadata.annotations['insi.io/node']\""
+  container_fields="\"image\": \"$image\", \"imagePullPolicy\": \"$pull\", \"env\": ${env//$own_name/$annotation},
+    \"resources\": ${resources:-null}, \"securityContext\": ${restrictions:-null}"
 }
 
-# Sets pod_log. Returns 1 if insid failed, and 2 if the pod did not finish in time.
-run_on_disk() { # POD NODE SECONDS WORDS [MOUNT VOLUME ENV_FROM], with the last four as JSON
-  local pod=$1 node=$2 deadline=$((SECONDS + $3)) words=$4 template=.template.spec container=.template.spec.containers[0]
-  local mounts volumes phase obstacle told=
-  mounts=$(part "$container.volumeMounts" '[]') volumes=$(part "$template.volumes" '[]')
-  kube delete pod "$pod" --ignore-not-found --wait >/dev/null
-  kube create --filename - >/dev/null <<EOF || stop "The pod $pod could not be created."
+# Sets pod_log. Returns 1 if the command failed, and 2 if the pod did not finish in time. Ends the script if kubectl fails.
+run_on_disk() { # POD NODE SECONDS WORDS [MOUNT VOLUME ENV_FROM], with the last four as JSON. Without NODE, the pod has no disk.
+  local pod=$1 node=$2 deadline=$((SECONDS + $3)) words=$4 disk='"emptyDir": {}' phase obstacle told=''
+  [ -n "${pod_fields:-}" ] || read_template
+  [ -z "$node" ] || disk="\"persistentVolumeClaim\": {\"claimName\": \"data-$node\"}"
+  pod_log=''
+  kube delete pod "$pod" --ignore-not-found --wait --grace-period=1 >/dev/null || stop "The old pod $pod could not be deleted."
+  kube create --filename - >/dev/null <<END || stop "The pod $pod could not be created."
 {"apiVersion": "v1", "kind": "Pod",
- "metadata": {"name": "$pod", "labels": {"app.kubernetes.io/instance": "$release", "app.kubernetes.io/component": "restore"}},
- "spec": {"restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false,
-  "serviceAccountName": "$(part "$template.serviceAccountName" default)",
-  "securityContext": $(part "$template.securityContext" '{}'),
-  "imagePullSecrets": $(part "$template.imagePullSecrets" '[]'),
-  "nodeSelector": $(part "$template.nodeSelector" '{}'),
-  "tolerations": $(part "$template.tolerations" '[]'),
-  "containers": [{"name": "insid", "image": "$(part "$container.image" '')",
-   "imagePullPolicy": "$(part "$container.imagePullPolicy" IfNotPresent)",
-   "command": $words, "env": $(part "$container.env" '[]'), "envFrom": ${7:-[]},
-   "resources": $(part "$container.resources" '{}'),
-   "securityContext": $(part "$container.securityContext" '{}'),
+ "metadata": {"name": "$pod", "annotations": {"insi.io/node": "${node:-$pod}"},
+  "labels": {"app.kubernetes.io/instance": "$release", "app.kubernetes.io/component": "restore"}},
+ "spec": {"restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false, $pod_fields,
+  "containers": [{"name": "insid", "command": $words, "envFrom": ${7:-[]}, $container_fields,
    "volumeMounts": ${mounts%]}${5:+, $5}]}],
-  "volumes": ${volumes%]}, {"name": "data", "persistentVolumeClaim": {"claimName": "data-$node"}}${6:+, $6}]}}
-EOF
-  while phase=$(json "pod/$pod" '{.status.phase}') && [ "$phase" != Succeeded ] && [ "$phase" != Failed ]; do
+  "volumes": ${volumes%]}, {"name": "data", $disk}${6:+, $6}]}}
+END
+  while :; do
+    phase=$(json "pod/$pod" '{.status.phase}') || stop "The pod $pod could not be read. Run this script again."
+    case $phase in Succeeded | Failed) break ;; esac
     [ $SECONDS -lt $deadline ] || return 2
     # For example an image that cannot be pulled, or a missing claim.
-    obstacle=$(json "pod/$pod" '{.status.containerStatuses[0].state.waiting.reason}{.status.conditions[?(@.reason=="Unschedulable")].message}')
+    obstacle=$(json "pod/$pod" '{.status.containerStatuses[0].state.waiting.reason}{.status.conditions[?(@.reason=="Unschedulable")].message}') ||
+      obstacle=''
     if [ -n "${obstacle#ContainerCreating}" ] && [ "$obstacle" != "$told" ]; then
       told=$obstacle
       echo "    waiting: $obstacle"
     fi
     sleep 1
   done
-  pod_log=$(kube logs "$pod")
+  # shellcheck disable=SC2034 # The calling script reads it.
+  pod_log=$(kube logs "$pod") || stop "The log of the pod $pod could not be read. Run this script again."
   [ "$phase" = Succeeded ]
 }

@@ -37,9 +37,8 @@ done
 
 kube() { kubectl --namespace "$namespace" "$@"; }
 ours=app.kubernetes.io/instance=$release,app.kubernetes.io/component=server
-claims=()
-while read -r claim; do claims+=("$claim"); done < <(kube get pvc --selector "$ours" --output name)
-[ ${#claims[@]} -gt 0 ] || { echo "the release $release has no claims in the namespace $namespace" >&2; exit 1; }
+claims=$(kube get pvc --selector "$ours" --output name)
+[ -n "$claims" ] || { echo "the release $release has no claims in the namespace $namespace" >&2; exit 1; }
 capacity() { kube get "$1" --output 'jsonpath={.status.capacity.storage}'; }
 bytes() { # QUANTITY, such as 20Gi
   local unit=${1##*[0-9]} number=${1%%[!0-9]*}
@@ -56,7 +55,7 @@ bytes() { # QUANTITY, such as 20Gi
 echo "1/3 request $size"
 # Validates all claims before changing any of them.
 for really in --dry-run=server --dry-run=none; do
-  for claim in "${claims[@]}"; do
+  for claim in $claims; do
     kube patch "$claim" "$really" --type merge --output name \
       --patch "{\"spec\": {\"resources\": {\"requests\": {\"storage\": \"$size\"}}}}" >/dev/null
   done
@@ -67,13 +66,13 @@ echo "2/3 wait until the disks are larger"
 # that at the next start of the pod.
 has_grown() { # CLAIM
   local now pending
-  now=$(bytes "$(capacity "$1")") || exit 1
+  now=$(capacity "$1") && now=$(bytes "$now") || exit 1
   pending=$(kube get "$1" --output 'jsonpath={.status.conditions[?(@.type=="FileSystemResizePending")].status}') || exit 1
   [ "$now" -ge "$wanted" ] || [ "$pending" = True ]
 }
 wanted=$(bytes "$size")
 deadline=$((SECONDS + timeout))
-for claim in "${claims[@]}"; do
+for claim in $claims; do
   until has_grown "$claim"; do
     if [ $SECONDS -ge $deadline ]; then
       echo "$claim did not grow in $timeout s. The StatefulSet was not changed:" >&2
@@ -91,11 +90,11 @@ kube get statefulset --selector "$ours" --output json | kubectl patch --local --
   {\"op\": \"replace\", \"path\": \"/spec/volumeClaimTemplates/0/spec/resources/requests/storage\", \"value\": \"$size\"},
   {\"op\": \"remove\", \"path\": \"/metadata/resourceVersion\"},
   {\"op\": \"remove\", \"path\": \"/metadata/uid\"}]" >"$file"
-kube delete statefulset --selector "$ours" --cascade=orphan
-kube create --filename "$file" || {
-  echo "the pods are running, but have no StatefulSet. Create it again: kubectl create --filename $file" >&2
+# A deletion that reports an error may still have happened.
+if ! kube delete statefulset --selector "$ours" --cascade=orphan || ! kube create --filename "$file"; then
+  echo "the pods are running, but may have no StatefulSet. Create it again: kubectl create --filename $file" >&2
   exit 1
-}
+fi
 rm "$file"
 # Tells Helm about the new size.
 helm upgrade "$release" "$chart" --namespace "$namespace" --reset-then-reuse-values --set "persistence.size=$size" >/dev/null

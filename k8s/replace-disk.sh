@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Gives a node an empty disk. Removes the node from the cluster first, which fails if the cluster needs it, and waits until it has copied
-# the data and votes again. Stops at the first error and says what to do. You can run it again.
+# Gives a node an empty disk. Deletes the old one only after the cluster has released it, and waits until the node has copied the data and
+# votes again. Stops at the first error and says what to do. You can run it again.
 set -euo pipefail
 
 usage="k8s/replace-disk.sh [options] NODE: delete the disk of a node, and let it copy the data to a new one
@@ -29,36 +29,46 @@ while [ $# -gt 0 ]; do
 done
 [ -n "$node" ] || refuse "NODE is missing"
 [[ $timeout =~ ^[0-9]+$ ]] || refuse "--timeout must be a number of seconds"
+# shellcheck source=k8s/disk-pod.sh
 . "$(dirname "$0")/disk-pod.sh"
-kube get pvc "data-$node" --output name >/dev/null || stop "The node $node has no disk in the namespace $namespace."
+kube get pvc "data-$node" --output name >/dev/null || stop "The disk of $node was not found in the namespace $namespace."
+replicas=$(json "statefulset/$set" '{.spec.replicas}')
 
-echo "1/3 remove $node from the cluster"
-# Asks another node, because a node that has just been removed cannot say so.
+echo "1/3 check that the cluster does not need the disk of $node"
+in_pod() { kube exec "$through" --container insi -- "$1" --config /etc/insi/cluster.yaml "${@:2}"; }
+cluster() { in_pod insic --root cluster "$@"; }
+# Only a ready node is asked, because one that belongs to another cluster than most nodes is not ready.
+pods=$(names pods --field-selector status.phase=Running)
 through=
-insic() { kube exec "$through" --container insi -- insic --config /etc/insi/cluster.yaml --root "$@"; }
-leader=
-for through in $(kube get pods --selector "$ours" --field-selector status.phase=Running --output 'jsonpath={.items[*].metadata.name}'); do
-  [ "$through" != "$node" ] || continue
-  leader=$(insic cluster status 2>/dev/null | sed -n 's/^Leader: *\([^ ]*\) .*/\1/p') || true
-  [ -z "$leader" ] || [ "$leader" = none ] || break
+for pod in $pods; do
+  if [ "$pod" != "$node" ] && through=$pod in_pod insid healthcheck --as "$pod" --ready >/dev/null; then
+    through=$pod
+    break
+  fi
 done
-[ -n "$leader" ] && [ "$leader" != none ] ||
-  stop "The other nodes have no leader, so the cluster may need the disk of $node. Nothing was deleted." \
+[ -n "$through" ] ||
+  stop "No other node is ready, so the cluster may need the disk of $node. Nothing was deleted." \
     "If disks are full, see docs/runbooks/InsiDiskFull.md, otherwise docs/runbooks/InsiNoLeader.md."
-[ "$leader" != "$node" ] || insic cluster transfer >/dev/null
-is_member() { insic cluster members | grep -q "^$node "; }
-if is_member; then
-  insic cluster remove "$node" || stop "The cluster needs the disk of $node. Nothing was deleted."
-fi
+if cluster release --help >/dev/null 2>&1; then
+  cluster release "$node"
+else
+  # Older versions lack that command. These two make the same checks, but refuse if the node is the leader or not a member.
+  echo "    If this fails because $node is the leader, run: kubectl -n $namespace exec $through -- insic --root cluster transfer"
+  cluster plan remove "$node" && cluster demote "$node"
+fi || stop "The cluster has not released the disk of $node. Nothing was deleted."
 
 echo "2/3 delete its disk"
 kube delete pvc "data-$node" --wait=false >/dev/null
-# The node is no longer a member, so it need not wait for the others during its whole grace period.
+# The node has no vote, so it need not wait for the others during its whole grace period.
 kube delete pod "$node" --ignore-not-found --grace-period=15 >/dev/null
+if [ "${node##*-}" -ge "$replicas" ]; then
+  echo "$node gets a new disk when you scale up."
+  exit 0
+fi
 
 echo "3/3 wait until it has copied the data"
 deadline=$((SECONDS + timeout))
-until insic cluster members 2>/dev/null | grep -Eq "^$node +(voter|leader) +up "; do
+until in_pod insic join "$through" "$node" >/dev/null 2>&1; do
   [ $SECONDS -lt $deadline ] || stop "$node has not copied the data within $timeout s. See docs/runbooks/InsiLearnerStuck.md."
   sleep 2
 done

@@ -48,22 +48,24 @@ else
   [ -n "$claim" ] || refuse "--claim is missing: which claim contains $source?"
   source=/backups/${source#/}
 fi
+# shellcheck source=k8s/disk-pod.sh
 . "$(dirname "$0")/disk-pod.sh"
 [ -z "$claim" ] || kube get pvc "$claim" --output name >/dev/null ||
   stop "The backups must be on a claim in the namespace $namespace."
 node=$set-0
 
 echo "1/3 check that no data would be overwritten"
-[ "$(json "statefulset/$set" '{.spec.replicas}')" = 0 ] ||
-  stop "$set is running. Stop it first: kubectl -n $namespace scale statefulset/$set --replicas=0"
-[ -z "$(kube get pods --selector "$ours" --output name)" ] || stop "pods of $set are still stopping: wait until they are gone"
+replicas=$(json "statefulset/$set" '{.spec.replicas}')
+[ "$replicas" = 0 ] || stop "$set is running. Stop it first: kubectl -n $namespace scale statefulset/$set --replicas=0"
+pods=$(names pods)
+[ -z "$pods" ] || stop "pods of $set are still stopping: wait until they are gone"
 # This ConfigMap exists only with the reconciler.
 former=$(kube get configmap "$set-identity" --ignore-not-found --output 'jsonpath={.data.clusterId}')
 if [ -n "$former" ] && [ "$former" != "$give_up" ]; then
   stop "this release contained the cluster $former. Restoring creates a new cluster, without anything written since the backup." \
     "If that one is lost for good, add: --give-up $former"
 fi
-left=$(kube get pvc --selector "$ours" --output 'jsonpath={.items[*].metadata.name}')
+left=$(names pvc)
 unfinished=$(kube get pvc --selector "$ours,$mark" --output 'jsonpath={.items[*].metadata.name}')
 [ "$left" = "$unfinished" ] || stop "disks of the previous cluster still exist: $left. Nodes with these disks cannot join the new one." \
   "If you no longer need them: kubectl -n $namespace delete pvc $left"
@@ -71,12 +73,13 @@ unfinished=$(kube get pvc --selector "$ours,$mark" --output 'jsonpath={.items[*]
   kube patch configmap "$set-identity" --type merge --patch '{"data": {"clusterId": null, "bootstrappedAt": null}}' >/dev/null
 
 echo "2/3 create the disk of $node"
-labels=$(part .selector.matchLabels '{}')
 if [ -z "$left" ]; then
+  labels=$(json "statefulset/$set" '{.spec.selector.matchLabels}')
+  spec=$(json "statefulset/$set" '{.spec.volumeClaimTemplates[0].spec}')
   kube create --filename - >/dev/null <<EOF
 {"apiVersion": "v1", "kind": "PersistentVolumeClaim",
  "metadata": {"name": "data-$node", "labels": ${labels%\}}, "${mark%=*}": "${mark#*=}"}},
- "spec": $(part '.volumeClaimTemplates[0].spec' '')}
+ "spec": $spec}
 EOF
 fi
 

@@ -9,6 +9,7 @@ const NOT_IN_SUBSET = [
   'absent-reconciler.test.ts',
   'backup.test.ts',
   'changed-secret.test.ts',
+  'guards.test.ts',
   'identity.test.ts',
   'larger-disks.test.ts',
   'lost-quorum.test.ts',

@@ -34,22 +34,6 @@ async function readyz(pod: string): Promise<{ readonly status: number; readonly 
   }
 }
 
-async function loseDisks(names: readonly string[]): Promise<void> {
-  const before = await release.uidsOf(names)
-  await release.kubectl('delete', 'pvc', ...names.map((pod) => `data-${pod}`), '--wait=false')
-  await release.kubectl('delete', 'pod', ...names, '--grace-period=0', '--force')
-  for (const pod of names) {
-    await eventually(
-      `${pod} is running again`,
-      async () =>
-        (!before.includes((await release.uidsOf([pod]))[0] ?? '') &&
-          (await release.field(`pod/${pod}`, '.status.phase')) === 'Running') ||
-        undefined,
-      { timeoutMs: 90_000 },
-    )
-  }
-}
-
 test(
   'with a majority of the disks lost, writes are rejected, alerts fire, and the documented commands recover the data',
   async () => {
@@ -59,7 +43,7 @@ test(
     await release.expectKept(writer, ['insi-1'])
     const { clusterId = '' } = await release.status()
     const startMs = performance.now()
-    await loseDisks(['insi-0', 'insi-2'])
+    await release.loseDisks(['insi-0', 'insi-2'])
 
     await refuses()
     const [look = '', recover = ''] = documentedCommands('Recovery from lost quorum', release.namespace)

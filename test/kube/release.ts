@@ -169,6 +169,23 @@ export class Release {
     return Math.round(performance.now() - startMs)
   }
 
+  /** Kills these pods and deletes their disks. Waits until they run again with empty ones. */
+  async loseDisks(names: readonly string[]): Promise<void> {
+    const before = await this.uidsOf(names)
+    await this.kubectl('delete', 'pvc', ...names.map((pod) => `data-${pod}`), '--wait=false')
+    await this.kubectl('delete', 'pod', ...names, '--grace-period=0', '--force')
+    for (const pod of names) {
+      await eventually(
+        `${pod} is running again`,
+        async () =>
+          (!before.includes((await this.uidsOf([pod]))[0] ?? '') &&
+            (await this.field(`pod/${pod}`, '.status.phase')) === 'Running') ||
+          undefined,
+        { timeoutMs: 90_000 },
+      )
+    }
+  }
+
   /** Kills the reconciler's pod without a grace period. */
   async killReconciler(): Promise<void> {
     await this.kubectl('delete', 'pod', '-l', RECONCILERS, '--grace-period=0', '--force')

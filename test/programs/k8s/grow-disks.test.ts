@@ -1,0 +1,41 @@
+// k8s/grow-disks.sh with a kubectl that fails or is slow.
+import { readFileSync, rmSync } from 'node:fs'
+import { withEveryFault } from './faulty-kubectl.ts'
+import type { World } from './faulty-kubectl.ts'
+
+const CLAIMS = ['pvc/a', 'pvc/b']
+const SET = '{"kind": "StatefulSet"}'
+
+class GrowingRelease implements World {
+  readonly grown = new Set<string>()
+  hasSet = true
+
+  timePasses(): void {
+    // Nothing happens by itself.
+  }
+
+  answer(line: string, stdin: string): string {
+    const [verb, object = '', file = ''] = line.split(' ')
+    if (verb === 'get' && object === 'pvc') return `${CLAIMS.join('\n')}\n`
+    if (verb === 'get' && object === 'statefulset') return SET
+    if (line.includes('capacity')) return this.grown.has(object) ? '2Gi' : '1Gi'
+    if (line.includes('--dry-run=none')) this.grown.add(object)
+    if (verb === 'delete' && this.grown.size < CLAIMS.length) throw new Error('a claim has not grown')
+    if (verb === 'delete') this.hasSet = false
+    if (verb === 'create') this.hasSet = readFileSync(file, 'utf8') === SET
+    return stdin
+  }
+}
+
+test('the StatefulSet is deleted only after all claims have grown, and can always be created again', async () => {
+  const undisturbed = await withEveryFault(
+    () => new GrowingRelease(),
+    'grow-disks.sh 2Gi',
+    ({ hasSet }, { output }) => {
+      const file = /kubectl create --filename (\S+)/.exec(output)?.[1]
+      expect(file === undefined ? hasSet : readFileSync(file, 'utf8') === SET).toBe(true)
+      if (file !== undefined) rmSync(file)
+    },
+  )
+  expect(undisturbed.code).toBe(0)
+})

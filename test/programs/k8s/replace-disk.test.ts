@@ -1,0 +1,145 @@
+// k8s/replace-disk.sh with a kubectl that fails or is slow. The real insic decides, with a leader that uses the real membership rules.
+import { CLUSTER_STATUS, STEP_OUTCOME } from '../../../src/contract/cluster-view.ts'
+import type { ClusterMember, ClusterStatus } from '../../../src/contract/cluster-view.ts'
+import { planStep } from '../../../src/replication/membership/cluster-plan.ts'
+import type { IdentifiedStep } from '../../../src/replication/membership/cluster-plan.ts'
+import { quorumOf } from '../../../src/replication/membership/cluster-view.ts'
+import { run } from '../../unit/cli/run.ts'
+import { ScriptedServer, apiError, json } from '../../unit/client/scripted-server.ts'
+import type { ReceivedRequest, ScriptedAnswer } from '../../unit/client/scripted-server.ts'
+import { runScript, withEveryFault } from './faulty-kubectl.ts'
+import type { Answer } from './faulty-kubectl.ts'
+import { FAILURE, ModeledRelease } from './modeled-release.ts'
+
+const COMMAND = 'replace-disk.sh insi-0'
+
+let server: ScriptedServer
+beforeAll(async () => {
+  server = await ScriptedServer.start()
+})
+afterAll(() => server.stop())
+
+class RunningRelease extends ModeledRelease {
+  leader: string | null = 'insi-1'
+  roles = new Map<string, 'voter' | 'demoted'>(this.pods.map((pod) => [pod, 'voter']))
+  full: string[] = []
+  copying: string[] = []
+  isSettled = true
+  isPrevious = false
+  /** The pod that is the only member of another cluster. */
+  foreign = ''
+
+  override onDelete(node: string): void {
+    if (this.roles.get(node) === 'voter') throw new Error(`the disk of the voter ${node} was deleted`)
+  }
+
+  /** The reconciler adds running pods that are not members. */
+  override timePasses(): void {
+    for (const pod of this.pods) this.roles.set(pod, this.roles.get(pod) ?? 'voter')
+  }
+
+  override async exec(pod: string, command: string): Promise<Answer> {
+    if (command.startsWith('insid healthcheck')) return { code: pod === this.foreign ? 1 : 0, stdout: '' }
+    if (command.startsWith('insic join')) return { code: this.deleted.length > 0 ? 0 : 1, stdout: '' }
+    if (this.isPrevious && command.includes('cluster release')) return FAILURE
+    const cluster = pod === this.foreign ? releaseWith({ leader: pod, roles: new Map([[pod, 'voter']]) }) : this
+    server.script = (request) => cluster.#respond(request)
+    const environment = { INSI_PUBLIC_ADDRESS: server.address, INSI_INSTANCE_SECRET: 'please_change_this' }
+    return run(command.split(' ').slice(1), environment)
+  }
+
+  #status(): ClusterStatus {
+    const members = [...this.roles].map(([nodeId, role]): ClusterMember => ({
+      memberId: `${nodeId}/1`,
+      nodeId,
+      incarnation: '1',
+      role: role === 'voter' ? role : 'learner',
+      demoted: role === 'demoted',
+      raftAddress: `${nodeId}:7000`,
+      isLeader: nodeId === this.leader,
+      lagEntries: 0,
+      active: true,
+      storing: !this.full.includes(nodeId),
+      problem: null,
+      diskRoom: 'ample',
+    }))
+    const quorum = quorumOf(members)
+    return {
+      state: this.leader === null || (quorum.margin ?? 0) < 0 ? 'no_quorum' : 'ok',
+      clusterId: 'old',
+      leader: this.leader,
+      term: 1,
+      commitIndex: 1,
+      membershipIndex: 1,
+      settled: this.isSettled,
+      quorum,
+      members,
+      data: { nodeId: 'insi-1', isChecking: false, checkedAt: null, lostValues: 0 },
+    }
+  }
+
+  #respond({ body, path }: ReceivedRequest): ScriptedAnswer {
+    const type = path.split('/').at(-1)
+    if (type === 'status' || type === 'members') return json(CLUSTER_STATUS.toWire(this.#status()))
+    if (this.leader === null) return apiError('QUORUM_AT_RISK')
+    const { node_id: nodeId = '', plan: isDry } = body as { node_id?: string; plan?: boolean }
+    const step = { type, nodeId, incarnation: null, target: null, force: false } as IdentifiedStep
+    const plan = planStep(this.#status(), step, (id) => this.copying.some((pod) => id.startsWith(pod)))
+    if (isDry === true) return json(STEP_OUTCOME.toWire({ changed: false, plan }))
+    if (plan.verdict === 'refused') return apiError('QUORUM_AT_RISK')
+    if (type === 'transfer') this.leader = plan.memberId?.split('/')[0] ?? null
+    else if (type === 'demote') this.roles.set(nodeId, 'demoted')
+    else this.roles.delete(nodeId)
+    return json(STEP_OUTCOME.toWire({ changed: true, plan }))
+  }
+}
+
+function releaseWith(changes: Partial<RunningRelease>): RunningRelease {
+  return Object.assign(new RunningRelease(), changes)
+}
+
+const others = (): RunningRelease['roles'] => new Map(['insi-1', 'insi-2'].map((pod) => [pod, 'voter']))
+
+test.each<[string, () => Partial<RunningRelease>]>([
+  ['another disk is full', () => ({ full: ['insi-2'] })],
+  ['another disk is full, in the previous release', () => ({ full: ['insi-2'], isPrevious: true })],
+  ['it may have the only copy of a file', () => ({ copying: ['insi-2'] })],
+  ['it may have the only copy of a file, in the previous release', () => ({ copying: ['insi-2'], isPrevious: true })],
+  ['there is no leader', () => ({ leader: null })],
+  ['its removal is not committed', () => ({ roles: others(), isSettled: false })],
+  ['a node of another cluster does not know it', () => ({ foreign: 'insi-1', leader: 'insi-2', full: ['insi-1'] })],
+])('the disk is never deleted if %s', (_, changes) =>
+  withEveryFault(
+    () => releaseWith(changes()),
+    COMMAND,
+    ({ deleted }, { code }) => expect([deleted, code === 0]).toEqual([[], false]),
+  ),
+)
+
+test.each<[string, Partial<RunningRelease>]>([
+  ['a follower', {}],
+  ['the leader', { leader: 'insi-0' }],
+  ['a node whose disk is full', { full: ['insi-0'] }],
+  ['a follower of the previous release', { isPrevious: true }],
+])('the disk of %s is deleted only while it has no vote, and a second run finishes the job', (_, changes) =>
+  withEveryFault(
+    () => releaseWith(changes),
+    COMMAND,
+    async (release, { code }) => {
+      if (code !== 0) expect(await runScript(release, COMMAND)).toMatchObject({ code: 0 })
+      expect(new Set(release.deleted)).toEqual(new Set(['insi-0']))
+    },
+  ),
+)
+
+test('the leader of the previous release keeps its disk, and the script says how to continue', async () => {
+  const release = releaseWith({ leader: 'insi-0', isPrevious: true })
+  expect(await runScript(release, COMMAND)).toMatchObject({ code: 1, output: expect.stringContaining('cluster transfer') })
+  expect(release.deleted).toEqual([])
+})
+
+test('the disk of a former member is deleted without waiting for its pod', async () => {
+  const release = releaseWith({})
+  const { calls, code } = await runScript(release, 'replace-disk.sh insi-3')
+  expect([code, release.deleted, calls.at(-1)]).toEqual([0, ['insi-3'], expect.stringContaining('delete pod')])
+})

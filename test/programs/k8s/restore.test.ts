@@ -1,0 +1,41 @@
+// k8s/restore.sh with a kubectl that fails or is slow.
+import { withEveryFault } from './faulty-kubectl.ts'
+import type { Answer } from './faulty-kubectl.ts'
+import { ModeledRelease } from './modeled-release.ts'
+
+class EmptyRelease extends ModeledRelease {
+  override replicas = 0
+  override pods: string[] = []
+  override disks: string[] = []
+  isRestored = false
+
+  override runOnDisk(): Answer {
+    this.isRestored = true
+    return { code: 0, stdout: '' }
+  }
+}
+
+const COMMAND = 'restore.sh --claim backups --give-up old .'
+
+test.each<[string, Partial<EmptyRelease>]>([
+  ['the release is running', { replicas: 3 }],
+  ['a pod is still stopping', { pods: ['insi-0'] }],
+  ['a disk exists', { disks: ['insi-1'] }],
+  ['the cluster was not given up', { clusterId: 'other' }],
+])('nothing is changed if %s', (_, changes) =>
+  withEveryFault(
+    () => Object.assign(new EmptyRelease(), changes),
+    COMMAND,
+    ({ clusterId, isRestored }, { code }) =>
+      expect([clusterId, isRestored, code === 0]).toEqual([changes.clusterId ?? 'old', false, false]),
+  ),
+)
+
+test('it succeeds only if the backup was restored', async () => {
+  const undisturbed = await withEveryFault(
+    () => new EmptyRelease(),
+    COMMAND,
+    ({ isRestored }, { code }) => expect(code !== 0 || isRestored).toBe(true),
+  )
+  expect(undisturbed.code).toBe(0)
+})
