@@ -9,8 +9,10 @@ export PATH="$PATH:/usr/local/bin" # cron searches only /usr/bin and /bin
 : "${BACKUPS:=/var/backups/insi/}"                                    # a directory or s3://BUCKET/PREFIX/
 : "${METRICS:=/var/lib/prometheus/node-exporter/insi-backup.prom}"    # in the directory of --collector.textfile.directory
 
-name=$(insic --config "$CONFIG" --root -o json cluster backup "$BACKUPS" | sed -n 's/.*"name":"\([^"]*\)".*/\1/p')
-insid verify-backup "${BACKUPS%/}/$name"
+# Not in a pipeline, which would hide a failure.
+made=$(insic --config "$CONFIG" --root -o json cluster backup "$BACKUPS")
+name=$(printf '%s\n' "$made" | sed -n 's/.*"name":"\([^"]*\)".*/\1/p')
+insid verify-backup "${BACKUPS%/}/${name:?}"
 # After a restore, the directory also contains backups of the previous cluster.
 cluster=${name#insi-}
 insic cluster prune-backups --keep 7 --cluster "${cluster%%-*}" "$BACKUPS"

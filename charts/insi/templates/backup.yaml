@@ -9,7 +9,7 @@ cat /tmp/made.json
 
 {{- define "insi.backup.verify" -}}
 name=$(sed -n 's/.*"name":"\([^"]*\)".*/\1/p' /tmp/made.json)
-insid verify-backup --directory /tmp {{ include "insi.backup.place" . }}"$name"
+insid verify-backup --directory /tmp {{ include "insi.backup.place" . }}"${name:?}"
 # Older backups are deleted only after a newer one has been verified.
 cluster=${name#insi-}
 insic cluster prune-backups --keep {{ int .Values.backup.keep }} --cluster "${cluster%%-*}" {{ include "insi.backup.place" . }}

@@ -1057,7 +1057,7 @@ spec:
               args:
                 - |
                   name=$(sed -n 's/.*"name":"\([^"]*\)".*/\1/p' /tmp/made.json)
-                  insid verify-backup --directory /tmp '/backups/'"$name"
+                  insid verify-backup --directory /tmp '/backups/'"${name:?}"
                   # Older backups are deleted only after a newer one has been verified.
                   cluster=${name#insi-}
                   insic cluster prune-backups --keep 7 --cluster "${cluster%%-*}" '/backups/'
@@ -1250,8 +1250,9 @@ spec:
             cat /tmp/events >&2
             exit 1
           }
-          nodes=$(insic --root -o json cluster members | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
-          for writer in $nodes; do
+          members=$(insic --root -o json cluster members)
+          nodes=$(printf '%s' "$members" | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
+          for writer in ${nodes:?}; do
             insic --target "$writer" set helm-test "written-through-$writer"
             for reader in $nodes; do
               test "$(insic --target "$reader" get helm-test)" = "written-through-$writer"

@@ -1043,7 +1043,7 @@ spec:
               args:
                 - |
                   name=$(sed -n 's/.*"name":"\([^"]*\)".*/\1/p' /tmp/made.json)
-                  insid verify-backup --directory /tmp 's3://backups/insi/'"$name"
+                  insid verify-backup --directory /tmp 's3://backups/insi/'"${name:?}"
                   # Older backups are deleted only after a newer one has been verified.
                   cluster=${name#insi-}
                   insic cluster prune-backups --keep 7 --cluster "${cluster%%-*}" 's3://backups/insi/'
@@ -1165,8 +1165,9 @@ spec:
             cat /tmp/events >&2
             exit 1
           }
-          nodes=$(insic --root -o json cluster members | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
-          for writer in $nodes; do
+          members=$(insic --root -o json cluster members)
+          nodes=$(printf '%s' "$members" | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
+          for writer in ${nodes:?}; do
             insic --target "$writer" set helm-test "written-through-$writer"
             for reader in $nodes; do
               test "$(insic --target "$reader" get helm-test)" = "written-through-$writer"

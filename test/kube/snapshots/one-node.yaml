@@ -477,8 +477,9 @@ spec:
             cat /tmp/events >&2
             exit 1
           }
-          nodes=$(insic --root -o json cluster members | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
-          for writer in $nodes; do
+          members=$(insic --root -o json cluster members)
+          nodes=$(printf '%s' "$members" | grep -o '"node_id":"[^"]*"' | cut -d '"' -f 4)
+          for writer in ${nodes:?}; do
             insic --target "$writer" set helm-test "written-through-$writer"
             for reader in $nodes; do
               test "$(insic --target "$reader" get helm-test)" = "written-through-$writer"
