@@ -70,7 +70,7 @@ export const plainSummary = ({ summary }: AlertRule): string =>
 const shellOf = (functions: string): string => `\`\`\`sh\n${functions}\`\`\`\n\n`
 
 const ERASE_LINE =
-  '`erase` gives a node an empty disk, to which it copies all data from the others. It first removes the node from the cluster, and deletes nothing if the cluster needs it.\n\n'
+  '`erase` gives a node an empty disk, to which it copies all data from the others. It deletes nothing until the cluster has confirmed that it can do without the node.\n\n'
 
 /** Introduces the shell functions that the page uses. */
 function introductionOf({ expressionOnMachines }: AlertRule, page: string): string {
