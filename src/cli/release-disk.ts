@@ -24,7 +24,12 @@ export async function release(context: CommandContext): Promise<void> {
   const incarnations = ({ members }: ClusterStatus) => members.filter((member) => member.nodeId === nodeId)
 
   let status = confirmed(await cluster.status())
-  if (status.leader === nodeId) status = confirmed(await handOver(cluster, status))
+  if (status.leader === nodeId) {
+    // A new leader needs a few seconds to notice which members cannot store entries.
+    const { quorumAfter } = await cluster.plan({ action: 'remove', nodeId })
+    if ((quorumAfter.margin ?? -1) < 0) throw needed('the other voters would have no quorum')
+    status = confirmed(await handOver(cluster, status))
+  }
   for (const { incarnation } of incarnations(status)) {
     // Only a removal checks whether the node has the only copy of a file.
     const { reason, verdict } = await cluster.plan({ action: 'remove', nodeId, incarnation })

@@ -70,8 +70,9 @@ function isCaughtUp(core: Core, peer: Progress | undefined): boolean {
  * while another one is unavailable, the cluster might no longer be able to commit anything, including the removal.
  */
 function isQuorumProved(core: Core, lead: Leadership, membership: Membership): boolean {
-  // Under load, followers are always slightly behind. Entries in flight do not make a removal dangerous.
-  const enough = core.commitIndex - core.options.promotionLagEntriesMax
+  // Under load, followers are always slightly behind. Entries in flight do not make a removal dangerous. But a new leader needs time
+  // to notice a voter that is stuck, so each must have stored an entry of this term.
+  const enough = Math.max(core.commitIndex - core.options.promotionLagEntriesMax, lead.termStartIndex)
   const proofs = votersOf(membership).map((id) => {
     if (id === core.id) return core.durableIndex >= enough ? 1 : 0
     const peer = lead.peers.get(id)

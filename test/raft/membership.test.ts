@@ -172,6 +172,15 @@ describe('§4.1 on a leader', () => {
     expect(node.raft.proposeMembership({ type, id: '2' })).toEqual({ ok: false, reason: 'quorum_unproved' })
     expect(node.raft.proposeMembership({ type, id: '3' }).ok).toBe(true)
   })
+
+  test('a new leader does not rely on a voter that responds but has not stored any of its entries', () => {
+    const node = new TestNode()
+    node.lead(['2'])
+    node.answer({ from: '3', matchIndex: 0 })
+    expect(node.raft.proposeMembership({ type: 'demote', id: '2' })).toEqual({ ok: false, reason: 'quorum_unproved' })
+    node.answer({ from: '3', matchIndex: 1 })
+    expect(node.raft.proposeMembership({ type: 'demote', id: '2' }).ok).toBe(true)
+  })
 })
 
 describe('§4.1 in the log', () => {

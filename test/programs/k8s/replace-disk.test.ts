@@ -132,6 +132,12 @@ test.each<[string, Partial<RunningRelease>]>([
   ),
 )
 
+test('a leader that is needed does not hand over, because its successor would not know yet which disks are full', async () => {
+  const release = releaseWith({ leader: 'insi-0', full: ['insi-2'] })
+  expect((await runScript(release, COMMAND)).code).toBe(1)
+  expect([release.leader, release.deleted]).toEqual(['insi-0', []])
+})
+
 test('the leader of the previous release keeps its disk, and the script says how to continue', async () => {
   const release = releaseWith({ leader: 'insi-0', isPrevious: true })
   expect(await runScript(release, COMMAND)).toMatchObject({ code: 1, output: expect.stringContaining('cluster transfer') })
