@@ -46,6 +46,14 @@ function connect(first: number): Redis {
   return client
 }
 
+/** Whether the key is missing or has an older version. Only a read that fails says nothing about it. */
+function isOutdated(reader: Redis, name: string, version: number): Promise<boolean> {
+  return reader.get(name).then(
+    (read) => !(Number(read) >= version),
+    () => false,
+  )
+}
+
 beforeAll(async () => {
   ports = await freePorts(3)
   cluster = await ProcessCluster.create({ nodeCount: 3, render })
@@ -58,17 +66,25 @@ afterAll(async () => {
   await cluster.destroy()
 })
 
+test('the check for outdated reads notices an old value and a lost key', async () => {
+  const client = connect(0)
+  await client.set('checked', 2)
+  expect([await isOutdated(client, 'checked', 2), await isOutdated(client, 'checked', 3)]).toEqual([false, true])
+  await client.del('checked')
+  expect(await isOutdated(client, 'checked', 2)).toBe(true)
+})
+
 test('no acknowledged write is lost, and no read is outdated, while nodes are killed', async () => {
   const load = { isRunning: true, acknowledged: 0, unknown: 0 }
   const scripts = { acknowledged: 0, unknown: 0 }
+  const outdated: string[] = []
   const sessions = Array.from({ length: WRITERS }, async (_, id) => {
     const [writer, reader] = [connect(id), connect(id + 1)]
     let acknowledged = 0
     for (let version = 1; load.isRunning; version++) {
       const written = await writer.set(`session:${id}`, version, 'EX', 3_600).catch(() => null)
       if (written === 'OK') acknowledged = version
-      const read = await reader.get(`session:${id}`).catch(() => null)
-      if (read !== null) expect(Number(read)).toBeGreaterThanOrEqual(acknowledged)
+      if (await isOutdated(reader, `session:${id}`, acknowledged)) outdated.push(`session:${id} after ${acknowledged}`)
       const scripted = await writer.eval(COUNT_SCRIPT, 1, 'scripted').catch(() => null)
       scripts[scripted === null ? 'unknown' : 'acknowledged'] += 1
       load.unknown += 1
@@ -94,6 +110,7 @@ test('no acknowledged write is lost, and no read is outdated, while nodes are ki
   }
   load.isRunning = false
   await Promise.all(sessions)
+  expect(outdated).toEqual([])
   const count = Number(await connect(0).get('counter'))
   expect(count).toBeGreaterThanOrEqual(load.acknowledged)
   expect(count).toBeLessThanOrEqual(load.acknowledged + load.unknown)
