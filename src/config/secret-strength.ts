@@ -31,6 +31,16 @@ const RANDOM = /^(?=.*\d)(?:(?=.*[a-z])(?=.*[A-Z])[A-Za-z0-9+/]{42,}={0,2}|[0-9a
 const PASSPHRASE = /^(?=.*[a-z])(?=.*\d|([^ -]+[ -]){4})[A-Za-z0-9]+([ -])[A-Za-z0-9]+(\2[A-Za-z0-9]+){2,}$/
 /** Sentences have such words. Randomly chosen words rarely do. */
 const SENTENCE = /\b(a|all|and|are|at|be|by|for|from|in|is|it|my|of|on|our|over|that|the|this|to|we|with|you|your)\b/i
+/** Words of sentences, and words that people use when they describe a secret. */
+const WRITTEN = new RegExp(
+  `^(${SENTENCE.source}|api|db|dev|do|here|insi|k8s|key|me|no|not|now|password|prod|put|random|secret|set|token|use)$`,
+  'i',
+)
+/** At least three letters, with a vowel, and without a long run of consonants. */
+const WORD = /^(?=.*[aeiouy])(?!.*([^aeiouy]{5}|q[^u]|j[^aeiou]))[a-z]{3,14}$/i
+const PHRASE_WORDS_MIN = 4
+/** The share of all letters and digits that the words of a phrase have. */
+const PHRASE_SHARE_MIN = 0.8
 const HEX = /^[\da-f-]+$/i
 /** A reference to a secret that is stored elsewhere. */
 const REFERENCE = /^[\w+.-]+:\/\//
@@ -79,10 +89,46 @@ export function secretWeakness(secret: string): string | null {
   const isPassphrase = isVaried && PASSPHRASE.test(text) && (/\d/.test(text) || !SENTENCE.test(text))
   const isText = /\s/.test(text) || REFERENCE.test(text) || hasWords(text) || isKnownHash(text)
   const isWritten = !isPassphrase && isText
-  if (!isWritten && RANDOM.test(text)) return null
+  // Existing clusters can have a phrase. It must be NOT_RANDOM, because other weaknesses would stop or confine them.
+  if (!isWritten && RANDOM.test(text)) return !text.endsWith('=') && isPhrase(text) ? NOT_RANDOM : null
   const { guessesLog10 } = estimator().check(text.slice(0, ESTIMATED_CHARS_MAX))
   if (guessesLog10 < GUESSES_LOG10_MIN) return EASY_TO_GUESS
-  return isWritten ? NOT_RANDOM : null
+  if (isPassphrase && isFromWordList(words)) return null
+  return isText || isPhrase(text) || isJoinedPhrase(text) ? NOT_RANDOM : null
+}
+
+/** Whether a program may have chosen the words. People use common ones, and most of those are not on the list. */
+function isFromWordList(words: readonly string[]): boolean {
+  const list = dictionaries().dictionary['diceware-common']
+  return words.every((word) => list.includes(word.toLowerCase().replace(/\d$/, '')) && !WRITTEN.test(word))
+}
+
+/** Whether the text mostly consists of what can be pronounced, with separators or capital letters between the words. */
+function isPhrase(text: string): boolean {
+  const words = (text.match(/[A-Z]?[a-z]+|[A-Z]+(?![a-z])/g) ?? []).filter(
+    (word) => WRITTEN.test(word) || WORD.test(word),
+  )
+  return !HEX.test(text) && words.length >= PHRASE_WORDS_MIN && isMostOf(text, words)
+}
+
+/** Whether the text mostly consists of known words, even if nothing separates them. */
+function isJoinedPhrase(text: string): boolean {
+  const known = new Set<unknown>(Object.values(dictionaries().dictionary).flat())
+  const letters = text.slice(0, ESTIMATED_CHARS_MAX).toLowerCase()
+  /** For each length, the words that cover the most of this beginning. */
+  const best: string[] = ['']
+  for (let end = 1; end <= letters.length; end++) {
+    const choices = best.map((before, start) => {
+      const word = letters.slice(start, end)
+      return WRITTEN.test(word) || (/^[a-z]{4,}$/.test(word) && known.has(word)) ? before + word : before
+    })
+    best.push(choices.reduce((one, other) => (other.length > one.length ? other : one)))
+  }
+  return isMostOf(letters, best.slice(-1))
+}
+
+function isMostOf(text: string, words: readonly string[]): boolean {
+  return words.join('').length >= PHRASE_SHARE_MIN * text.replaceAll(/[^a-z\d]/gi, '').length
 }
 
 /** Whether more pairs of adjacent letters are common in words than in random text. Only looks at what could be a word. */
@@ -102,14 +148,15 @@ function isKnownHash(secret: string): boolean {
   return HASHES.some((hash) => HASHED.some((text) => createHash(hash).update(text).digest('hex') === digest))
 }
 
+const require = createRequire(import.meta.url)
+const dictionaries = () => require('@zxcvbn-ts/language-common') as typeof Dictionaries
 let loaded: Estimator.ZxcvbnFactory | undefined
 
 /** Loaded only for secrets that do not look random, because loading the dictionaries takes longer than the rest of the startup. */
 function estimator(): Estimator.ZxcvbnFactory {
   if (loaded === undefined) {
-    const require = createRequire(import.meta.url)
     const core = require('@zxcvbn-ts/core') as typeof Estimator
-    const common = require('@zxcvbn-ts/language-common') as typeof Dictionaries
+    const common = dictionaries()
     loaded = new core.ZxcvbnFactory({ dictionary: common.dictionary, graphs: common.adjacencyGraphs })
   }
   return loaded

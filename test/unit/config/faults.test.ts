@@ -373,6 +373,18 @@ describe('a template instead of a secret', () => {
     expect(faultsOf(text.replace('my-company-secret-1', 'aaaaaaaaaaaaaaaaaaaaaaaa'))).toHaveLength(1)
   })
 
+  test.each(['put-your-64-character-key-right-here', 'never commit real keys into git'])(
+    'the phrase %s is rejected for a new cluster, but an existing one keeps it and stays reachable',
+    async (phrase) => {
+      const text = file().replace(TEMPLATE, phrase)
+      expect(faultsOf(text)).toEqual([expect.stringContaining('not a random secret')])
+      await writeFile(path.join(home, 'node0.cluster-id'), 'x')
+      const { config, warnings } = parse(text, { confineWeak: true })
+      expect(config.nodes['node0']?.publicBinding.host).toBe('0.0.0.0')
+      expect(warnings).toContainEqual(expect.stringContaining('not a random secret'))
+    },
+  )
+
   test('only causes a warning on a node that does not create the cluster, so that it can replace a lost one', () => {
     expect(faultsOf(file(), { nodeId: 'node0' })).toHaveLength(1)
     expect(parse(file(), { nodeId: 'node1' }).warnings).toContainEqual(expect.stringContaining('not a random secret'))

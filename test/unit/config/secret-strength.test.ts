@@ -49,6 +49,21 @@ describe('a secret', () => {
   })
 
   test.each([
+    'put your 64 character key right here',
+    'insert 32 byte random string here',
+    'my company production cluster key 2026',
+    'never commit real keys into git',
+    'acme staging backend shared signing key',
+  ])('"%s" is weak, however its words are joined', (phrase) => {
+    const words = phrase.split(' ')
+    const capitalized = words.map((word) => word.charAt(0).toUpperCase() + word.slice(1))
+    const joined = [words, capitalized].flatMap((all) => [' ', '-', '_', '.', ''].map((between) => all.join(between)))
+    const secrets = [...joined, words.join('_').toUpperCase()]
+    expect(secrets.filter((secret) => secretWeakness(secret) === null)).toEqual([])
+  })
+
+  test.each([
+    'XVEQDiImdjuGx+SOiNeeunijBY+uln/hvu7UpkpBHDA=',
     STRONG_SECRET,
     `${STRONG_SECRET}\n`,
     'kX9vQ2mTz7LwB4nRj8Yd5HsG1cPf6Ue3',
