@@ -404,6 +404,16 @@ describe('a token signed with a key', () => {
     [{ exp: SOON, requests_per_second: 1 }, 'The claim "requests_per_second" has no effect. '],
     [{ exp: SOON, scope: 'read write' }, 'The claim "scope" is unknown. Did you mean "permissions"?'],
     [{ exp: SOON, may: ['subscribe'] }, 'The claim "may" is unknown. Did you mean "permissions"?'],
+    [{ exp: SOON, insi: { permissions: ['read'] } }, 'The claim "insi" has no effect. Put "permissions" at the top'],
+    [{ exp: SOON, insi: { read: true } }, 'The claim "insi" has no effect. Put "permissions" at the top'],
+    [{ exp: SOON, app: { db: { keyPrefixes: ['a'] } } }, 'The claim "app" has no effect. Put "key_prefixes" at'],
+    [{ exp: SOON, apps: [{ scope: 'read' }] }, 'The claim "apps" has no effect. Put "permissions" at the top'],
+    [{ exp: SOON, sub: { topics: ['a'] } }, 'The claim "sub" has no effect. Put "topics" at the top'],
+    [{ exp: SOON, insi: '{"spaces":["blob"]}' }, 'The claim "insi" has no effect. Put "spaces" at the top'],
+    [{ exp: SOON, resource_access: { insi: { roles: ['read'] } } }, 'The claim "resource_access" has no effect. '],
+    [{ exp: SOON, insi: 'read' }, 'The claim "insi" is unknown. Did you mean "permissions"?'],
+    [{ exp: SOON, insi_topics: ['a'] }, 'The claim "insi_topics" is unknown. Did you mean "topics"?'],
+    [{ exp: SOON, 'https://a.example/prefixes': ['a'] }, 'The claim "https://a.example/prefixes" is unknown. '],
     [{ exp: SOON, permissions: null }, 'The claim "permissions" must be a list of read, write, '],
     [{ exp: SOON, key_prefixes: null }, 'The claim "key_prefixes" must be a list of strings'],
   ])('with the claims %j says why it is refused', async (claims, reason) => {
@@ -470,7 +480,7 @@ describe('a token signed with a key', () => {
       token_use: 'id',
     }
     const more = {
-      app_metadata: {},
+      app_metadata: { provider: 'email', plan: { expires_at: 1, limits: { seats: 5 } } },
       user_metadata: {},
       aal: 'aal1',
       is_anonymous: false,

@@ -25,7 +25,9 @@ const RIGHTS = ['permissions', 'spaces', 'key_prefixes', 'topics'] as const
 /** RFC 7519 §4.1. */
 const REGISTERED = ['iss', 'sub', 'aud', 'exp', 'nbf', 'iat', 'jti'] as const
 /** Identity providers use these for their own purposes. They only look like a restriction if they contain a permission. */
-const RIGHTS_ELSEWHERE = /^(scopes?|scp|roles?|access|modes?|actions?|methods?|operations?)$/i
+const RIGHTS_ELSEWHERE = /^(scopes?|scp|roles?|access|modes?|actions?|methods?|operations?|insi)$/i
+/** The beginning of names such as `https://example.com/permissions` and `insi_topics`. */
+const NAMESPACE = /^(.*[/:.#])?((x-)?insi[_-]?(?=.))?/i
 /** The year 5138. A larger number is in milliseconds. */
 const SECONDS_MAX = 1e11
 
@@ -81,8 +83,13 @@ export function expiredToken(expiresAtMs: number): Error {
 function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): Omit<SignedToken, 'content'> {
   const claim = memberFinder(claims)
   for (const [name, value] of Object.entries(claims)) {
+    if (unknownMember([name], RIGHTS) === undefined) continue
     // Applications can add claims of their own, but one that was meant as a restriction would allow too much.
-    if (unknownMember([name], [...RIGHTS, ...REGISTERED]) === undefined) continue
+    const nested = nestedRestriction([name], value)
+    if (nested !== undefined) {
+      throw refusedToken(`The claim "${name}" has no effect. Put "${nested}" at the top level of the token`)
+    }
+    if (unknownMember([name], REGISTERED) === undefined) continue
     const meant = restrictionMeant(name, value)
     if (meant === 'limits')
       throw refusedToken(`The claim "${name}" has no effect. Tokens share the limits of their key`)
@@ -111,7 +118,37 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): O
 /** The claim that an unknown one was probably meant to be. */
 function restrictionMeant(name: string, value: unknown): string | undefined {
   const restriction = meantName(name, RIGHTS) ?? restrictionNamed(name)
-  if (restriction !== undefined) return restriction === 'ttl_ms' ? 'exp' : restriction
+  return restriction === 'ttl_ms' ? 'exp' : (restriction ?? rightMeant(name, value))
+}
+
+/** The restriction at any depth inside the value of a claim, such as `insi: { permissions }`. */
+function nestedRestriction(path: readonly string[], value: unknown): string | undefined {
+  const inner = typeof value === 'string' ? jsonIn(value) : value
+  if (typeof inner !== 'object' || inner === null) return undefined
+  for (const [name, member] of Object.entries(inner)) {
+    // Identity providers list the roles that a user has in other applications.
+    if (name === 'roles' && !path.some((outer) => /insi/i.test(outer))) continue
+    const found = rightMeant(name, member) ?? nestedRestriction([...path, name], member)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+/** Some identity providers only allow text as the value of a claim. */
+function jsonIn(text: string): unknown {
+  try {
+    return /^\s*[[{]/.test(text) ? JSON.parse(text) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Which of the RIGHTS a member looks like. Unlike restrictionMeant(), it accepts an application's own expirations and limits. */
+function rightMeant(fullName: string, value: unknown): string | undefined {
+  const name = fullName.replace(NAMESPACE, '')
+  const right = RIGHTS.find((one) => one === restrictionNamed(name))
+  if (right !== undefined) return right
+  if (typeof value === 'boolean' && /^(can_?)?(read|write)$/i.test(name)) return 'permissions'
   const words: unknown[] = Array.isArray(value)
     ? value
     : RIGHTS_ELSEWHERE.test(name)
