@@ -21,6 +21,11 @@ const RESTRICTION_NAMES: readonly (readonly [name: string, others: RegExp])[] = 
  * would allow too much.
  */
 export function restrictionNamed(name: string): string | undefined {
-  const plain = name.replaceAll(/[\s_-]/g, '').toLowerCase()
+  const plain = plainName(name)
   return RESTRICTION_NAMES.find(([, others]) => others.test(plain))?.[0]
+}
+
+/** In lower case, without separators. */
+export function plainName(name: string): string {
+  return name.replaceAll(/[\s_-]/g, '').toLowerCase()
 }

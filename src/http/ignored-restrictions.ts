@@ -1,10 +1,10 @@
-// Rejects restrictions that a write would ignore. Its other unknown fields are allowed, because the Go client's requests can have any.
+// Rejects restrictions and conditions that a write would ignore. Its other unknown fields are allowed, because the Go client's requests can have any.
 import { unknownMember } from '../base/member-finder.ts'
 import { BLOBS } from '../contract/blob-routes.ts'
-import { VALUES } from '../contract/data-routes.ts'
+import { CACHE, VALUES } from '../contract/data-routes.ts'
 import { ALIASES, KEYS } from '../contract/entity-routes.ts'
 import { EVENTS } from '../contract/event-routes.ts'
-import { restrictionNamed } from '../contract/restriction-names.ts'
+import { plainName, restrictionNamed } from '../contract/restriction-names.ts'
 import type { Route } from '../contract/route.ts'
 import type { RequestContext } from './context.ts'
 import { invalidField, queryFields } from './fields.ts'
@@ -27,6 +27,61 @@ const ADVICE: Readonly<Record<string, string>> = {
   [BLOBS.commit.name]: NO_TTL,
 }
 
+/** A field that other stores have, and that would change the outcome of a write. */
+interface Foreign {
+  /** In lower case, without separators. */
+  readonly names: RegExp
+  /** The values that ask for what the write does anyway. */
+  readonly harmless: readonly unknown[]
+  readonly appliesTo?: (route: Route) => boolean
+  readonly advice: string
+}
+
+const OFF = [false, 0, 'false', '0']
+const ON = [true, 1, 'true', '1']
+const CONDITIONS = 'For a conditional write, use setnx, cas or txn. For a blob, use overwrite or If-Match'
+
+const FOREIGN: readonly Foreign[] = [
+  {
+    names:
+      /^((set)?nx|(only)?if(no[tn]exists?|absent|missing|new)|mustnotexist|(create|insert)only|no(overwrite|clobber|replace)|exclusive)$/,
+    harmless: OFF,
+    appliesTo: (route) => route !== VALUES.setnx && route !== CACHE.setnx,
+    advice: CONDITIONS,
+  },
+  {
+    names: /^(xx|gt|lt|mustexist|updateonly|(only)?if(exists?|present)?|unless|conditions?|compares?|atomic)$/,
+    harmless: OFF,
+    advice: CONDITIONS,
+  },
+  {
+    // A revision of 0 is a condition, too. A plain `revision` is not, because programs that copy entries send it.
+    names:
+      /^(cas|expected|prevexists?|if((none)?match|eq|ne)|(if|old|prev(ious)?|expected)(value|rev(ision)?|version|index))$/,
+    harmless: [],
+    advice: CONDITIONS,
+  },
+  {
+    names: /^(upsert|overwrite|replace)$/,
+    harmless: ON,
+    appliesTo: (route) => route !== VALUES.setnx && route !== CACHE.setnx,
+    advice: CONDITIONS,
+  },
+  {
+    names: /^keepttl$/,
+    harmless: OFF,
+    appliesTo: ({ fields }) => fields.some(({ name }) => name === 'ttl_ms'),
+    advice: 'Send the TTL in ttl_ms',
+  },
+  { names: /^dryrun$/, harmless: OFF, advice: 'This request has no dry run' },
+  {
+    names: /^((root)?(api)?key|token|secret|password|alias|(key|datascope)uuid)$/,
+    harmless: [''],
+    appliesTo: (route) => route === KEYS.create || route === ALIASES.add,
+    advice: 'Insi generates the key and returns it in the response',
+  },
+]
+
 /** `source` contains the fields that the route uses. */
 export function requireNoIgnored({ req }: RequestContext, source: Fields, route: Route): void {
   if (route.isExact !== true) requireEffects(source, route)
@@ -43,14 +98,22 @@ export function requireNoIgnored({ req }: RequestContext, source: Fields, route:
     const isIgnored = isRestriction || (route.isExact === true && !COMMON_NAMES.includes(name))
     if (isIgnored) throw invalidField(query, name.slice(0, 64), 'must be in the body, like the other fields')
   }
+  requireEffects(query, route)
 }
 
-function requireEffects(source: Fields, route: Route): void {
+/** Also for the fields of a form. */
+export function requireEffects(source: Fields, route: Route): void {
   const names = route.fields.map(({ name }) => name)
   for (const name of source.names()) {
     // Programs that copy entries send `"expires_at": null`, and people disable a field with an underscore.
     if (names.includes(name) || name.startsWith('_') || source.get(name) === null) continue
-    const meant = unknownMember([name], names) === undefined ? undefined : restrictionNamed(name)
+    if (unknownMember([name], names) === undefined) continue
+    const plain = plainName(name)
+    const foreign = FOREIGN.find((one) => one.names.test(plain) && one.appliesTo?.(route) !== false)
+    if (foreign !== undefined && !foreign.harmless.includes(source.get(name))) {
+      throw invalidField(source, name.slice(0, 64), `has no effect here. ${foreign.advice}`)
+    }
+    const meant = restrictionNamed(name)
     if (meant === undefined) continue
     if (names.includes(meant)) throw invalidField(source, name, `is unknown. Did you mean "${meant}"?`)
     const advice = ADVICE[route.name]

@@ -84,6 +84,52 @@ test('restrictions of an alias or a blob in the query are rejected, and so is th
   expect([upload.status, upload.text]).toEqual([400, expect.stringContaining('Blobs do not expire')])
 })
 
+test.each([
+  ['set', { nx: true }],
+  ['set', { XX: true }],
+  ['set', { ifNotExists: true }],
+  ['set', { overwrite: false }],
+  ['set', { old_value: 'other' }],
+  ['set', { expected_revision: 0 }],
+  ['set', { keepTtl: true }],
+  ['set?nx=true', {}],
+  ['setnx', { xx: true }],
+  ['cache/set', { nx: 1 }],
+  ['expire', { ttl_ms: 1, gt: true }],
+  ['delete', { if_value: 'other' }],
+  ['delete', { dry_run: true }],
+  ['blob/delete', { if_match: '"1"' }],
+  ['batch', { operations: [{ op: 'delete', key: 'kept' }], compare: [{ op: 'missing', key: 'kept' }] }],
+])('%s rejects the condition in %j, and changes nothing', async (path, condition) => {
+  await send('set', { key: 'kept', value: 'old' })
+  const answer = await send(path, { key: 'kept', value: 'new', ...condition })
+  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('has no effect here')])
+  expect((await send('get', { key: 'kept' })).json()).toEqual({ data: 'old' })
+})
+
+test.each([
+  ['set', { nx: false, xx: null, overwrite: true, iframe: 1 }],
+  ['setnx', { nx: true, overwrite: false }],
+])('%s accepts %j, which asks for what it does anyway', async (path, fields) => {
+  expect((await send(path, { key: `harmless ${path}`, value: '1', ...fields })).status).toBe(200)
+})
+
+test.each(['key', 'api_key', 'Token', 'secret'])('nobody can choose the %s of an entity or an alias', async (name) => {
+  expectRejected(await sendAsRoot('admin/api/create', { key_name: 'a', [name]: 'mine' }), 'Insi generates the key')
+  expectRejected(await send('alias/set', { [name]: 'mine' }), 'Insi generates the key')
+})
+
+test.each(['ttl_ms', 'nx'])('a form with the field %s stores no file', async (name) => {
+  const body = new FormData()
+  body.set('key', 'form')
+  body.set('blob', new Blob(['a file']))
+  body.set(name, '1')
+  const url = `http://127.0.0.1:${node.port('public')}/db/api/v1/blob/set`
+  const answer = await fetch(url, { method: 'POST', headers: { authorization: token }, body })
+  expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining('has no effect here')])
+  expect((await send('blob/get', { key: 'form' })).status).toBe(404)
+})
+
 test('the error contains only the beginning of a very long name', async () => {
   const answer = await send('keys/create', { ...KEY, ['x'.repeat(100_000)]: 1 })
   expectRejected(answer, `"${'x'.repeat(64)}" is unknown`)

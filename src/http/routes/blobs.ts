@@ -21,7 +21,8 @@ import {
   queryText,
   readFields,
 } from '../fields.ts'
-import { requireNoIgnored } from '../ignored-restrictions.ts'
+import type { Fields } from '../fields.ts'
+import { requireEffects, requireNoIgnored } from '../ignored-restrictions.ts'
 import { parseInput } from '../input.ts'
 import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
 import { requireNoEncoding } from '../middleware/body.ts'
@@ -67,7 +68,9 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     [BLOBS.get.name]: (ctx) => download(ctx, blobs),
     [BLOBS.delete.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.delete)
-      const key = keyField(bodyFields(ctx, payloadWords('blob delete')))
+      const fields = bodyFields(ctx, payloadWords('blob delete'))
+      requireNoIgnored(ctx, fields, BLOBS.delete)
+      const key = keyField(fields)
       const expected = expectedOf(ctx, true)
       if (expected === 'nothing') throw insiError('BLOB_CHANGED')
       const revision = await blobs.delete(caller, key, expected)
@@ -168,7 +171,9 @@ function targetOf(
   const bytes = keyBytes(key)
   requireKeys(callerOf(ctx), bytes)
   const query = queryFields(ctx.req)
-  const overwrites = booleanField({ ...query, get: (name) => form.get(name) ?? query.get(name) }, 'overwrite')
+  const fields: Fields = { ...query, get: (name) => form.get(name) ?? query.get(name), names: () => [...form.keys()] }
+  requireEffects(fields, BLOBS.set)
+  const overwrites = booleanField(fields, 'overwrite')
   return { key: bytes, expected: expectedOf(ctx, overwrites) }
 }
 
