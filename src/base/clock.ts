@@ -17,19 +17,23 @@ export interface Clock {
   every(intervalMs: number, callback: () => void, options?: { unref?: boolean }): Timer
 }
 
-/** The system clock. */
+// Kept from the start, because tests of applications replace them with fake timers. The server's time goes on, so a client that used those
+// would never retry a call or renew a lock.
+const { Date, clearInterval, clearTimeout, performance, setInterval, setTimeout } = globalThis
+
+/** The system clock. In browsers, a timer is a number and has no `unref`. */
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   after(delayMs, callback, options = {}) {
     // With a longer delay, setTimeout() would fire immediately.
     const handle = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))
-    if (options.unref === true) handle.unref()
+    if (options.unref === true) handle.unref?.()
     return { cancel: () => clearTimeout(handle) }
   },
   every(intervalMs, callback, options = {}) {
     const handle = setInterval(callback, intervalMs)
-    if (options.unref === true) handle.unref()
+    if (options.unref === true) handle.unref?.()
     return { cancel: () => clearInterval(handle) }
   },
 }

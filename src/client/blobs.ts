@@ -1,14 +1,15 @@
 // Blobs: files of any size. They are sent and received as streams.
 import { BLOBS } from '../contract/blob-routes.ts'
+import { PING } from '../contract/entity-routes.ts'
 import type { ClientError } from './errors.ts'
-import { requireArgument } from './errors.ts'
+import { requireArgument, requireKnown } from './errors.ts'
 import { newIdempotencyKey } from './idempotency-key.ts'
 import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { orMissing, requireKey } from './key-value-store.ts'
 import { Keys } from './keys.ts'
 import type { TokenOptions } from './keys.ts'
-import { BLOB_TIMEOUT_MS_DEFAULT } from './options.ts'
+import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 import { chunksOf, streamOf } from './transport.ts'
@@ -25,6 +26,8 @@ export interface UploadOptions extends CallOptions {
   readonly upload?: string
 }
 
+export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload'] as const
+
 /** A file from a browser or a server. Streams can have any size. */
 export type FileContent =
   | string
@@ -39,6 +42,8 @@ export type FileContent =
 /** Smaller files are sent in one request, which must arrive within two minutes, even on a slow connection. */
 const RESUMABLE_BYTES_MIN = 1024 * 1024
 const ATTEMPTS_MAX = 100
+/** A token that expires sooner is replaced before it is put in a link. */
+const LINK_MS_MIN = 60_000
 
 export class Blobs extends Resource {
   /** Returns the file, or undefined if there is none. Read it with `blob()`, `text()`, `json()`, `stream` or a loop. */
@@ -50,32 +55,41 @@ export class Blobs extends Resource {
 
   /**
    * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds: an hour by default, and at most a day. If this
-   * client has a token instead of an API key, the link contains that token, which must not allow more than `read`.
+   * client has a token instead of an API key, the link contains that token, which must not allow more than `read`. A token that is about
+   * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one.
    */
-  async url(key: string, { expiresIn }: { readonly expiresIn?: number } = {}): Promise<string> {
+  async url(key: string, options: { readonly expiresIn?: number } = {}): Promise<string> {
     requireKey(key)
-    const token = await this.http.token()
-    const [, claims] = token.split('.')
-    if (claims === undefined) {
+    requireKnown(options, ['expiresIn'])
+    const { expiresIn } = options
+    const { http } = this
+    let token = await http.token()
+    if (!token.includes('.')) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
-      return this.http.linkTo(BLOBS.get, { key }, await new Keys(this.http).createToken({ ...rights, ttlMs }))
+      return http.linkTo(BLOBS.get, { key }, await new Keys(http).createToken({ ...rights, ttlMs }))
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
-    const { permissions } = JSON.parse(atob(claims.replaceAll('-', '+').replaceAll('_', '/'))) as TokenOptions
-    requireArgument(String(permissions) === 'read', 'a token in a link must only have the permission read')
-    return this.http.linkTo(BLOBS.get, { key }, token)
+    const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()
+    if (leftMs() < LINK_MS_MIN) token = await http.token(token)
+    if (!(leftMs() > 0)) {
+      // This computer's clock may be wrong, so the server decides.
+      await http.ask(PING, {})
+      token = await http.token()
+    }
+    requireArgument(
+      String(claimsOf(token).permissions) === 'read',
+      'a token in a link must only have the permission read',
+    )
+    return http.linkTo(BLOBS.get, { key }, token)
   }
 
   /**
    * Uploads a file and returns its revision. If the key exists, replaces the file, or rejects with BLOB_EXISTS if `overwrite` is false. If
    * the connection is lost, a large upload resumes where it was interrupted, on any node.
    */
-  async set(
-    key: string,
-    content: FileContent,
-    { contentType, overwrite = true, size, upload, ...options }: UploadOptions = {},
-  ): Promise<number> {
+  async set(key: string, content: FileContent, uploadOptions: UploadOptions = {}): Promise<number> {
+    const { contentType, overwrite = true, size, upload, ...options } = checked(uploadOptions, ...UPLOAD_OPTIONS)
     requireKey(key)
     const isFile = typeof content === 'string' || FILE_PROPERTIES.some((name) => name in (Object(content) as object))
     requireArgument(isFile, 'the content must be text, bytes, a file or a stream')
@@ -116,6 +130,11 @@ export class Blobs extends Resource {
 const BINARY = 'application/octet-stream'
 /** All content except text has one of these. */
 const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterator]
+
+function claimsOf(token: string): TokenOptions & { readonly exp: number } {
+  const [, claims = ''] = token.split('.')
+  return JSON.parse(atob(claims.replaceAll('-', '+').replaceAll('_', '/'))) as ReturnType<typeof claimsOf>
+}
 
 function bodyOf(content: FileContent, size: number | null = null): FileBody | StreamBody {
   if (typeof content === 'string' || 'byteLength' in content) return new Blob([content])

@@ -62,7 +62,8 @@ export class InsiClient {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     const { transactions, values } = this
-    return acquireLock({ transactions, values, clock: this.#http.clock }, name, options)
+    const http = this.#http
+    return acquireLock({ transactions, values, http, clock: http.clock }, name, options)
   }
 
   /** Creates a client for another API key that uses the same connections. Closing one client closes both. */

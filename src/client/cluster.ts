@@ -7,7 +7,7 @@ import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireArgument } from './errors.ts'
-import { TIMEOUT_MS_DEFAULT } from './options.ts'
+import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 import type { StreamBody } from './transport.ts'
@@ -57,14 +57,11 @@ export class Cluster extends Resource {
   async restoreEntity(
     entity: string,
     backup: StreamBody,
-    {
-      as,
-      into,
-      ...options
-    }: CallOptions & { readonly as?: string | undefined; readonly into?: string | undefined } = {},
+    options: CallOptions & { readonly as?: string | undefined; readonly into?: string | undefined } = {},
   ): Promise<RestoredEntity> {
     requireArgument(entity !== '', 'entity cannot be empty')
-    const sent = { timeoutMs: BACKUP_DURATION_MS_MAX, ...options, contentType: BINARY_CONTENT_TYPE, content: backup }
+    const { as, into, ...others } = checked(options, 'as', 'into')
+    const sent = { timeoutMs: BACKUP_DURATION_MS_MAX, ...others, contentType: BINARY_CONTENT_TYPE, content: backup }
     return this.http.ask(ENTITY_RESTORE, { entity, as, into }, sent)
   }
 
@@ -73,7 +70,7 @@ export class Cluster extends Resource {
    * without the node. `safe` is false if that took too long.
    */
   async leave(waitMs: number, options: CallOptions = {}): Promise<LeaveOutcome> {
-    const timeoutMs = options.timeoutMs ?? waitMs + TIMEOUT_MS_DEFAULT
+    const timeoutMs = checked(options).timeoutMs ?? waitMs + TIMEOUT_MS_DEFAULT
     return this.http.ask(CLUSTER.leave, { timeoutMs: waitMs }, { ...options, timeoutMs })
   }
 

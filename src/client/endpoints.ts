@@ -1,8 +1,9 @@
 // Chooses the node for a request: the last one that worked, then the others. Limits how many requests are in progress.
 import type { Clock } from '../base/clock.ts'
+import { VALUES } from '../contract/data-routes.ts'
 import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
-import { requireArgument } from './errors.ts'
+import { requireArgument, requireKnown } from './errors.ts'
 import { ENDPOINT_COOLDOWN_MS, REQUESTS_MAX, UPLOADS_MAX } from './options.ts'
 import type { EndpointOptions } from './options.ts'
 
@@ -12,6 +13,9 @@ export interface ParsedEndpoint {
   readonly privateUrl: URL
 }
 
+/** A route of its own, so that a renewal never waits behind other calls or shares their batch. They may be stuck on a node that hangs. */
+export const LOCK_RENEWAL = { ...VALUES.cas }
+
 /** The endpoints of a client, shared by all its calls. */
 export class EndpointList {
   /** Whether any endpoint has responded to this client yet. */
@@ -19,6 +23,7 @@ export class EndpointList {
   readonly #slots = new Slots(REQUESTS_MAX)
   /** Uploads can take a long time, so they do not take up the connections of other requests. */
   readonly #uploadSlots = new Slots(UPLOADS_MAX)
+  readonly #renewalSlots = new Slots(REQUESTS_MAX)
   readonly #endpoints: readonly ParsedEndpoint[]
   readonly #clock: Clock
   readonly #failedAtMs = new Map<ParsedEndpoint, number>()
@@ -32,8 +37,9 @@ export class EndpointList {
     this.#clock = clock
   }
 
-  slotsFor({ upload }: Route): Slots {
-    return upload === true ? this.#uploadSlots : this.#slots
+  slotsFor(route: Route): Slots {
+    if (route === LOCK_RENEWAL) return this.#renewalSlots
+    return route.upload === true ? this.#uploadSlots : this.#slots
   }
 
   /** Returns all endpoints, starting with the one that is most likely to work. */
@@ -71,6 +77,8 @@ export class EndpointList {
 }
 
 function parseEndpoint(options: EndpointOptions): ParsedEndpoint {
+  // `privateUrl` may be misspelled. An endpoint that has both URLs can also have labels, such as the name of its node.
+  if (options.privateUrl === undefined) requireKnown(options, ['publicUrl', 'privateUrl'])
   const publicUrl = parseBaseUrl(options.publicUrl)
   return { publicUrl, privateUrl: options.privateUrl === undefined ? publicUrl : parseBaseUrl(options.privateUrl) }
 }

@@ -2,7 +2,7 @@
 import { KEYS, ALIASES, LIMIT_ROUTES } from '../contract/entity-routes.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import type { UsageAndLimits } from '../contract/entity-routes.ts'
-import { requireArgument } from './errors.ts'
+import { requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 
@@ -48,6 +48,16 @@ export type LimitChanges = InputOf<typeof LIMIT_ROUTES.set>['limits'] & {
   readonly events?: number | null | undefined
 }
 
+const LIMIT_NAMES: readonly (keyof LimitChanges)[] = [
+  'diskBytes',
+  'memoryBytes',
+  'eventsPerDay',
+  'events',
+  'subscribers',
+  'dataRequestsPerSecond',
+  'eventRequestsPerSecond',
+]
+
 export class LimitsClient extends Resource {
   /** Returns the usage and limits of the client's key. A limit of null means unlimited. */
   async own(options: ReadOptions = {}): Promise<UsageAndLimits> {
@@ -60,7 +70,9 @@ export class LimitsClient extends Resource {
   }
 
   /** Changes the given limits immediately, and keeps all others. Requires the root key. */
-  async set(apiKey: string, { events, ...limits }: LimitChanges, options: CallOptions = {}): Promise<void> {
+  async set(apiKey: string, changes: LimitChanges, options: CallOptions = {}): Promise<void> {
+    requireKnown(changes, LIMIT_NAMES)
+    const { events, ...limits } = changes
     await this.http.ask(LIMIT_ROUTES.set, { apiKey, limits: { eventsPerDay: events, ...limits } }, options)
   }
 }

@@ -2,12 +2,12 @@
 import { EVENTS, EVENT_FRAME } from '../contract/event-routes.ts'
 import type { ValueOf } from '../contract/shape.ts'
 import type { StreamEnd } from '../contract/stream-ends.ts'
-import { requireArgument, requireFinite } from './errors.ts'
+import { requireArgument, requireFinite, requireKnown } from './errors.ts'
 import type { Reviver, StreamRequest } from './event-stream.ts'
 import type { CallOptions } from './options.ts'
 import { Resource } from './http.ts'
 import type { HttpClient } from './http.ts'
-import { ResumingStream } from './resuming-stream.ts'
+import { ResumingStream, STREAM_OPTIONS } from './resuming-stream.ts'
 import type { ResumingOptions } from './resuming-stream.ts'
 
 export class Events extends Resource {
@@ -70,6 +70,7 @@ const EVENT = { fromWire: (json: unknown): InsiEvent<never> | undefined => event
 
 export class Subscription<Data = unknown> extends ResumingStream<InsiEvent<Data>> {
   constructor(http: HttpClient, topic: string | readonly string[], options: SubscribeOptions) {
+    requireKnown(options, [...STREAM_OPTIONS, 'reviver'])
     const request: StreamRequest = (since, how) => http.open(EVENTS.subscribe, { topic, since }, how)
     super(http, { request, shape: EVENT, reviver: options.reviver }, options)
   }

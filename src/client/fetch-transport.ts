@@ -47,6 +47,7 @@ export class FetchTransport implements Transport {
         redirect: 'manual',
         cache: 'no-store',
         ...content,
+        ...connectionForFakeTimers(),
       } as const
       const { accept, authorization = '' } = headers
       // The console has a cookie instead of an API key.
@@ -76,6 +77,28 @@ export class FetchTransport implements Transport {
     // The server may have received the requests in progress.
     this.#closing.abort(new TransportFailure('lost', 'the client was closed'))
   }
+}
+
+interface NodeGlobals {
+  readonly setImmediate?: object
+  readonly [dispatcher: symbol]: object | undefined
+}
+
+const { setImmediate: firstSetImmediate } = globalThis as NodeGlobals
+
+/**
+ * Before fetch in Node.js reuses a connection, it waits for the global setImmediate. With the fake timers of a test, that never happens, so
+ * each request then gets a new connection. A proxy or a mock that the application has set up stays in use.
+ */
+function connectionForFakeTimers(): object | undefined {
+  const globals = globalThis as NodeGlobals
+  const { setImmediate } = globals
+  // Fake timers that were installed before this module was loaded have a `clock`.
+  if (setImmediate === firstSetImmediate && !('clock' in Object(setImmediate))) return undefined
+  const Agent = [2, 1]
+    .map((version) => globals[Symbol.for(`undici.globalDispatcher.${version}`)]?.constructor)
+    .find(Boolean) as (new (options: object) => object) | undefined
+  return Agent?.name === 'Agent' ? { dispatcher: new Agent({ pipelining: 0 }) } : undefined
 }
 
 /** Not all browsers can send a stream, so it is read completely there. */

@@ -11,14 +11,16 @@ import { EndpointList, endpointUrl } from './endpoints.ts'
 import type { ParsedEndpoint } from './endpoints.ts'
 import { ApiKeySource } from './api-key.ts'
 import { CallQueue, operationOf } from './call-queue.ts'
-import { ClientError } from './errors.ts'
+import { ClientError, requireKnown } from './errors.ts'
 import { OUTCOME_STATUSES, ServerTime, asOneWrite } from './idempotency-key.ts'
 import {
+  CLIENT_OPTIONS,
   FIRST_ROUNDS_MAX,
   REDIRECTS_MAX,
   RETRY_DEFAULT,
   TIMEOUT_MS_DEFAULT,
   TOTAL_TIMEOUT_MS_DEFAULT,
+  checked,
 } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryPolicy } from './options.ts'
 import { FetchTransport } from './fetch-transport.ts'
@@ -54,6 +56,8 @@ export class HttpClient {
     if (!('parse' in URL && 'withResolvers' in Promise)) {
       throw new Error('insi-client needs Node.js 22.1 or newer, or a browser from September 2024')
     }
+    requireKnown(options, CLIENT_OPTIONS)
+    requireKnown(options.retry ?? {}, Object.keys(RETRY_DEFAULT))
     this.#options = options
     this.#clock = options.clock ?? systemClock
     this.#apiKey = new ApiKeySource(options.apiKey, this.#clock)
@@ -88,6 +92,7 @@ export class HttpClient {
     options: SendOptions = {},
     isConclusive?: (output: OutputOf<Of>) => boolean,
   ): Promise<OutputOf<Of>> {
+    if (route.upload !== true) checked(options)
     const fields = fieldsOf(route, input)
     const { batching = true, consistency } = this.#options
     // Local reads can be stale, but also work while writes have to wait for a leader.
@@ -133,6 +138,7 @@ export class HttpClient {
     input: InputOf<Of>,
     options: ReadOptions & { readonly accept?: string } = {},
   ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
+    if (route.stream !== true) checked(options)
     const fields = fieldsOf(route, input)
     const silence = new AbortController()
     const signal = options.signal === undefined ? silence.signal : AbortSignal.any([options.signal, silence.signal])
@@ -154,8 +160,9 @@ export class HttpClient {
     return url.href
   }
 
-  /** The API key, or the current token. */
-  async token(): Promise<string> {
+  /** The API key, or the current token. If that is `outdated`, gets a new one if possible. */
+  async token(outdated = ''): Promise<string> {
+    this.#apiKey.renew(outdated)
     return this.#apiKey.get()
   }
 

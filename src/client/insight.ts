@@ -2,6 +2,8 @@
 import { INSIGHT, AUDIT } from '../contract/insight-routes.ts'
 import type { EntityInsight, OperationRates } from '../contract/insight-routes.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
+import { requireKnown } from './errors.ts'
+import { checked } from './options.ts'
 import type { PageOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 
@@ -18,7 +20,8 @@ export class Insight extends Resource {
   }
 
   /** Lists the entities except root, sorted by key UUID. `limit` is 10,000 by default, which is also the maximum. */
-  async entities({ limit, offset, ...options }: PageOptions = {}): Promise<EntityPage> {
+  async entities(page: PageOptions = {}): Promise<EntityPage> {
+    const { limit, offset, ...options } = checked(page, 'limit', 'offset')
     return this.http.ask(INSIGHT.entities, { limit, offset }, options)
   }
 
@@ -29,6 +32,7 @@ export class Insight extends Resource {
 
   /** Reads the audit log. `action` can also be a kind of action, such as `key`. */
   async audit(filter: InputOf<typeof AUDIT> = {}, options: ReadOptions = {}): Promise<AuditPage> {
+    requireKnown(filter, ['entity', 'action', 'maxAgeMs', 'after', 'limit'])
     return this.http.ask(AUDIT, filter, options)
   }
 

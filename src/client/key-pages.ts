@@ -1,5 +1,6 @@
 // Lists more keys than fit on one page of a response.
 import { ITERATE_LIMIT_DEFAULT, ITERATE_LIMIT_MAX, ITERATE_PAGE_BYTES_MAX } from '../contract/limits.ts'
+import { checked } from './options.ts'
 import type { PageOptions } from './options.ts'
 
 /** The page starts after the key `after`, then skips `offset` keys. */
@@ -9,7 +10,7 @@ type ReadPage = (page: KeysPage) => Promise<readonly string[]>
 
 /** Yields up to `limit` keys (100 by default) in pages. Always yields at least one page, which can be empty. */
 export async function* keyPages(read: ReadPage, page: KeysPage): AsyncGenerator<readonly string[], void> {
-  const { limit = 0 } = page
+  const { limit = 0 } = checked(page, 'after', 'limit', 'offset')
   let rest = limit > 0 ? limit : ITERATE_LIMIT_DEFAULT
   let keys = await read(page)
   for (;;) {

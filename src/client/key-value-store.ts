@@ -12,7 +12,7 @@ import { keyPages, listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { liveView } from './live.ts'
 import type { LiveView } from './live.ts'
-import { CALL_OPTIONS } from './options.ts'
+import { checked } from './options.ts'
 import type { CallOptions, PageOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
@@ -22,8 +22,6 @@ import type { WatchOptions } from './watch.ts'
 
 /** What the keys of a group use together. */
 export type KeyGroup = OutputOf<StoreRoutes['groups']>['groups'][number]
-
-const WRITE_OPTIONS = ['ttlMs', ...CALL_OPTIONS]
 
 /** Stores text or bytes under text keys, which are listed in byte order. Writes return their revision. */
 export class KeyValueStore extends Resource {
@@ -41,6 +39,7 @@ export class KeyValueStore extends Resource {
 
   /** Returns the values in the order of the keys, and undefined for each key that does not exist. NOT_TEXT. */
   async getMany(keys: readonly string[], options: ReadOptions = {}): Promise<(string | undefined)[]> {
+    checked(options)
     return Promise.all(keys.map((key) => this.get(key, options)))
   }
 
@@ -63,29 +62,30 @@ export class KeyValueStore extends Resource {
   }
 
   /** Creates or replaces a value. */
-  async set(key: string, value: Value, { ttlMs, ...options }: WriteOptions = {}): Promise<number> {
+  async set(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
     requireKey(key)
-    requireKnown(options, WRITE_OPTIONS)
-    return (await this.http.ask(this.#routes.set, { key, ...valueFields({ value }), ttlMs }, options)).revision
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    return (await this.http.ask(this.#routes.set, { key, ...valueFields({ value }), ttlMs }, others)).revision
   }
 
   /** Creates a value. KEY_EXISTS if the key exists. */
-  async setnx(key: string, value: Value, { ttlMs, ...options }: WriteOptions = {}): Promise<number> {
+  async setnx(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
     requireKey(key)
-    requireKnown(options, WRITE_OPTIONS)
-    return (await this.http.ask(this.#routes.setnx, { key, ...valueFields({ value }), ttlMs }, options)).revision
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    return (await this.http.ask(this.#routes.setnx, { key, ...valueFields({ value }), ttlMs }, others)).revision
   }
 
   /**
    * Compare-and-swap: replaces the value only if the key still has `oldValue` or `revision`. A `revision` of 0 means that the key must not
    * exist. CAS_MISMATCH, CAS_KEY_MISSING, REVISION_MISMATCH.
    */
-  async cas(key: string, change: CasChange, { ttlMs, ...options }: WriteOptions = {}): Promise<number> {
+  async cas(key: string, change: CasChange, options: WriteOptions = {}): Promise<number> {
     requireKey(key)
-    requireKnown(options, WRITE_OPTIONS)
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    requireKnown(change, ['oldValue', 'revision', 'newValue'])
     const { newValue, oldValue, revision } = change as { newValue: Value; oldValue?: Value; revision?: number }
     const values = valueFields({ oldValue, newValue })
-    return (await this.http.ask(this.#routes.cas, { key, ...values, revision, ttlMs }, options)).revision
+    return (await this.http.ask(this.#routes.cas, { key, ...values, revision, ttlMs }, others)).revision
   }
 
   /**
@@ -124,10 +124,11 @@ export class KeyValueStore extends Resource {
    */
   async deleteRange(
     prefix: string,
-    { all, ...options }: CallOptions & { readonly all?: boolean } = {},
+    options: CallOptions & { readonly all?: boolean } = {},
   ): Promise<OutputOf<StoreRoutes['deleteRange']>> {
     requireArgument(prefix !== '', 'prefix cannot be empty')
-    return this.http.ask(this.#routes.deleteRange, { prefix, all }, options)
+    const { all, ...others } = checked(options, 'all')
+    return this.http.ask(this.#routes.deleteRange, { prefix, all }, others)
   }
 
   /** Counts the keys with a prefix. An empty prefix matches all keys. */
@@ -158,8 +159,10 @@ export class KeyValueStore extends Resource {
    * one page. For the next one, set `after` to `next`.
    */
   entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
-    const read = async ({ after, limit, reverse, ...options }: EntriesOptions): Promise<EntriesPage> =>
-      this.http.ask(this.#routes.entries, { prefix, after, limit, reverse }, options)
+    const read = async (options: EntriesOptions): Promise<EntriesPage> => {
+      const { after, limit, reverse, ...others } = checked(options, 'after', 'limit', 'reverse')
+      return this.http.ask(this.#routes.entries, { prefix, after, limit, reverse }, others)
+    }
     const first = read(page)
     async function* all(): AsyncGenerator<StoredEntry, void> {
       let { limit: rest = Infinity } = page
@@ -196,7 +199,8 @@ export class KeyValueStore extends Resource {
   }
 
   /** Yields all keys with a prefix in byte order. Skips none, even if others are created or deleted in the meantime. */
-  async *keys(prefix: string, { limit = ITERATE_OFFSET_MAX, ...page }: PageOptions = {}): AsyncGenerator<string, void> {
+  async *keys(prefix: string, page: PageOptions = {}): AsyncGenerator<string, void> {
+    const { limit = ITERATE_OFFSET_MAX } = checked<KeysPage>(page, 'after', 'limit', 'offset')
     for await (const keys of this.pages(prefix, { ...page, limit })) yield* keys
   }
 

@@ -3,7 +3,7 @@ import { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
-import { CALL_OPTIONS } from './options.ts'
+import { checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './http.ts'
 import { base64Of } from './bytes.ts'
@@ -34,16 +34,20 @@ export class Keys extends Resource {
 
   /**
    * Signs a token locally for one user, such as a visitor to a web page. It has at most the permissions of this client's key, and can never
-   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted.
+   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. The root key cannot sign tokens.
    */
   async createToken(options: TokenOptions): Promise<string> {
+    requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
     const { ttlMs, ...restrictions } = options
-    const { keyPrefixes, permissions, spaces, topics, ...unknown } = restrictions
+    const { keyPrefixes, permissions, spaces, topics } = restrictions
     const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
     const { apiKey, clock } = this.http
-    requireArgument(typeof apiKey === 'string', 'tokens need a client with an API key')
+    // A token contains the beginning of the key. Only in the key of an entity is that a public ID.
+    requireArgument(
+      typeof apiKey === 'string' && apiKey.startsWith('insi_'),
+      'tokens need a client with an API key of an entity, not the root key or a token',
+    )
     requireArgument(permissions !== undefined, 'permissions are missing')
-    requireKnown(unknown, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
     requireSet(restrictions)
     requireArgument(
       lifetimeMs > 0 && lifetimeMs <= SIGNED_TOKEN_LIFETIME_MS_MAX,
@@ -68,8 +72,7 @@ export class Keys extends Resource {
    * `overlapMs`, which is a day by default. API_KEY_NOT_FOUND.
    */
   async rotate(key: string, options: CallOptions & { readonly overlapMs?: number | undefined } = {}): Promise<NewKey> {
-    const { overlapMs, ...others } = options
-    requireKnown(others, ['overlapMs', ...CALL_OPTIONS])
+    const { overlapMs, ...others } = checked(options, 'overlapMs')
     return this.http.ask(ENTITY_KEYS.rotate, { key, overlapMs }, others)
   }
 

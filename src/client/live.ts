@@ -1,6 +1,7 @@
 // A live view of all keys with a prefix: their current entries, and then every change.
 import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import { ClientError, requireArgument } from './errors.ts'
+import { checked } from './options.ts'
 import type { ReadOptions } from './options.ts'
 import type { ResumingOptions } from './resuming-stream.ts'
 import type { EntriesPage, StoredEntry } from './stored-entry.ts'
@@ -32,17 +33,19 @@ export async function* liveView(
   prefix: string,
   options: ResumingOptions = {},
 ): AsyncGenerator<LiveView, void> {
+  const { reconnectForMs = Infinity, ...reading }: ResumingOptions & ReadOptions = checked(options, 'reconnectForMs')
+  const { consistency: _consistency, timeoutMs: _timeoutMs, ...watching } = reading
   const entries = new Map<string, StoredEntry>()
   let watch: Watch | undefined
   try {
-    let list = await listAll(store, prefix, options)
+    let list = await listAll(store, prefix, reading)
     while (watch === undefined) {
       try {
-        watch = await store.watch(prefix, { ...options, since: list.asOf })
+        watch = await store.watch(prefix, { ...watching, reconnectForMs, since: list.asOf })
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'WATCH_TOO_OLD') throw error
         // The node has restarted since then, or there were too many changes.
-        list = await listAll(store, prefix, options)
+        list = await listAll(store, prefix, reading)
       }
     }
     yield { entries, changes: replace(entries, list.entries) }
@@ -50,7 +53,7 @@ export async function* liveView(
       const waitForReady = options.reconnectForMs === undefined
       // Another node could be behind the one that reported the gap.
       if (gap !== undefined)
-        list = await listAll(store, prefix, { ...options, waitForReady, consistency: 'linearizable' })
+        list = await listAll(store, prefix, { ...reading, waitForReady, consistency: 'linearizable' })
       const news = gap === undefined ? apply(entries, changes, revision, list) : replace(entries, list.entries)
       if (news.length > 0) yield { entries, changes: news }
     }

@@ -4,8 +4,11 @@
 import { delay } from '../base/clock.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
+import { LOCK_RENEWAL } from './endpoints.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
+import type { HttpClient } from './http.ts'
 import { newIdempotencyKey } from './idempotency-key.ts'
+import type { CallOptions } from './options.ts'
 import { quickRandom } from './retry.ts'
 import type { Transactions } from './transactions.ts'
 import type { Values } from './values.ts'
@@ -22,6 +25,7 @@ export interface LockOptions {
 interface LockDeps {
   readonly values: Values
   readonly transactions: Transactions
+  readonly http: Pick<HttpClient, 'ask'>
   readonly clock: Clock
 }
 
@@ -37,8 +41,12 @@ const TTL_MS_MIN = 1_000
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 500]
 /** A request that is in progress at the end of the wait can still get its response for this long. */
 const RESPONSE_MS = 2_000
+/** After this long without a response, a request moves on to the next node. */
+const NODE_TIMEOUT_MS = 1_000
 /** When the holder renews the lock, and when it gives up, as parts of the TTL. The rest is for the holder to stop. */
 const [RENEWED_AFTER, LOST_AFTER] = [0.3, 0.9]
+/** How long a renewal waits for one node, as a part of the TTL. This leaves time for a healthy node after two that hang. */
+const NODE_HANGS_AFTER = 0.12
 /** The value is not that of the holder. */
 const OTHER_HOLDER_CODES: readonly string[] = ['CAS_MISMATCH', 'CAS_KEY_MISSING']
 
@@ -54,7 +62,9 @@ export class Lock {
   readonly #held: Held
   readonly #lost = new AbortController()
   #isOver = false
-  #timers: Timer[] = []
+  readonly #timers: Timer[] = []
+  /** Cancels the requests of the current renewal. */
+  #renewal: AbortController | undefined
 
   /** `sinceMs` is the monotonic time before the request that acquired the lock. Its TTL on the server starts later. */
   constructor(deps: LockDeps, held: Held, { sinceMs, token }: { readonly sinceMs: number; readonly token: number }) {
@@ -73,10 +83,13 @@ export class Lock {
   async release(): Promise<void> {
     this.#finish()
     const key = { space: 'value', key: this.#held.name } as const
-    await this.#deps.transactions.txn({
-      compare: [{ op: 'value', ...key, value: this.#held.holder }],
-      then: [{ op: 'delete', ...key }],
-    })
+    await this.#deps.transactions.txn(
+      {
+        compare: [{ op: 'value', ...key, value: this.#held.holder }],
+        then: [{ op: 'delete', ...key }],
+      },
+      { timeoutMs: NODE_TIMEOUT_MS },
+    )
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -84,27 +97,31 @@ export class Lock {
   }
 
   #wait(sinceMs: number): void {
-    this.#cancelTimers()
-    const { clock } = this.#deps
+    this.#cancelRenewal()
+    const { signal } = (this.#renewal = new AbortController())
     const { ttlMs } = this.#held
-    const leftMs = sinceMs + LOST_AFTER * ttlMs - clock.monotonicMs()
-    this.#timers.push(clock.after(Math.max(0, leftMs), () => this.#lose(), { unref: true }))
-    this.#renewAfter(RENEWED_AFTER * ttlMs)
+    const after = (part: number, act: () => void): void =>
+      this.#after(sinceMs + part * ttlMs - this.#deps.clock.monotonicMs(), act)
+    after(LOST_AFTER, () => this.#lose())
+    after(RENEWED_AFTER, () => void this.#renew({ signal }))
+    // The node may hang, or just be slow. So the first request goes on, while a second one moves from node to node.
+    const timeoutMs = Math.min(NODE_HANGS_AFTER * ttlMs, NODE_TIMEOUT_MS)
+    after(RENEWED_AFTER + NODE_HANGS_AFTER, () => void this.#renew({ signal, timeoutMs }))
   }
 
-  #renewAfter(delayMs: number): void {
-    this.#timers.push(this.#deps.clock.after(delayMs, () => void this.#renew(), { unref: true }))
+  #after(delayMs: number, act: () => void): void {
+    this.#timers.push(this.#deps.clock.after(Math.max(0, delayMs), act, { unref: true }))
   }
 
-  async #renew(): Promise<void> {
+  async #renew(options: CallOptions & { readonly signal: AbortSignal }): Promise<void> {
     const { holder, name, ttlMs } = this.#held
     const sinceMs = this.#deps.clock.monotonicMs()
     try {
-      await this.#deps.values.cas(name, { oldValue: holder, newValue: holder }, { ttlMs, signal: this.signal })
-      if (!this.#isOver) this.#wait(sinceMs)
+      await this.#deps.http.ask(LOCK_RENEWAL, { key: name, oldValue: holder, newValue: holder, ttlMs }, options)
+      if (!options.signal.aborted) this.#wait(sinceMs)
     } catch (error) {
       if (OTHER_HOLDER_CODES.includes(codeOf(error))) this.#lose(error)
-      else if (!this.#isOver) this.#renewAfter(PAUSE_MS_MAX)
+      else if (!options.signal.aborted) this.#after(PAUSE_MS_MAX, () => void this.#renew(options))
     }
   }
 
@@ -116,10 +133,11 @@ export class Lock {
 
   #finish(): void {
     this.#isOver = true
-    this.#cancelTimers()
+    this.#cancelRenewal()
   }
 
-  #cancelTimers(): void {
+  #cancelRenewal(): void {
+    this.#renewal?.abort()
     for (const timer of this.#timers.splice(0)) timer.cancel()
   }
 }
@@ -142,7 +160,7 @@ export async function acquireLock(deps: LockDeps, name: string, options: LockOpt
     const sinceMs = clock.monotonicMs()
     const silence = new AbortController()
     const timer = clock.after(endMs - sinceMs + RESPONSE_MS, () => silence.abort(noResponse))
-    const limits = { ttlMs, signal: silence.signal, timeoutMs: RESPONSE_MS / 2 }
+    const limits = { ttlMs, signal: silence.signal, timeoutMs: NODE_TIMEOUT_MS }
     let cause: Error | undefined
     try {
       const token = mayHold

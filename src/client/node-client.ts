@@ -8,7 +8,7 @@ import { ERRORS as CATALOG } from '../contract/errors.ts'
 import type { ErrorEntry } from '../contract/errors.ts'
 import type { EntityInsight as CurrentEntity } from '../contract/insight-routes.ts'
 import { AdminClient } from './admin-client.ts'
-import { Blobs } from './blobs.ts'
+import { Blobs, UPLOAD_OPTIONS } from './blobs.ts'
 import type { FileContent, UploadOptions } from './blobs.ts'
 import type { Target } from './client.ts'
 import { Cluster as CurrentCluster } from './cluster.ts'
@@ -22,6 +22,7 @@ import { Keys as CurrentKeys } from './keys.ts'
 import type { KeyOptions, NewKey } from './keys.ts'
 import { NodeTransport } from './node-transport.ts'
 import type { NodeTransportOptions } from './node-transport.ts'
+import { checked } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, PageOptions, ReadOptions } from './options.ts'
 import { Transactions as CurrentTransactions } from './transactions.ts'
 import type { Operation, OperationResult } from './transactions.ts'
@@ -138,8 +139,8 @@ class Cluster extends CurrentCluster {
 
 /** Only replaces a file if `overwrite` is true, as in earlier releases. */
 class CarefulBlobs extends Blobs {
-  override async set(key: string, content: FileContent, options?: UploadOptions): Promise<number> {
-    return super.set(key, content, { overwrite: false, ...options })
+  override async set(key: string, content: FileContent, options: UploadOptions = {}): Promise<number> {
+    return super.set(key, content, { overwrite: false, ...checked(options, ...UPLOAD_OPTIONS) })
   }
 }
 

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Consistency } from '../contract/route.ts'
 import type { Transport } from './transport.ts'
-import { requireArgument } from './errors.ts'
+import { requireArgument, requireKnown } from './errors.ts'
 
 /** One node. URLs are `http://host:port` or `https://host:port`, with or without the prefix `/db/api/v1`. */
 export interface EndpointOptions {
@@ -60,6 +60,21 @@ export interface ClientOptions {
   readonly random?: Pick<Random, 'int'>
 }
 
+export const CLIENT_OPTIONS: readonly (keyof ClientOptions)[] = [
+  'endpoints',
+  'apiKey',
+  'timeoutMs',
+  'totalTimeoutMs',
+  'retry',
+  'batching',
+  'followRedirects',
+  'consistency',
+  'onServerTiming',
+  'transport',
+  'clock',
+  'random',
+]
+
 /** Options of a single call. */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
@@ -73,8 +88,14 @@ export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency
 }
 
-/** The names of these options. */
-export const CALL_OPTIONS = ['signal', 'timeoutMs', 'waitForReady', 'consistency'] as const
+/** Returns the options of a call. Throws INVALID_ARGUMENT if one is neither a ReadOption nor among the `own` options of the method. */
+export function checked<Options extends object>(
+  options: Options,
+  ...own: readonly (keyof Options & string)[]
+): Options {
+  requireKnown(options, [...own, 'signal', 'timeoutMs', 'waitForReady', 'consistency'])
+  return options
+}
 
 /** Options of a read that returns one page. `offset` defaults to 0, and `limit` to 100. */
 export interface PageOptions extends ReadOptions {

@@ -17,6 +17,8 @@ export interface ResumingOptions {
   readonly waitForReady?: boolean
 }
 
+export const STREAM_OPTIONS = ['since', 'signal', 'reconnectForMs', 'waitForReady']
+
 /** A stream can be read only once, and continues until `close` is called, its signal aborts, or an error occurs. */
 export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   readonly #ending = Promise.withResolvers<StreamEnd>()

@@ -3,6 +3,7 @@ import { VALUES } from '../contract/data-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import type { HttpClient } from './http.ts'
 import { KeyValueStore, requireKey } from './key-value-store.ts'
+import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 
 type BumpOptions = CallOptions & { floor?: bigint | number | null }
@@ -22,16 +23,13 @@ export class Values extends KeyValueStore {
   async bump(key: string, by?: number | string, options?: BumpOptions): Promise<number>
   async bump(key: string, by: bigint, options?: BumpOptions): Promise<bigint>
   async bump(key: string, by: bigint | number | string, options?: BumpOptions): Promise<bigint | number>
-  async bump(
-    key: string,
-    by: bigint | number | string = 1,
-    { floor, ...options }: BumpOptions = {},
-  ): Promise<bigint | number> {
+  async bump(key: string, by: bigint | number | string = 1, options: BumpOptions = {}): Promise<bigint | number> {
     requireKey(key)
+    const { floor, ...others } = checked(options, 'floor')
     const value = String(by)
     requireArgument(INTEGER.test(value), `not an integer: ${value}`)
     const min = floor === undefined ? undefined : wireFloor(floor)
-    const { data } = await this.http.ask(VALUES.bump, { key, value, min }, options)
+    const { data } = await this.http.ask(VALUES.bump, { key, value, min }, others)
     if (!INTEGER.test(data)) {
       throw new ClientError('UNEXPECTED_ANSWER', 'the response does not match the API: not an integer')
     }

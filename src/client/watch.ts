@@ -2,10 +2,10 @@
 import { WATCH_FRAME } from '../contract/data-routes.ts'
 import type { StoreRoutes } from '../contract/data-routes.ts'
 import type { ValueOf } from '../contract/shape.ts'
-import { ClientError } from './errors.ts'
+import { ClientError, requireKnown } from './errors.ts'
 import type { Connection, StreamRequest } from './event-stream.ts'
 import type { HttpClient } from './http.ts'
-import { ResumingStream } from './resuming-stream.ts'
+import { ResumingStream, STREAM_OPTIONS } from './resuming-stream.ts'
 import type { ResumingOptions } from './resuming-stream.ts'
 
 /** A changed key with its new value. `value` is null if the key was deleted, has expired or was evicted. */
@@ -29,6 +29,7 @@ export class Watch extends ResumingStream<WatchFrame> {
     prefix: string | readonly string[],
     options: WatchOptions,
   ) {
+    requireKnown(options, STREAM_OPTIONS)
     const request: StreamRequest = (since, how) => http.open(route, { prefix, since }, how)
     super(http, { request, shape: WATCH_FRAME }, options)
   }

@@ -1,12 +1,13 @@
 // Files as a page or a server has them, stored and read with the client.
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
+import type { ApiKey } from '../../src/client/options.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { FetchTransport } from '../../src/client/fetch-transport.ts'
 import { NodeTransport } from '../../src/client/node-transport.ts'
-import { HttpNode } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 
 let node: HttpNode
 let key: string
@@ -117,5 +118,43 @@ describe('a link to a file', () => {
     const editor = connect(url(), () => server.keys.createToken({ permissions: ['read', 'write'] }))
     await expect(editor.blobs.url('logo')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     for (const client of [server, page, editor]) client.close()
+  })
+
+  /** A client whose clock is wrong by `offsetMs`. */
+  const clientAt = (offsetMs: number, apiKey: ApiKey): InsiClient =>
+    connect(url(), apiKey, { clock: { ...systemClock, nowMs: () => Date.now() + offsetMs } })
+  const HOUR_MS = 3_600_000
+  const tokenLeft = (leftMs: number) => clientAt(leftMs - HOUR_MS, key).keys.createToken({ permissions: ['read'] })
+
+  test.each([-1_000, 30_000])('has a new token if the one of the page has %d ms left', async (leftMs) => {
+    await clientAt(0, key).blobs.set('logo', 'content')
+    const tokens = [await tokenLeft(leftMs), await tokenLeft(HOUR_MS)]
+    const newer = tokens[1]
+    const page = clientAt(0, () => tokens.shift() ?? '')
+    for (const link of [
+      ...(await Promise.all([page.blobs.url('logo'), page.blobs.url('logo')])),
+      await page.blobs.url('logo'),
+    ]) {
+      expect(new URL(link).searchParams.get('token')).toBe(newer)
+      expect((await fetch(link)).status).toBe(200)
+    }
+  })
+
+  test('is refused if there is only an expired token, but not if the clock of the page is ahead', async () => {
+    const expired = await tokenLeft(-1_000)
+    for (const apiKey of [expired, () => expired]) {
+      await expect(clientAt(0, apiKey).blobs.url('logo')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
+    }
+    const valid = await tokenLeft(HOUR_MS)
+    expect(await clientAt(2 * HOUR_MS, valid).blobs.url('logo')).toContain(valid)
+  })
+
+  test('cannot be signed with the root key, and neither can a token', async () => {
+    const root = clientAt(0, ROOT_KEY)
+    const rights = { permissions: ['read'] } as const
+    const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('not the root key') }
+    await expect(root.blobs.url('logo')).rejects.toMatchObject(refusal)
+    await expect(root.keys.createToken(rights)).rejects.toMatchObject(refusal)
+    await expect(clientAt(0, await tokenLeft(HOUR_MS)).keys.createToken(rights)).rejects.toMatchObject(refusal)
   })
 })

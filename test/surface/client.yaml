@@ -745,6 +745,7 @@ insi-client:
       returns: string
     token:
       required arguments: '0'
+      argument 1: string
       returns: Promise<string>
     pauseMs:
       required arguments: '2'
@@ -1147,6 +1148,11 @@ insi-client:
       required arguments: '0'
       returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
   Values:
+    get:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: Promise<string | undefined>
     bump:
       required arguments: '1'
       argument 1: string
@@ -1156,11 +1162,6 @@ insi-client:
         timeoutMs?: number
         floor?: number | bigint | null
       returns: Promise<number>
-    get:
-      required arguments: '1'
-      argument 1: string
-      argument 2: as ReadOptions
-      returns: Promise<string | undefined>
     getMany:
       required arguments: '1'
       argument 1: readonly string[]
@@ -1336,9 +1337,9 @@ insi-client:
     reconnectForMs?: number
     waitForReady?: boolean
   Watch:
-    revision: number
     ended:
       Promise of: as SubscriptionEnd
+    revision: number
     open:
       required arguments: '1'
       argument 1:
@@ -2579,6 +2580,7 @@ insi/client:
       returns: string
     token:
       required arguments: '0'
+      argument 1: string
       returns: Promise<string>
     pauseMs:
       required arguments: '2'

@@ -14,7 +14,7 @@ import { clientExample, javascriptExample, workerExample } from '../../support/j
 import { DATA_CALLS } from '../../unit/client/data-calls.ts'
 import { EVENT_CALLS } from '../../unit/client/event-calls.ts'
 import { KEY_CALLS } from '../../unit/client/key-calls.ts'
-import { ScriptedServer } from '../../unit/client/scripted-server.ts'
+import { ScriptedServer, apiError, empty, inTurn } from '../../unit/client/scripted-server.ts'
 
 let node: HttpNode
 let key: string
@@ -57,12 +57,12 @@ async function linesOf(code: string, count = 1): Promise<Printed> {
   }
 }
 
-test('the package adds nothing else to an application, and makes up less than 18 KiB of a compressed page', async () => {
+test('the package adds nothing else to an application, and makes up less than 18.7 KiB of a compressed page', async () => {
   const modules = path.join(application, 'node_modules')
   expect((await readdir(modules)).filter((name) => !name.startsWith('.'))).toEqual(['insi-client'])
   const program = await readFile(path.join(modules, 'insi-client/index.js'))
   const { code } = await transform(program, { minify: true })
-  expect(gzipSync(code).length).toBeLessThan(18 * 1024)
+  expect(gzipSync(code).length).toBeLessThan(18.7 * 1024)
   expect(program.toString()).not.toMatch(/node:|require\(|Buffer|process\./)
 })
 
@@ -82,6 +82,26 @@ test('its calls send the same requests as those of the source code, and return t
   }
   client.close()
   await server.stop()
+})
+
+test('its calls, and their retries, finish under fake timers', async () => {
+  const server = await ScriptedServer.start(inTurn(apiError('NO_LEADER'), empty()))
+  // Like Vitest, this replaces the globals of the whole process, which fetch uses, too.
+  const printed = await linesOf(`
+    import { connect } from 'insi-client'
+    const insi = connect('${url()}', process.env.INSI_API_KEY)
+    const write = async () => { for (const value of '1234') await insi.values.set('timers', value) }
+    await write()
+    const never = () => ({ ref() {}, unref() {}, refresh() {} })
+    Object.assign(globalThis, { setTimeout: never, setInterval: never, setImmediate: never })
+    globalThis.Date = class extends Date { static now = () => 0 }
+    await write()
+    await Promise.all([insi.values.set('a', '1'), insi.values.set('b', '2')])
+    await connect('${server.url}', 'insi_key').values.set('retried', '1')
+    const token = await insi.keys.createToken({ permissions: ['read'] })
+    console.log(await insi.withKey(token).values.get('timers'))`)
+  await server.stop()
+  expect(printed).toEqual({ stdout: '4\n', stderr: '' })
 })
 
 test('an uncaught error shows readable code', async () => {
