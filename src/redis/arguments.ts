@@ -1,6 +1,7 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { isUtf8 } from 'node:buffer'
 import { parseInt64 } from '../base/int64.ts'
+import type { Space } from '../state/commands.ts'
 import type { Update } from '../state/update-codec.ts'
 import { insiError } from '../contract/errors.ts'
 import { checkedKey, checkedTopic } from '../services/names.ts'
@@ -41,6 +42,15 @@ export function int64Of(bytes: Buffer | undefined, message = NOT_AN_INTEGER): bi
 
 /** Numbers too large to be exact are only compared with limits. */
 export const integerOf = (bytes: Buffer | undefined, message?: string): number => Number(int64Of(bytes, message))
+
+/** By their numbers. */
+export const DATABASES: readonly Space[] = ['value', 'cache']
+
+export function databaseOf(index: Buffer | undefined): Space {
+  const space = DATABASES[integerOf(index)]
+  if (space === undefined) throw new RedisError('ERR DB index is out of range: 0 has the values, and 1 the cache')
+  return space
+}
 
 /** Options that name a time, as SET and GETEX have them. */
 const TIME_OPTIONS = {

@@ -14,13 +14,13 @@ import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
 import { hasLostAccess } from '../services/stream-access.ts'
 import type { Compare, Space } from '../state/commands.ts'
-import { word } from './arguments.ts'
+import { DATABASES, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
-import { NO_AUTH, RedisError, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
+import { NO_AUTH, NO_DATABASE, RedisError, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
 import type { PlanContext } from './plan.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
@@ -85,11 +85,13 @@ export class RedisConnection {
   readonly subscriptions: Subscriptions
   readonly address: string
   name = ''
-  space: Space = 'value'
   transaction: Transaction | null = null
   watched: Compare[] = []
   readonly #socket: Socket
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX)
+  #space: Space = 'value'
+  /** Some clients ignore that SELECT has failed, and would change the wrong database. */
+  #hasDatabase = true
   #token: string | null = null
   #caller: Caller | null = null
   /** Received after a command that had to run first. */
@@ -143,6 +145,22 @@ export class RedisConnection {
   /** The entity that has logged in. */
   get caller(): Caller | null {
     return this.#caller
+  }
+
+  /** The selected database. Throws if the last SELECT has failed. */
+  get space(): Space {
+    this.requireDatabase()
+    return this.#space
+  }
+
+  /** Throws if the last SELECT has failed, unless the command is PUBLISH. Channels belong to no database. */
+  requireDatabase(name = ''): void {
+    if (!this.#hasDatabase && name !== 'PUBLISH') throw new RedisError(NO_DATABASE)
+  }
+
+  select(space: Space): void {
+    this.#space = space
+    this.#hasDatabase = true
   }
 
   /** Answers what has been received, and then closes the connection. What arrives in the meantime is answered too. */
@@ -201,7 +219,7 @@ export class RedisConnection {
     this.subscriptions.end()
     this.transaction = null
     this.watched = []
-    this.space = 'value'
+    this.#space = 'value'
     this.name = ''
     this.out.version = 2
     this.#token = null
@@ -220,10 +238,10 @@ export class RedisConnection {
   get context(): PlanContext {
     const { config, services } = this.deps
     return {
-      space: this.space,
+      space: this.#space,
       nowMs: () => services.clock.nowMs(),
       valueBytesMax: config.limits.valueSizeBytesMax,
-      standardTtlMs: this.space === 'cache' ? config.cache.standardTtlMs : 0,
+      standardTtlMs: this.#space === 'cache' ? config.cache.standardTtlMs : 0,
       receiverCount: (topic) => services.events.hub.countFor(this.#caller?.entityId ?? 0, topic),
     }
   }
@@ -314,6 +332,9 @@ export class RedisConnection {
       if (this.transaction !== null && !TRANSACTION_COMMANDS.has(name)) this.#queue(this.transaction, name, request)
       else await this.#runSession(name, request)
     } catch (error) {
+      // A client that has asked for the current database is not mistaken about it.
+      if (name === 'SELECT' && DATABASES[Number(word(request?.[1]) || Number.NaN)] !== this.#space)
+        this.#hasDatabase = false
       this.out.error(errorReplyText(error))
       if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
     }
@@ -353,6 +374,7 @@ export class RedisConnection {
     if (command === undefined) throw new RedisError(unknownCommand(args))
     const route = command.route(context.space, args)
     try {
+      this.requireDatabase(name)
       requireArity(name, command.arity, args)
       return { name, route, plan: command.plan(args, context) }
     } catch (error) {
@@ -384,6 +406,7 @@ export class RedisConnection {
       if (transaction.sizeBytes > OPERATIONS_BYTES_MAX) {
         throw new RedisError(`ERR the transaction is too large. The limit is ${OPERATIONS_BYTES_MAX} bytes`)
       }
+      this.requireDatabase(name)
       requireArity(name, DATA_COMMANDS[name]?.arity ?? 0, args)
       // If another argument is wrong, only this command will fail.
       const prepared = this.#prepare(

@@ -6,7 +6,7 @@ import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '
 import type { Route } from '../contract/route.ts'
 import { mayReceive, requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
-import { integerOf, keyOf, word } from './arguments.ts'
+import { DATABASES, databaseOf, integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { RedisError, SYNTAX_ERROR, errorReplyText } from './errors.ts'
@@ -43,11 +43,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.out.status('RESET')
   }),
   SELECT: command(2, (connection, [, index]) => {
-    const database = integerOf(index)
-    if (database !== 0 && database !== 1) {
-      throw new RedisError('ERR DB index is out of range: 0 has the values, and 1 the cache')
-    }
-    connection.space = database === 0 ? 'value' : 'cache'
+    connection.select(databaseOf(index))
     connection.out.status('OK')
   }),
   CLIENT: command(-2, client),
@@ -102,7 +98,10 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     list(connection, 'iterate', async (lists) => connection.out.bytes(await randomKey(lists, connection.deps.random))),
   ),
   FLUSHDB: command(-1, (connection, args) => flushSpaces(connection, args, [connection.space])),
-  FLUSHALL: command(-1, (connection, args) => flushSpaces(connection, args, ['value', 'cache'])),
+  FLUSHALL: command(-1, (connection, args) => {
+    connection.requireDatabase()
+    return flushSpaces(connection, args, DATABASES)
+  }),
 
   SUBSCRIBE: command(-2, (connection, args) => subscribe(connection, 'subscribe', args)),
   PSUBSCRIBE: command(-2, (connection, args) => subscribe(connection, 'psubscribe', args)),

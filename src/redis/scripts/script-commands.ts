@@ -38,11 +38,11 @@ export const SCRIPT_COMMANDS: Readonly<Record<string, SessionCommand>> = {
 
 /** Runs the script together with all that have already arrived after it, because a commit takes longer than a script. */
 async function evaluate(connection: RedisConnection, first: readonly Buffer[]): Promise<void> {
-  const { deps, out, runner } = connection
+  const { deps, out, runner, space } = connection
   const caller = await connection.authenticated()
   const startedMs = deps.clock.monotonicMs()
   const requests = [first, ...connection.following((name) => Object.hasOwn(RUN_COMMANDS, name), SCRIPTS_AT_ONCE_MAX)]
-  const { cas: route } = routesOf(connection.space)
+  const { cas: route } = routesOf(space)
   const admit = (count: number): Promise<void> =>
     runner.admit(
       caller,
@@ -56,7 +56,7 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
     throw error
   }
   const scripts: (Script | Error)[] = []
-  for (const args of requests) scripts.push(await scriptOf(deps.questions, caller, connection.space, args))
+  for (const args of requests) scripts.push(await scriptOf(deps.questions, caller, space, args))
   const outcomes = await Promise.allSettled(
     scripts.map((one) => (one instanceof Error ? Promise.reject(one) : deps.scripts.run(caller, one))),
   )

@@ -1,9 +1,9 @@
 // The program of a script thread. It runs scripts one after the other, without the rest of the node: it gets all records that they need, and
 // returns all changes.
 import { parentPort } from 'node:worker_threads'
-import { integerOf, word } from '../arguments.ts'
+import { databaseOf, word } from '../arguments.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
-import { RedisError, errorReplyText } from '../errors.ts'
+import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
 import { authorize, isRead } from '../plan.ts'
 import type { Replies } from '../plan.ts'
 import type { EntityId, Space } from '../../state/commands.ts'
@@ -12,6 +12,7 @@ import { ScriptData } from './script-data.ts'
 import type { Script, ScriptAnswer, ScriptJob, ScriptOutcome, ScriptValue } from './script-messages.ts'
 
 const MS_PER_SECOND = 1_000
+const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 /** Replies of all scripts together. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024
 
@@ -44,7 +45,8 @@ class ScriptCommands {
   readonly #script: Script
   readonly #job: ScriptJob
   readonly #data: ScriptData
-  #space: Space
+  /** Null if the last SELECT has failed. */
+  #space: Space | null
 
   constructor(script: Script, job: ScriptJob, data: ScriptData) {
     this.#script = script
@@ -56,6 +58,8 @@ class ScriptCommands {
   run(args: readonly (Buffer | undefined)[]): ScriptValue {
     const reply = new ReplyValue()
     try {
+      // The script can ignore an error, and would then change the wrong database.
+      if (word(args[0]) === 'SELECT') this.#space = null
       const given = args.filter((one) => one !== undefined)
       if (args.length === 0) throw new RedisError('ERR Please specify at least one argument for this call')
       if (given.length < args.length) throw new RedisError('ERR Command arguments must be strings or integers')
@@ -69,10 +73,9 @@ class ScriptCommands {
   #answer(reply: ReplyValue, args: readonly Buffer[]): void {
     const name = word(args[0])
     const { nowMs, standardTtlMs, valueBytesMax } = this.#job
-    if (name === 'SELECT' && args.length === 2) {
-      const database = integerOf(args[1])
-      if (database !== 0 && database !== 1) throw new RedisError('ERR DB index is out of range')
-      this.#space = database === 0 ? 'value' : 'cache'
+    if (name === 'SELECT') {
+      if (args.length !== 2) throw new RedisError(WRONG_COUNT)
+      this.#space = databaseOf(args[1])
       reply.status('OK')
     } else if (name === 'PING' && args.length === 1) reply.status('PONG')
     else if (name === 'ECHO' && args.length === 2) reply.bytes(args[1])
@@ -84,18 +87,18 @@ class ScriptCommands {
       const command = Object.hasOwn(DATA_COMMANDS, name) ? DATA_COMMANDS[name] : undefined
       if (command === undefined) throw new RedisError(`ERR scripts cannot call the command '${name}'`)
       const { arity } = command
-      if (arity < 0 ? args.length < -arity : args.length !== arity) {
-        throw new RedisError('ERR Wrong number of args calling command from script')
-      }
+      if (arity < 0 ? args.length < -arity : args.length !== arity) throw new RedisError(WRONG_COUNT)
+      const space = this.#space ?? (name === 'PUBLISH' ? this.#script.space : null)
+      if (space === null) throw new RedisError(NO_DATABASE)
       const plan = command.plan(args, {
-        space: this.#space,
+        space,
         nowMs: () => nowMs,
         valueBytesMax,
-        standardTtlMs: standardTtlMs[this.#space],
+        standardTtlMs: standardTtlMs[space],
         // Only known after the script.
         receiverCount: () => 0,
       })
-      authorize(this.#script, command.route(this.#space, args), plan)
+      authorize(this.#script, command.route(space, args), plan)
       if (this.#script.isReadOnly && !plan.operations.every(isRead)) {
         throw new RedisError('ERR Write commands are not allowed from read-only scripts.')
       }

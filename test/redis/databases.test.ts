@@ -1,0 +1,80 @@
+// A database that does not exist is never database 0.
+import { Redis } from 'ioredis'
+import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
+import { NO_DATABASE } from '../../src/redis/errors.ts'
+import type { RedisClient } from '../support/redis-client.ts'
+import { RedisNode } from '../support/redis-node.ts'
+
+const REFUSED = new Error(NO_DATABASE)
+
+let node: RedisNode
+let token: string
+let client: RedisClient
+let witness: RedisClient
+beforeAll(async () => {
+  node = await RedisNode.start()
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  token = await node.http.createKey()
+  ;[client, witness] = [await node.connect(token), await node.connect(token)]
+  await witness.line('SET kept yes')
+})
+afterEach(async () => expect(await witness.sendAll([['GET', 'kept'], ['DBSIZE']])).toEqual(['yes', 1]))
+
+test('ioredis with the URL of another database deletes nothing', async () => {
+  const redis = new Redis(`redis://:${token}@127.0.0.1:${node.port}/99`).on('error', () => {})
+  try {
+    await expect(redis.flushdb()).rejects.toThrow(NO_DATABASE)
+  } finally {
+    redis.disconnect()
+  }
+})
+
+test('no command on keys runs until a SELECT succeeds', async () => {
+  const onKeys = [
+    ...Object.keys(DATA_COMMANDS).flatMap((name) => (name === 'PUBLISH' ? [] : `${name} kept 1`)),
+    ...['FLUSHDB', 'FLUSHALL', 'DBSIZE', 'RANDOMKEY', 'SCAN 0', 'KEYS *', 'WATCH kept'],
+    ...['EVAL', 'EVAL_RO', 'EVALSHA', 'EVALSHA_RO'].map((name) => `${name} redis.call('DEL','kept') 0`),
+  ]
+  const lines = ['SELECT 99', ...onKeys, 'PING', 'PUBLISH news 1', 'SELECT 0', 'GET kept']
+  expect(await client.sendAll(lines.map((line) => line.split(' ')))).toEqual([
+    expect.any(Error),
+    ...onKeys.map(() => REFUSED),
+    ...['PONG', 0, 'OK', 'yes'],
+  ])
+})
+
+test('a transaction is discarded', async () => {
+  const replies = await client.sendAll([['SELECT', 99], ['MULTI'], ['DEL', 'kept'], ['EXEC']])
+  expect(replies.slice(2)).toEqual([REFUSED, new Error('EXECABORT Transaction discarded because of previous errors.')])
+})
+
+test.each([
+  'SELECT -1',
+  'SELECT cache',
+  'SELECT',
+  'SELECT 1 1',
+  'MULTI, SELECT 1, DISCARD',
+  'SUBSCRIBE news, SELECT 1, UNSUBSCRIBE',
+  'RESET, SELECT 1, AUTH KEY',
+  'SELECT 99, RESET, AUTH KEY',
+])('it does not matter why SELECT has failed: %s', async (lines) => {
+  for (const line of lines.split(', ')) await client.line(line.replace('KEY', token))
+  expect(await client.line('FLUSHDB')).toEqual(REFUSED)
+})
+
+test('a client that selects its current database before it logs in can use it', async () => {
+  const early = await node.connect(null)
+  const replies = await early.sendAll([
+    ['SELECT', 0],
+    ['AUTH', token],
+    ['GET', 'kept'],
+  ])
+  expect(replies).toEqual([expect.any(Error), 'OK', 'yes'])
+})
+
+test.each(['99', '{}'])('a script that ignores the error of SELECT %s changes nothing', async (index) => {
+  const script = `redis.pcall('SELECT', ${index}) return redis.pcall('DEL', 'kept')`
+  expect(await client.send('EVAL', script, 0)).toEqual(REFUSED)
+})
