@@ -1,7 +1,7 @@
 // Evicts the oldest cache entries of an entity that has reached its memory limit.
 import { InsiError } from '../base/errors.ts'
 import { storeKeyOfEviction } from '../storage/keyspace.ts'
-import { ENTRY_BYTES } from '../storage/memory-store.ts'
+import { memoryOfEntry } from '../storage/memory-store.ts'
 import { accepted, rejected } from './commands.ts'
 import type { CommandOf, CommandResult, EntityId } from './commands.ts'
 import type { MarkerWindow } from './marker-window.ts'
@@ -53,9 +53,7 @@ export async function applyCacheTrim(
   { entityId, sizeBytes }: CommandOf<'cache.trim'>,
 ): Promise<CommandResult> {
   const oldest = new OldestEntries(tx, entityId, new Set())
-  const usedBytes = (): number => tx.tables.usage.bytesIn(entityId, 'cache') - tx.evictionCount * ENTRY_BYTES
-  const endBytes = usedBytes() - sizeBytes
-  while (usedBytes() > endBytes && tx.evictionCount < EVICTION_COUNT_MAX && !tx.writes.isEntryFull) {
+  while (oldest.freedBytes < sizeBytes && tx.evictionCount < EVICTION_COUNT_MAX && !tx.writes.isEntryFull) {
     if (!(await oldest.evict())) break
   }
   oldest.end()
@@ -74,6 +72,8 @@ class OldestEntries {
   readonly #window: MarkerWindow
   /** Keys of used entries in the eviction index. They are taken out of the window, so that each is only found once. */
   readonly #skipped: Buffer[] = []
+  /** The memory of the evicted entries. */
+  freedBytes = 0
 
   constructor(tx: Transaction, entityId: EntityId, used: UsedEntries) {
     this.#tx = tx
@@ -87,11 +87,12 @@ class OldestEntries {
     const storeKey = await this.#find()
     if (storeKey === undefined) return false
     const cell = cellAt(this.#tx, storeKey)
-    if (cell.stored === undefined) {
+    if (cell.raw === undefined || cell.stored === undefined) {
       throw new InsiError('STATE_CORRUPT', 'The eviction index refers to a record that does not exist.')
     }
     removeRecord(this.#tx, cell)
     this.#tx.evictionCount += 1
+    this.freedBytes += memoryOfEntry(storeKey, cell.raw, cell.stored.expiresAtMs)
     const { usage } = this.#tx.tables
     const row = usage.get(this.#entityId)
     usage.set(this.#tx, this.#entityId, { ...row, evictions: row.evictions + 1 })

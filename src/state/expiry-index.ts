@@ -60,6 +60,10 @@ export class ExpiryIndex {
     return [...this.#windows.keys()].sort((a, b) => a - b)
   }
 
+  get entityCount(): number {
+    return this.#windows.size
+  }
+
   /** Entities that may have expired records, as seen by readers. */
   dueEntities(timeMs: number): EntityId[] {
     const due: EntityId[] = []

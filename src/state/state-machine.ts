@@ -33,6 +33,7 @@ import { OUTDATED_STATE_HASH, STATE_HASH_INTERVAL } from './state-hash.ts'
 import { SalvagedState } from './salvage/salvaged-state.ts'
 import { StateReader } from './state-reader.ts'
 import { StreamedSnapshot } from './streamed-snapshot.ts'
+import { CACHE_RESULTS_BYTES_MAX } from './tables.ts'
 import type { MutableTransaction } from './transaction.ts'
 import { tryTxn } from './txn.ts'
 import type { TriedTxn } from './txn.ts'
@@ -209,6 +210,13 @@ export class StateMachine {
     const [failure] = failures
     if (failure !== undefined) throw failure
     return isFilled
+  }
+
+  /** Only for a state in memory. Divides `sizeBytes` between the entities that have remembered results. Null: there is enough for all. */
+  shareResults(sizeBytes: number | null): void {
+    const { resultExpiry, resultMemory } = this.#state.tables
+    const shareBytes = sizeBytes === null ? Number.POSITIVE_INFINITY : sizeBytes / resultExpiry.entityCount
+    resultMemory.entityBytesMax = Math.min(CACHE_RESULTS_BYTES_MAX, shareBytes)
   }
 
   /** Reads everything that is kept in memory from the store again. */

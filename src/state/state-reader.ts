@@ -6,7 +6,6 @@ import { eachAuditRecord, oldestAuditMs } from './audit.ts'
 import type { AuditRecord } from './audit-table.ts'
 import { blobPayload } from './blob-codec.ts'
 import type { BlobRecord } from './blob-codec.ts'
-import { ROOT_ENTITY_ID } from './commands.ts'
 import { onceKeyOf } from './command-codec.ts'
 import type { EntityId, Space } from './commands.ts'
 import type { SubscribersRow } from './entity-rows.ts'
@@ -78,13 +77,6 @@ export class StateReader {
   get departedEntities(): EntityId[] {
     const { entities, usage } = this.#current().tables
     return usage.entityIds().filter((entityId) => entities.entity(entityId)?.status === 'deleting')
-  }
-
-  /** The entity whose cache entries take up the most memory. */
-  get largestCache(): EntityId {
-    const { usage } = this.#current().tables
-    const bytesOf = (entityId: EntityId): number => usage.committed(entityId).memoryBytes
-    return usage.entityIds().reduce((largest, one) => (bytesOf(one) > bytesOf(largest) ? one : largest), ROOT_ENTITY_ID)
   }
 
   /** The reader for the cache. */

@@ -1,7 +1,7 @@
 // Reads the cache entries in the replicated state while the cache moves into memory or back, and the record of complete copies in memory.
 import { isExpired } from '../base/expiry.ts'
 import { CACHE_PREFIX, DATA_KEY_OFFSET, dataKey, dataRange, prefixRange } from '../storage/keyspace.ts'
-import { ENTRY_BYTES } from '../storage/memory-store.ts'
+import { ENTRY_BYTES, memoryOfEntry } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { StoreEntry } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
@@ -46,7 +46,7 @@ export class StoredCacheReader {
     return record && decodeRecord(key, record)
   }
 
-  /** How much memory the cache entries here would take up. */
+  /** How much memory the cache entries here would take up at least. */
   get sizeBytes(): number {
     const { cacheCount, usage } = this.#current().tables
     const entriesBytes = usage.entityIds().reduce((sum, one) => sum + usage.committed(one).memoryBytes, 0)
@@ -82,7 +82,7 @@ export class StoredCacheReader {
     let sizeBytes = 0
     for await (const { key, record, value } of this.#unmoved()) {
       revisions.push(record.revision)
-      sizeBytes += ENTRY_BYTES + key.length + value.length
+      sizeBytes += memoryOfEntry(key, value, record.expiresAtMs)
     }
     const isWhole = sizeBytes <= sizeBytesMax
     const keptCount = isWhole ? revisions.length : Math.floor((revisions.length * sizeBytesMax) / sizeBytes)

@@ -27,7 +27,7 @@ import { UsageTable } from './usage.ts'
 import type { MemoryParts, UseOrder } from './use-order.ts'
 
 /** How much an entity's remembered results can take up if they are in memory, as for writes to the cache. */
-const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
+export const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
 
 const DATA_EXPIRY: ExpiryKeys = {
   prefix: EXPIRY_PREFIX,

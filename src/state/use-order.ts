@@ -11,6 +11,8 @@ const READ_COUNT_MAX = 10_000
 const GROUP_COUNT = 1_024
 /** This many entries take about a millisecond. */
 const PAUSE_COUNT = 1_000
+/** A search continues where the last one ended, unless this share of the entries has changed since then. */
+const CHANGED_SHARE_MAX = 1 / 16
 
 /** Replaces records that a state in memory does not store. */
 export interface MemoryParts {
@@ -25,6 +27,8 @@ interface Keys {
   readonly rest: Set<string>
   /** How far `rest` has been searched. */
   position: SetIterator<string> | null
+  /** Changes since the last search. */
+  changeCount: number
 }
 
 export class UseOrder {
@@ -72,10 +76,9 @@ export class UseOrder {
 
   /** Call this when an entry is written. */
   note(entityId: EntityId, storeKey: string): void {
-    const { first, rest } = this.#keysOf(entityId)
-    first.delete(storeKey)
-    rest.delete(storeKey)
-    rest.add(storeKey)
+    const keys = this.#keysOf(entityId)
+    takeOut(keys, storeKey)
+    keys.rest.add(storeKey)
   }
 
   /** Undoes remove(), roughly. */
@@ -86,8 +89,7 @@ export class UseOrder {
   remove(entityId: EntityId, storeKey: string): void {
     const keys = this.#keys.get(entityId)
     if (keys === undefined) return
-    keys.first.delete(storeKey)
-    keys.rest.delete(storeKey)
+    takeOut(keys, storeKey)
     if (keys.first.size + keys.rest.size === 0) this.#keys.delete(entityId)
   }
 
@@ -99,6 +101,7 @@ export class UseOrder {
     const keys = this.#keys.get(entityId)
     if (keys === undefined) return undefined
     for (const key of keys.first) if (!kept.has(key)) return key
+    keys.changeCount = 0
     for (const isNew of [false, true]) {
       if (isNew || keys.position === null) keys.position = keys.rest.values()
       for (const key of keys.position) if (!kept.has(key)) return key
@@ -107,8 +110,16 @@ export class UseOrder {
   }
 
   #keysOf(entityId: EntityId): Keys {
-    const keys = this.#keys.get(entityId) ?? { first: new Set(), rest: new Set(), position: null }
+    const keys = this.#keys.get(entityId) ?? { first: new Set(), rest: new Set(), position: null, changeCount: 0 }
     this.#keys.set(entityId, keys)
     return keys
   }
+}
+
+function takeOut(keys: Keys, storeKey: string): void {
+  keys.first.delete(storeKey)
+  keys.rest.delete(storeKey)
+  keys.changeCount += 1
+  // A set that changes moves to a new table from time to time. An iterator keeps all earlier tables in memory until it is used again.
+  if (keys.changeCount > keys.rest.size * CHANGED_SHARE_MAX) keys.position = null
 }

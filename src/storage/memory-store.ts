@@ -2,7 +2,7 @@
 import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
-import { CACHE_PREFIX, STORE_PREFIX } from './keyspace.ts'
+import { CACHE_PREFIX, EXPIRY_PREFIX, RESULT_PREFIX, STORE_PREFIX, entityIdOfKey, expiryKey } from './keyspace.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -22,8 +22,10 @@ const NO_BYTES = Buffer.alloc(0)
 const STRING_BYTES_MAX = 4096
 /** Larger nodes make writes a little slower, and everything else faster. */
 const NODE_SIZE = 128
-/** What an entry needs besides its key and value, with everything that refers to it. */
-export const ENTRY_BYTES = 300
+/** What a cache entry needs besides its key and value, with its place in the order of use. */
+export const ENTRY_BYTES = 220
+/** The same for other records. */
+const RECORD_BYTES = 80
 /** Reading this many entries takes about a tenth of a millisecond. */
 const PAUSE_COUNT = 100
 /** The same for entries that are only counted. */
@@ -33,8 +35,11 @@ class MemoryStore implements OrderedStore {
   readonly #tree: Tree = new SortedMap(undefined, compare, NODE_SIZE)
   #isClosed = false
   readonly hasLongReads = false
-  /** An estimate of the memory that cache entries need. */
+  /** The memory for cache entries, their expirations and remembered results. */
   sizeBytes = 0
+  resultsBytes = 0
+  /** The memory for the cache entries of each entity, with their expirations. */
+  readonly entityBytes = new Map<number, number>()
   /** What the last batch has written. */
   lastOps: readonly WriteOp[] = []
 
@@ -58,13 +63,23 @@ class MemoryStore implements OrderedStore {
     for (const op of ops) {
       const key = textOf(op.key)
       const before = this.#tree.get(key)
-      const isCounted = op.key[0] === CACHE_PREFIX
-      if (isCounted && before !== undefined) this.sizeBytes -= ENTRY_BYTES + key.length + before.length
-      if (op.type === 'put') {
-        if (isCounted) this.sizeBytes += ENTRY_BYTES + key.length + op.value.length
-        this.#tree.set(key, storedOf(op.value))
-      } else if (before !== undefined) this.#tree.delete(key)
+      const deltaBytes = memoryOf(op.key, op.type === 'put' ? op.value : undefined) - memoryOf(op.key, before)
+      if (deltaBytes !== 0) this.#count(op.key, deltaBytes)
+      if (op.type === 'put') this.#tree.set(key, storedOf(op.value))
+      else if (before !== undefined) this.#tree.delete(key)
     }
+  }
+
+  #count(key: Uint8Array, deltaBytes: number): void {
+    this.sizeBytes += deltaBytes
+    if (key[0] === RESULT_PREFIX) {
+      this.resultsBytes += deltaBytes
+      return
+    }
+    const entityId = entityIdOfKey(bufferOf(key))
+    const sizeBytes = (this.entityBytes.get(entityId) ?? 0) + deltaBytes
+    if (sizeBytes > 0) this.entityBytes.set(entityId, sizeBytes)
+    else this.entityBytes.delete(entityId)
   }
 
   /** Cheap, because the tree only copies the nodes that change afterward. */
@@ -168,6 +183,19 @@ class TreeIterator implements StoreIterator {
   }
 }
 
+/** The memory that a record needs. 0 for those that clients cannot multiply, because there is one for each entity. */
+function memoryOf(key: Uint8Array, value: { readonly length: number } | undefined): number {
+  if (value === undefined) return 0
+  // The order of use has a second copy of the key.
+  if (key[0] === CACHE_PREFIX) return ENTRY_BYTES + 2 * key.length + value.length
+  return key[0] === EXPIRY_PREFIX || key[0] === RESULT_PREFIX ? RECORD_BYTES + key.length + value.length : 0
+}
+
+/** The memory that a cache entry needs, with its expiration if it has one. */
+export function memoryOfEntry(key: Uint8Array, value: Uint8Array, expiresAtMs: number): number {
+  return memoryOf(key, value) + (expiresAtMs === 0 ? 0 : memoryOf(expiryKey(expiresAtMs, key), NO_BYTES))
+}
+
 function compare(one: string, other: string): number {
   return one < other ? -1 : one > other ? 1 : 0
 }
@@ -210,6 +238,24 @@ export class ReplaceableMemoryStore implements ReplaceableStore {
 
   get sizeBytes(): number {
     return this.#current.sizeBytes
+  }
+
+  get resultsBytes(): number {
+    return this.#current.resultsBytes
+  }
+
+  /** The memory for the replacement that is being written. */
+  get replacementBytes(): number {
+    return this.#replacement?.sizeBytes ?? 0
+  }
+
+  /** The entity whose cache entries need the most memory. Undefined if there are none. */
+  get largestEntityId(): number | undefined {
+    let [largest, largestBytes]: [number | undefined, number] = [undefined, 0]
+    for (const [entityId, sizeBytes] of this.#current.entityBytes) {
+      if (sizeBytes > largestBytes) [largest, largestBytes] = [entityId, sizeBytes]
+    }
+    return largest
   }
 
   async beginReplacement(): Promise<OrderedStore> {

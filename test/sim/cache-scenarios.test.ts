@@ -142,6 +142,31 @@ test('a copy that arrives late does not replace what the leader has', async () =
   expect([await read(a, 'x'), await read(c, 'x')]).toEqual(['new', 'new'])
 })
 
+test('a member drops its outdated copy if there is no room for the new one beside it', async () => {
+  const [mib, count] = [1024 * 1024, 19]
+  world.sizeBytesMax = 10 * mib
+  const fill = async (letter: string): Promise<void> => {
+    for (let at = 0; at < count; at += 1) await submit(a, set(`key${at}`, letter.repeat(mib / 2)))
+  }
+  await startAll()
+  world.elect(a)
+  await fill('a')
+  await pass(1_000)
+  await world.run(world.end(c))
+  await fill('b')
+  await world.run(world.start(c))
+  let mostBytes = 0
+  world.delayOf = () => {
+    const { replacementBytes = 0, sizeBytes = 0 } = c.process?.stores ?? {}
+    mostBytes = Math.max(mostBytes, sizeBytes + replacementBytes)
+    return 0
+  }
+  await pass(5_000)
+  expect((await read(c, 'key0'))?.[0]).toBe('b')
+  // A part of the new copy arrives before the old one is dropped.
+  expect(mostBytes).toBeLessThan(world.sizeBytesMax + 2 * mib)
+})
+
 test('a slow member does not delay writes again and again', async () => {
   await startAll()
   world.elect(a)

@@ -25,6 +25,7 @@ interface Process {
   readonly group: CacheGroup
   readonly machine: StateMachine
   readonly responders: Map<string, Responder>
+  readonly stores: ReplaceableMemoryStore
 }
 
 /** How many messages are lost, and how many are slow. */
@@ -57,6 +58,8 @@ export class CacheWorld {
   /** Pairs of addresses that cannot reach each other. */
   readonly #cut = new Set<string>()
   readonly values = StateMachine.open(new ReplaceableMemoryStore())
+  /** For the cache of nodes that start from now on. */
+  sizeBytesMax = Number.POSITIVE_INFINITY
   /** How much longer a message takes. */
   delayOf: (to: CacheNode, request: ServiceRequest) => number = () => 0
   /** How much longer a command takes that changes the replicated state. */
@@ -176,7 +179,7 @@ export class CacheWorld {
       evicts: true,
       gate,
       place: { isInMemory: false },
-      sizeBytesMax: Number.POSITIVE_INFINITY,
+      sizeBytesMax: this.sizeBytesMax,
       reader,
       replicator,
       stores,
@@ -184,7 +187,7 @@ export class CacheWorld {
     })
     const onApplied = (changes: readonly Change[]): void => changes.forEach((change) => this.onHeard(node, change))
     group.setListener({ onApplied, onMoved: () => {} })
-    node.process = { gate, group, machine, responders }
+    node.process = { gate, group, machine, responders, stores }
     await group.load(this.#fileOf(node))
     if (node.process?.group === group) group.start()
   }

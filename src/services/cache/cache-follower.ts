@@ -15,6 +15,8 @@ const REACH_MS_MAX = 5_000
 const RECENT_BYTES_MAX = 4 * 1024 * 1024
 
 interface FollowerHooks {
+  /** Whether this copy has to make room for the one that is arriving. */
+  readonly isInTheWay: () => boolean
   /** Called when all complete copies have everything up to the index, and this one can show it. */
   readonly onCommon: (index: number) => void
   readonly onMoved: (hasCopy: boolean) => void
@@ -28,6 +30,7 @@ export class CacheFollower {
   readonly #termOf: () => number
   readonly #onCommon: FollowerHooks['onCommon']
   readonly #onMoved: (hasCopy: boolean) => void
+  readonly #isInTheWay: () => boolean
   readonly #random: Random
   /** Identifies this copy. */
   runId: number
@@ -57,8 +60,9 @@ export class CacheFollower {
   constructor(
     machine: StateMachine,
     { clock, random }: Parts<'clock' | 'random'>,
-    { onCommon, onMoved, schedule, termOf }: FollowerHooks,
+    { isInTheWay, onCommon, onMoved, schedule, termOf }: FollowerHooks,
   ) {
+    this.#isInTheWay = isInTheWay
     this.#onCommon = onCommon
     this.#schedule = schedule
     this.#onMoved = onMoved
@@ -132,11 +136,13 @@ export class CacheFollower {
 
   /** Forgets the copy, as after a restart. */
   drop(): Promise<void> {
-    return this.exclusively(async () => {
-      if (!this.hasCopy) return
-      this.disown()
-      await this.#machine.restart({ index: 0, term: 0, timeMs: 0 })
-    })
+    return this.exclusively(() => this.#drop())
+  }
+
+  async #drop(): Promise<void> {
+    if (!this.hasCopy) return
+    this.disown()
+    await this.#machine.restart({ index: 0, term: 0, timeMs: 0 })
   }
 
   #forget(): void {
@@ -279,6 +285,13 @@ export class CacheFollower {
     }
     const copy = this.#copy
     if (copy === null || part !== copy.nextPart) return false
+    if (this.hasCopy && this.#isInTheWay()) {
+      // The leader begins again, and then learns that this is another copy.
+      await copy.incoming.abort()
+      this.#copy = null
+      await this.#drop()
+      return false
+    }
     copy.nextPart += 1
     this.#receivedMs = this.#clock.monotonicMs()
     try {

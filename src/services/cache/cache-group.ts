@@ -58,7 +58,11 @@ export class CacheGroup {
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
     const { machine, replicator } = deps
-    const follower = new CacheFollower(machine, deps, {
+    const follower: CacheFollower = new CacheFollower(machine, deps, {
+      // A copy that is recorded as complete stays, because a new leader may need it.
+      isInTheWay: () =>
+        deps.stores.sizeBytes + deps.stores.replacementBytes > deps.sizeBytesMax &&
+        !follower.isOneOf(deps.reader.storedCache.completeCopies ?? []),
       onCommon: (index) => this.#tell(index),
       onMoved: (isInMemory) => {
         deps.place.isInMemory = isInMemory

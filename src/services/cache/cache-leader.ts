@@ -47,6 +47,8 @@ const ANSWER_MS_MAX = 5_000
 const POLL_MS = 250
 /** What other members may still need, as a share of the memory for the cache. */
 const RETAINED_SHARE_MAX = 0.25
+/** The same for the remembered results of all entities. */
+const RESULTS_SHARE_MAX = 0.25
 
 export interface CacheLeaderDeps
   extends Omit<CacheState, 'useOrder' | 'place'>, Parts<'log'>, Omit<CopiesDeps, 'retainedBytesMax'> {
@@ -113,13 +115,14 @@ export class CacheLeader {
     return !this.#deps.evicts && this.#overshootBytes > 0
   }
 
-  /** Makes the entity with the most data give some up if the cache is too large. `trimmed`: the result of the previous attempt. */
+  /** Makes the entity that uses the most memory give some up if the cache is too large. `trimmed`: the result of the previous attempt. */
   #makeRoom(trimmed: CommandResult | undefined): void {
-    const { clock, evicts, machine, sizeBytesMax } = this.#deps
+    const { clock, evicts, sizeBytesMax, stores } = this.#deps
     const isOver = this.#overshootBytes > 0 && evicts
-    if (!isOver || (trimmed?.ok === true && trimmed.removedCount === 0)) return
+    const entityId = isOver ? stores.largestEntityId : undefined
+    if (entityId === undefined || (trimmed?.ok === true && trimmed.removedCount === 0)) return
     const sizeBytes = this.#overshootBytes + Math.ceil(sizeBytesMax * ROOM_SHARE)
-    const target = { timeMs: clock.nowMs(), entityId: machine.reader.largestCache, sizeBytes }
+    const target = { timeMs: clock.nowMs(), entityId, sizeBytes }
     const command = encodeCommand({ type: 'cache.trim', ...target })
     const ignore = (): void => {}
     const sinceMs = clock.monotonicMs()
@@ -223,8 +226,10 @@ export class CacheLeader {
   }
 
   async #applyNext(): Promise<void> {
-    const { clock, machine, stores, term } = this.#deps
+    const { clock, machine, sizeBytesMax, stores, term } = this.#deps
     const timeMs = clock.nowMs()
+    const resultsBytesMax = sizeBytesMax * RESULTS_SHARE_MAX
+    machine.shareResults(stores.resultsBytes > resultsBytesMax ? resultsBytesMax : null)
     const taken = this.#take()
     const first = machine.appliedIndex + 1
     const entries = taken.map(({ command }, at) => {
@@ -270,6 +275,8 @@ export class CacheLeader {
       sizeBytes += one.command.length
       if (taken.length > 0 && (taken.length >= ENTRIES_PER_BATCH_MAX || sizeBytes > BATCH_BYTES_MAX)) break
       taken.push(one)
+      // Writes could add more than one trim can remove.
+      if (one.isTrim === true && this.#overshootBytes > this.#deps.sizeBytesMax * ROOM_SHARE) break
     }
     this.#queue.splice(0, taken.length)
     return taken
