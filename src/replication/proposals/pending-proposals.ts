@@ -205,6 +205,8 @@ export class PendingProposals {
   /** Fails proposals that have been waiting for too long. */
   expire(nowMs: number): void {
     const { leaderWaitMs, proposalTimeoutMs } = this.#limits
+    // Without a leader, nothing else takes failed proposals out of the queue.
+    while ((this.#returned[0] ?? this.#queue[this.#queueHead])?.state === 'settled') this.#dropFirst()
     for (const proposal of this.#pending) {
       const ageMs = nowMs - proposal.submittedMs
       if (ageMs < leaderWaitMs) return

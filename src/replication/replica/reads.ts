@@ -133,6 +133,8 @@ export class ReadBarriers {
     }
     this.#dropSettled()
     this.#gathering = this.#gathering.filter((waiter) => !waiter.isSettled)
+    // The first group stays, because it shows when this node has caught up.
+    this.#applying = this.#applying.filter(({ waiters }, at) => at === 0 || waiters.some((waiter) => !waiter.isSettled))
     this.#late = this.#late.filter(({ startedMs }) => nowMs - startedMs < readTimeoutMs)
     const round = this.#asked
     // The message of a round without a response may have been lost.

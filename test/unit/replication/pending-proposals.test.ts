@@ -207,3 +207,10 @@ describe('the queue', () => {
     expect(desk.proposals.hasRoom(1, 10)).toBe(true)
   })
 })
+
+test('proposals that have failed without a leader do not stay in the queue', () => {
+  const desk = new Desk()
+  desk.submit()
+  for (const nowMs of [LIMITS.leaderWaitMs, LIMITS.leaderWaitMs + 1]) desk.proposals.expire(nowMs)
+  expect(desk.proposals.hasQueued).toBe(false)
+})

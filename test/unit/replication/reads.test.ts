@@ -1,4 +1,6 @@
 // Read barriers: shared rounds, waiting for entries to be applied, and missing confirmations.
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { ReadBarriers } from '../../../src/replication/replica/reads.ts'
 
 const READ_TIMEOUT_MS = 1_000
@@ -156,4 +158,22 @@ describe('a read barrier', () => {
     expect(barrier.end).toBe('NODE_STOPPING')
     expect(reads.isRoundDue(0)).toBe(false)
   })
+})
+
+test('barriers that have failed do not stay in memory while the node cannot apply anything', async () => {
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc') as () => void
+  const { reads } = createReads()
+  const barriers = Array.from({ length: 10 }, (_, round) => {
+    const nowMs = round * READ_TIMEOUT_MS
+    const barrier = reads.barrier(nowMs)
+    barrier.catch(() => {})
+    reads.onReadState({ requestId: reads.startRound(nowMs), readIndex: 1 + round }, nowMs, nowMs)
+    reads.expire(nowMs + READ_TIMEOUT_MS, true)
+    return new WeakRef(barrier)
+  })
+  await settled()
+  collectGarbage()
+  expect(barriers.filter((barrier) => barrier.deref() !== undefined).length).toBeLessThan(5)
+  expect(reads.waiterCount).toBe(0)
 })
