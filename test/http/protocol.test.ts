@@ -4,6 +4,8 @@ import { insiError } from '../../src/contract/errors.ts'
 import type { LogFields } from '../../src/base/log.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
+import type { HttpNodeOptions } from '../support/http-node.ts'
+import { VirtualClock } from '../support/virtual-clock.ts'
 import { eventually } from '../support/eventually.ts'
 import { sendRaw } from '../support/raw-http.ts'
 import { PIPELINED_REQUESTS_MAX } from '../../src/http/connection-guard.ts'
@@ -234,8 +236,8 @@ describe('a listener', () => {
     const VALUE_BYTES = 1024 * 1024
     const COUNT = 40
     const request = `GET /db/api/v1/get?key=a HTTP/1.1\r\nHost: x\r\nAuthorization: ${ROOT_KEY}\r\n\r\n`
-    const start = async (): Promise<void> => {
-      node = await HttpNode.start({ config: 'limits: { answerTimeout: 500ms }' })
+    const start = async (options: HttpNodeOptions = {}): Promise<void> => {
+      node = await HttpNode.start({ config: 'limits: { answerTimeout: 500ms }', ...options })
       expect((await post('set', { key: 'a', value: 'x'.repeat(VALUE_BYTES) })).status).toBe(200)
     }
 
@@ -255,18 +257,20 @@ describe('a listener', () => {
     })
 
     test('tolerates a slow client as long as it keeps reading', async () => {
-      await start()
+      const clock = new VirtualClock()
+      await start({ clock })
       const socket = net.connect(node.port('public'), '127.0.0.1')
       let readBytes = 0
-      const startedMs = performance.now()
+      const startedMs = clock.monotonicMs()
       socket.on('data', (chunk: Buffer) => {
         readBytes += chunk.length
         socket.pause()
-        setTimeout(() => socket.resume(), 2)
+        clock.advance(2)
+        setImmediate(() => socket.resume())
       })
       socket.write(request.repeat(COUNT))
       await eventually('all is read', () => (readBytes > COUNT * VALUE_BYTES ? true : undefined), { timeoutMs: 30_000 })
-      expect(performance.now() - startedMs).toBeGreaterThan(1_000)
+      expect(clock.monotonicMs() - startedMs).toBeGreaterThan(1_000)
       socket.destroy()
     })
   })
