@@ -1,8 +1,11 @@
 // Limits the number of connections that a node's listeners accept. Each connection uses a file descriptor, and a node that cannot open its
-// next log file has to stop. Clients therefore only get the descriptors that the node does not need itself.
+// next log file has to stop. Clients therefore only get the descriptors that the node does not need itself. Each
+// connection also uses some heap.
 import { readFile } from 'node:fs/promises'
 import type { Log } from './base/log.ts'
 import type { Config } from './config/config.ts'
+import { heapBytesMax } from './config/heap-size.ts'
+import { HEAP_BYTES_PER_CONNECTION } from './services/client-memory.ts'
 
 /** Reserved for the log, the database, a snapshot being received, connections to other nodes, and the runtime. */
 const RESERVED_DESCRIPTORS = 128
@@ -25,10 +28,14 @@ export async function connectionsPerListener(hasRedis: boolean): Promise<number>
   )
 }
 
-/** Returns `config` with at most `connectionsMax` connections per listener. */
+/** Returns `config` with at most `connectionsMax` connections per listener, and fewer if the heap is small. */
 export function limitConnections(config: Config, connectionsMax: number): Config {
   const { limits } = config
-  return { ...config, limits: { ...limits, connectionsMax: Math.min(limits.connectionsMax, connectionsMax) } }
+  const heapCountMax = Math.floor(heapBytesMax() / HEAP_BYTES_PER_CONNECTION)
+  return {
+    ...config,
+    limits: { ...limits, connectionsMax: Math.min(limits.connectionsMax, connectionsMax, heapCountMax) },
+  }
 }
 
 /** Reports a limit that an application can reach. A higher one would only distract from what else a node prints when it starts. */

@@ -38,6 +38,7 @@ export function metricsSources(parts: NodeParts): MetricsSources {
       ...replicaReadings(parts),
       ...peerReadings(parts),
       ...storeReadings(parts),
+      ...memoryReadings(parts),
       ...(await tenantReadings(parts)),
       ...(await diskReadings(parts)),
     }),
@@ -133,6 +134,14 @@ function peerReadings({ http, redis, transport }: NodeParts): Readings {
       redis: redis?.connectionCount ?? 0,
       raft: counters.connectionsOpen,
     }),
+  }
+}
+
+function memoryReadings({ services }: NodeParts): Readings {
+  const budgets = Object.entries(services.memory)
+  return {
+    insi_client_memory_bytes: budgets.map(([kind, { totalBytes }]) => [{ kind }, totalBytes]),
+    insi_client_memory_limit_bytes: budgets.map(([kind, { totalBytesMax }]) => [{ kind }, totalBytesMax]),
   }
 }
 

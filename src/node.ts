@@ -8,7 +8,6 @@
 // On shutdown, the node becomes unready, drains its listeners, hands over the leadership, flushes log and state, and finally releases the
 // lock.
 import path from 'node:path'
-import { getHeapStatistics } from 'node:v8'
 import { formatAddress, isLoopbackHost } from './base/address.ts'
 import type { Address } from './base/address.ts'
 import { must } from './base/assert.ts'
@@ -18,6 +17,7 @@ import type { Log, LogLevelControl } from './base/log.ts'
 import { systemRandom } from './base/random.ts'
 import type { TlsMaterial } from './base/tls-material.ts'
 import type { Config, NodeConfig } from './config/config.ts'
+import { heapBytesMax } from './config/heap-size.ts'
 import { connectionsPerListener, limitConnections, reportLimit } from './connection-limit.ts'
 import { CertificateWatch } from './http/certificate-watch.ts'
 import { certificateEndMs, loadCertificate } from './http/certificate.ts'
@@ -32,6 +32,7 @@ import { FIXED_OPTIONS } from './replication/replica-options.ts'
 import type { ReplicaOptions } from './replication/replica-options.ts'
 import { Replica } from './replication/replica/replica.ts'
 import { TlsPeerTransport } from './replication/transport/peer-transport.ts'
+import { HEAP_SHARES } from './services/client-memory.ts'
 import { ClusterHistory } from './services/cluster-history.ts'
 import type { HealthService } from './services/health.ts'
 import { createServices } from './services/services.ts'
@@ -156,9 +157,11 @@ async function start(context: StartContext): Promise<RunningNode> {
   parts.add('cache', async () => services.cacheGroup.stop())
 
   const blobFiles = await BlobFiles.open(directory, (sizeBytes) => reserve.noteWritten(sizeBytes))
+  const heapBytes = heapBytesMax()
   const services = createServices({
     config,
-    cacheState: await openCacheState(state.reader, cacheBytesMax()),
+    cacheState: await openCacheState(state.reader, Math.floor(heapBytes * HEAP_SHARES.cache)),
+    heapBytes,
     clock: systemClock,
     random: systemRandom,
     log,
@@ -424,9 +427,4 @@ function liveMembersOf(replica: Replica): ReadonlySet<string> | null {
   if (raft === undefined || raft.role !== 'leader') return null
   const live = [...raft.peers].filter(([, peer]) => peer.active).map(([memberId]) => memberId)
   return new Set([replica.status().memberId, ...live])
-}
-
-/** A complete copy from another member is received while the old one is still in use, so most of the memory must remain free. */
-function cacheBytesMax(): number {
-  return Math.floor(getHeapStatistics().heap_size_limit / 4)
 }

@@ -114,9 +114,14 @@ const RUNTIME: readonly Panel[] = [
   graph(
     8,
     'Memory',
-    { description: 'Resident memory, and the used JavaScript heap.', unit: 'bytes', min: 0 },
+    {
+      description: 'Resident memory, the used JavaScript heap, and what clients make the node hold.',
+      unit: 'bytes',
+      min: 0,
+    },
     [nodes('process_resident_memory_bytes'), 'resident {{pod}}'],
     [nodes('nodejs_heap_size_used_bytes'), 'heap {{pod}}'],
+    [`sum by (pod) (${nodes('insi_client_memory_bytes')})`, 'clients {{pod}}'],
   ),
 ]
 

@@ -9,20 +9,21 @@ const OPEN_OBJECT = 0x7b
 const CLOSE_ARRAY = 0x5d
 const CLOSE_OBJECT = 0x7d
 
-/** Whether `json` has more than `countMax` values. Stops as soon as the answer is known. The result is arbitrary for invalid JSON. */
-export function hasMoreValues(json: Buffer, countMax: number): boolean {
-  // Every value except the first needs at least a comma or a bracket.
-  if (json.length <= countMax) return false
+/** The number of values in `json`. Stops as soon as there are more than `countMax`. The result is arbitrary for invalid JSON. */
+export function countValues(json: Buffer, countMax: number): number {
   let count = 1
-  for (let at = 0; at < json.length; at += 1) {
+  for (let at = 0; at < json.length && count <= countMax; at += 1) {
     const byte = json[at]
     if (byte === QUOTE) at = stringEnd(json, at)
-    else if (byte === COMMA || byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
-      count += 1
-      if (count > countMax) return true
-    }
+    else if (byte === COMMA || byte === OPEN_ARRAY || byte === OPEN_OBJECT) count += 1
   }
-  return false
+  return count
+}
+
+/** Whether `json` has more than `countMax` values. */
+export function hasMoreValues(json: Buffer, countMax: number): boolean {
+  // Every value except the first needs at least a comma or a bracket.
+  return json.length > countMax && countValues(json, countMax) > countMax
 }
 
 /** Whether the arrays and objects in `json`, which must be valid, are nested in more than `levelsMax` levels. */

@@ -25,20 +25,20 @@ const BODY_OVERHEAD_BYTES = 8 * 1024
 /** Limit for the request line and headers together. A percent-encoded key of maximum length takes 96 KiB. */
 export const HEADER_BYTES_MAX = 128 * 1024
 
-/** Limits for request bodies that a node holds in memory before it processes them: in total, and per key. */
+/** Limits for request bodies that a node holds in memory before it processes them: in total, and per entity. */
 export const ARRIVING_BYTES_MAX = 128 * 1024 * 1024
-export const ARRIVING_BYTES_PER_KEY_MAX = 64 * 1024 * 1024
+export const ARRIVING_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 
 /** Requests of one entity that can wait for their turn, and for how long. */
 export const WAITING_REQUESTS_PER_ENTITY_MAX = 1_000
 export const WAITING_MS_MAX = 5_000
 
 /**
- * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per key. Small responses do
+ * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per entity. Small responses do
  * not count.
  */
 export const UNREAD_BYTES_MAX = 256 * 1024 * 1024
-export const UNREAD_BYTES_PER_KEY_MAX = 64 * 1024 * 1024
+export const UNREAD_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 export const SMALL_RESPONSE_BYTES_MAX = 64 * 1024
 
 /** How long a client can take to send its whole request. */

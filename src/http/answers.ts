@@ -8,7 +8,7 @@ import type { HeldBytes } from '../services/byte-budget.ts'
 import type { RequestContext } from './context.ts'
 
 /** What Node.js and Koa keep in memory for a response that is waiting, in addition to its body. */
-export const WAITING_RESPONSE_BYTES = 4 * 1024
+const WAITING_RESPONSE_BYTES = 4 * 1024
 
 export type HeaderList = readonly string[]
 
@@ -100,8 +100,9 @@ function nodeHeaders(ctx: RequestContext): string[] {
 function send(ctx: RequestContext, status: number, body: string, headers: HeaderList): void {
   const { read } = ctx.state
   const sizeBytes = Buffer.byteLength(body)
-  if (sizeBytes > SMALL_RESPONSE_BYTES_MAX) holdUntilRead(ctx, sizeBytes)
-  else if (ctx.res.socket === null && !hold(ctx, sizeBytes + WAITING_RESPONSE_BYTES)) {
+  const [isLarge, isWaiting] = [sizeBytes > SMALL_RESPONSE_BYTES_MAX, ctx.res.socket === null]
+  if (isLarge) holdUntilRead(ctx, sizeBytes)
+  else if (isWaiting && !hold(ctx, sizeBytes + WAITING_RESPONSE_BYTES)) {
     // Too many small responses are waiting behind others on their connections, such as event streams that never end.
     ctx.req.socket.destroy()
     return
@@ -111,7 +112,10 @@ function send(ctx: RequestContext, status: number, body: string, headers: Header
   if (read !== null) list.push('X-Insi-Read', read)
   ctx.res.writeHead(status, list)
   // Most bodies are pure ASCII. Writing them as latin1 avoids encoding them again.
-  ctx.res.end(body, sizeBytes === body.length ? 'latin1' : 'utf8')
+  const encoding = sizeBytes === body.length ? 'latin1' : 'utf8'
+  // A string would stay in the heap until the client has read it.
+  if (isLarge || isWaiting) ctx.res.end(Buffer.from(body, encoding))
+  else ctx.res.end(body, encoding)
 }
 
 /** Counts a response until it has been sent. Throws if too many are waiting for clients that do not read them. */
@@ -127,12 +131,9 @@ function holdUntilRead(ctx: RequestContext, sizeBytes: number): void {
 /** Returns false if too many are waiting. */
 function hold({ req, res, state }: RequestContext, sizeBytes: number): boolean {
   if (res.destroyed) return true
-  const held = state.unread.begin(state.caller?.keyUuid ?? '')
-  if (!held.add(sizeBytes)) {
-    held.release()
-    return false
-  }
-  res.once('close', held.release)
+  const held = state.unread.begin(state.caller)
+  if (!held.add(sizeBytes)) return false
+  res.once('close', () => held.release())
   if (res.socket === null) releaseWith(req.socket, held, res)
   return true
 }

@@ -11,6 +11,7 @@ import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
 import { errors } from './middleware/errors.ts'
 import { filterAddress } from './middleware/filter-address.ts'
+import { holdMemory } from './middleware/hold-memory.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
 import { limitAddress, limitKey } from './middleware/limit-rates.ts'
@@ -63,8 +64,9 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(authenticate(deps))
   app.use(checkSite(deps, name))
   if (hasConsole) app.use(checkSession)
+  app.use(holdMemory(deps))
   app.use(limitKey(deps))
-  app.use(readBody(deps))
+  app.use(readBody(deps, deps.services.memory.arriving))
   app.use(authorize)
   app.use(noteForAudit(deps))
   app.use(handle)

@@ -5,10 +5,11 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ERRORS } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX } from '../contract/limits.ts'
-import { WAITING_RESPONSE_BYTES } from './answers.ts'
+import { HEAP_SHARES } from '../services/client-memory.ts'
 import { errorBody } from './middleware/errors.ts'
+import { memoryOfRequest } from './middleware/hold-memory.ts'
 
-/** Limits for unfinished request headers and for pipelined requests that wait for earlier ones, across all connections of a listener. */
+/** Limits for unfinished request headers and for pipelined requests that wait for earlier ones, across all connections of a listener. They are lower if the heap is small. */
 export const UNFINISHED_HEADERS_BYTES_MAX = 32 * 1024 * 1024
 const WAITING_REQUESTS_BYTES_MAX = 128 * 1024 * 1024
 /** Requests that can be in progress on one connection. Further pipelined requests are rejected. */
@@ -16,6 +17,9 @@ export const PIPELINED_REQUESTS_MAX = 100
 
 /** How often connections are checked for unread responses and incomplete headers. */
 const SWEEP_INTERVAL_MS = 250
+
+/** The heap that a chunk needs, even if it contains only one byte. */
+const CHUNK_BYTES = 200
 
 const REFUSED_CODE = 'OVERLOADED'
 
@@ -37,11 +41,18 @@ export class ConnectionGuard {
   readonly #clock: Clock
   readonly #answerTimeoutMs: number
   readonly #sockets = new Map<Socket, Held>()
+  readonly #unfinishedBytesMax: number
+  readonly #waitingBytesMax: number
+  /** For the waiting requests of all connections. */
+  #waitingBytes = 0
   #sweep: Timer | undefined
 
-  constructor(clock: Clock, options: { readonly answerTimeoutMs: number }) {
+  constructor(clock: Clock, options: { readonly answerTimeoutMs: number; readonly heapBytes?: number }) {
+    const { answerTimeoutMs, heapBytes = Number.POSITIVE_INFINITY } = options
     this.#clock = clock
-    this.#answerTimeoutMs = options.answerTimeoutMs
+    this.#answerTimeoutMs = answerTimeoutMs
+    this.#unfinishedBytesMax = Math.min(UNFINISHED_HEADERS_BYTES_MAX, heapBytes * HEAP_SHARES.unfinishedHeaders)
+    this.#waitingBytesMax = Math.min(WAITING_REQUESTS_BYTES_MAX, heapBytes * HEAP_SHARES.pipelined)
   }
 
   start(): void {
@@ -50,8 +61,7 @@ export class ConnectionGuard {
       intervalMs,
       () => {
         this.#closeUnread()
-        this.#bound(UNFINISHED_HEADERS_BYTES_MAX, unfinishedBytesOf)
-        this.#bound(WAITING_REQUESTS_BYTES_MAX, (_socket, { waitingBytes }) => waitingBytes)
+        this.#bound(this.#unfinishedBytesMax, unfinishedBytesOf)
       },
       { unref: true },
     )
@@ -68,7 +78,7 @@ export class ConnectionGuard {
     const counts = { bytesBefore: socket.bytesRead, sentBytes: 0, waitingBytes: 0 }
     this.#sockets.set(socket, { ...counts, underWay, sinceMs: nowMs, unreadSinceMs: nowMs })
     socket.once('close', () => {
-      this.#sockets.delete(socket)
+      this.release(socket)
       // After a CONNECT request, Node.js does not close the responses that wait for earlier ones, and their handlers would wait forever.
       for (const response of underWay) response.destroy()
     })
@@ -76,6 +86,7 @@ export class ConnectionGuard {
 
   /** Stops watching a socket that has become a WebSocket. WebSockets are pinged and have their own limits. */
   release(socket: Socket): void {
+    this.#waitingBytes -= this.#sockets.get(socket)?.waitingBytes ?? 0
     this.#sockets.delete(socket)
   }
 
@@ -86,9 +97,13 @@ export class ConnectionGuard {
   admit(request: IncomingMessage, response: ServerResponse): boolean {
     const { socket } = request
     const held = this.#sockets.get(socket)
-    if (held === undefined) return true
-    const waitingBytes = response.socket === null ? WAITING_RESPONSE_BYTES + headerBytesOf(request) : 0
+    if (held === undefined) return !socket.destroyed
+    const waitingBytes = response.socket === null ? memoryOfRequest(request) : 0
     held.waitingBytes += waitingBytes
+    this.#waitingBytes += waitingBytes
+    // At once, because thousands of requests can arrive in one turn of the event loop.
+    if (this.#waitingBytes > this.#waitingBytesMax) this.#bound(this.#waitingBytesMax, (_, one) => one.waitingBytes)
+    if (socket.destroyed) return false
     if (held.underWay.size >= PIPELINED_REQUESTS_MAX) {
       refuse(response)
       return false
@@ -97,6 +112,7 @@ export class ConnectionGuard {
     response.once('close', () => {
       held.underWay.delete(response)
       held.waitingBytes -= waitingBytes
+      if (this.#sockets.has(socket)) this.#waitingBytes -= waitingBytes
       // If this response was still queued behind an earlier one, Node.js would wait forever for it to finish. So the connection ends when the
       // response reaches the front of the queue.
       if (!response.writableFinished) response.once('socket', () => socket.destroySoon())
@@ -155,19 +171,21 @@ export class ConnectionGuard {
     if (totalBytes <= bytesMax) return
     for (const { socket, sizeBytes } of sizes.toSorted((one, other) => other.sizeBytes - one.sizeBytes)) {
       socket.destroy()
+      this.release(socket)
       totalBytes -= sizeBytes
       if (totalBytes <= bytesMax / 2) return
     }
   }
 }
 
-/** Node.js keeps headers in memory until they are complete. */
+/** Node.js keeps headers in memory until they are complete, and each chunk of a body until it is read. */
 function unfinishedBytesOf(socket: Socket, { bytesBefore, underWay }: Held): number {
-  return underWay.size > 0 ? 0 : Math.min(socket.bytesRead - bytesBefore, HEADER_BYTES_MAX)
-}
-
-function headerBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
-  return rawHeaders.reduce((sum, { length }) => sum + length, url.length)
+  if (underWay.size === 0) return Math.min(socket.bytesRead - bytesBefore, HEADER_BYTES_MAX)
+  let chunkCount = 0
+  for (const { req } of underWay) {
+    if (req.readableLength > 0) chunkCount += (req as unknown as { readableBuffer: unknown[] }).readableBuffer.length
+  }
+  return chunkCount * CHUNK_BYTES
 }
 
 interface Handle {

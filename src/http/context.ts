@@ -7,7 +7,7 @@ import type { TlsMaterial } from '../base/tls-material.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
-import type { ByteBudget } from '../services/byte-budget.ts'
+import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 
@@ -62,7 +62,9 @@ export interface RequestState {
   body: Buffer
   /** The consistency of a read, for the response header. */
   read: Consistency | null
-  /** Memory for the responses that the listener's clients have not read yet. */
+  /** The memory of this request. Set once it has a caller. */
+  held: HeldBytes | null
+  /** Memory for the responses that clients have not read yet. */
   unread: ByteBudget
   /** Measures where time is spent. Null for requests that are not measured. */
   trace: RequestTrace | null

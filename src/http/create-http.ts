@@ -68,12 +68,12 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const isPublic = name === 'public'
     const hasConsole = console === 'public' ? name !== 'ops' : console === 'private' && name === 'private'
     // Load balancers send no new connections to a node that is not ready. Clients with an open one have to leave as well.
-    const { cluster, health } = deps.services
+    const { cluster, health, heapBytes } = deps.services
     const isLeaving = isPublic ? () => cluster.isLeaving || health.isWorseThanOthers : () => false
     const upgrades = isPublic ? isSocketRequest : () => false
     const routes = routesOf(name, hasConsole)
     const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, limits) })
-    const server = new HttpServer(app.listener(), deps, { ...limits, ...address, tls, upgrades, isLeaving })
+    const server = new HttpServer(app.listener(), deps, { ...limits, ...address, heapBytes, tls, upgrades, isLeaving })
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

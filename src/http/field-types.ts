@@ -150,6 +150,9 @@ export function spaceField(fields: Fields, name: string): 'value' | 'cache' {
   throw invalidField(fields, name, 'must be value or cache')
 }
 
+/** Every node holds the names of all keys in memory. */
+const UNTRIMMED_NAME_CHARS_MAX = 4 * NAME_CHARS_MAX
+
 /** The name of an API key, unchanged. Must have 1 to NAME_CHARS_MAX characters after trimming. */
 function nameField(fields: Fields, name: string): string {
   const text = requiredText(fields, name)
@@ -157,7 +160,8 @@ function nameField(fields: Fields, name: string): string {
   if (lengthChars === 0 || lengthChars > NAME_CHARS_MAX || !text.isWellFormed() || text.includes('\0')) {
     throw insiError('INVALID_NAME', `"${name}" must have 1 to ${NAME_CHARS_MAX} characters after trimming, without NUL`)
   }
-  return text
+  if (text.length <= UNTRIMMED_NAME_CHARS_MAX) return text
+  throw insiError('INVALID_NAME', `"${name}" must have at most ${UNTRIMMED_NAME_CHARS_MAX} characters before trimming`)
 }
 
 /** A subset of the limits: integers, or null for unlimited. */

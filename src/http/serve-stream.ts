@@ -1,13 +1,17 @@
 // Answers requests for a stream of events or changes, over a WebSocket or as an event stream.
+import type { EventEmitter } from 'node:events'
 import type { Clock } from '../base/clock.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
+import type { HeldBytes } from '../services/byte-budget.ts'
+import { outOfClientMemory } from '../services/client-memory.ts'
 import type { AttachSink, EventSink } from '../services/events/subscriber.ts'
 import type { HttpDeps, RequestContext } from './context.ts'
 import { checkHandshake, upgradeRequired, wantsEventStream } from './event-handshake.ts'
 import { upgradeOf } from './event-sockets.ts'
 import { acceptStream, afterEarlierAnswer, sendStreamHead } from './event-stream.ts'
 import { callerOf } from './middleware/authenticate.ts'
+import { memoryOfRequest } from './middleware/hold-memory.ts'
 import { checkOrigin } from './middleware/host-and-origin.ts'
 
 /** Permission to open a stream. Either attach() or cancel() is called, exactly once. */
@@ -15,6 +19,12 @@ interface StreamAdmission {
   readonly beginsAfter?: number
   readonly attach: AttachSink
   cancel(): void
+}
+
+interface ParsedStream {
+  /** The memory for its topics or prefixes. */
+  readonly filtersBytes: number
+  readonly admit: () => Promise<StreamAdmission>
 }
 
 /** Throws an error if the request cannot be answered with a stream. */
@@ -32,18 +42,42 @@ export function lastEventId(ctx: RequestContext): string | undefined {
 
 export async function serveStream(
   ctx: RequestContext,
-  { clock }: HttpDeps,
-  admit: () => Promise<StreamAdmission>,
+  { clock, services }: HttpDeps,
+  parse: () => ParsedStream,
 ): Promise<void> {
   if (ctx.req.method === 'HEAD') return sendStreamHead(ctx)
+  const { admit, filtersBytes } = parse()
+  const held = services.memory.requests.begin(callerOf(ctx), 'lasting')
+  if (!held.add(memoryOfRequest(ctx.req) + filtersBytes)) throw outOfClientMemory()
+  let isOpen = false
+  try {
+    isOpen = await openStream(ctx, clock, admit)
+  } finally {
+    // The response of a WebSocket is never closed.
+    const connection = upgradeOf(ctx) === undefined ? ctx.res : ctx.req.socket
+    if (isOpen && !connection.closed) releaseOnClose(connection, held)
+    else held.release()
+  }
+}
+
+/** The listener keeps its scope in memory, so that must not contain the request. */
+function releaseOnClose(connection: EventEmitter, held: HeldBytes): void {
+  connection.once('close', () => held.release())
+}
+
+/** Resolves with false if the client has already disconnected. */
+async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promise<StreamAdmission>): Promise<boolean> {
+  // No body is expected, and one that is not read would stay in memory.
+  ctx.req.resume()
   const upgrade = upgradeOf(ctx)
   if (upgrade === undefined) await afterEarlierAnswer(ctx)
   const admission = await admit()
   const { beginsAfter } = admission
   const attach = untilAccessEnds(ctx, clock, (sink) => admission.attach(sink))
-  if (upgrade === undefined ? acceptStream(ctx, clock, attach, beginsAfter) : upgrade(attach, beginsAfter)) return
+  if (upgrade === undefined ? acceptStream(ctx, clock, attach, beginsAfter) : upgrade(attach, beginsAfter)) return true
   admission.cancel()
   ctx.res.destroy()
+  return false
 }
 
 /**

@@ -28,6 +28,8 @@ export interface HttpServerOptions {
   readonly answerTimeoutMs: number
   readonly connectionsMax: number
   readonly drainTimeoutMs: number
+  /** The limit of the heap. Default: none. */
+  readonly heapBytes?: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
@@ -185,7 +187,10 @@ function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }
 
-function createServer(callback: http.RequestListener, options: Required<HttpServerOptions>): http.Server {
+function createServer(
+  callback: http.RequestListener,
+  options: HttpServerOptions & Required<Pick<HttpServerOptions, 'upgrades'>>,
+): http.Server {
   const settings = {
     maxHeaderSize: HEADER_BYTES_MAX,
     headersTimeout: options.headersTimeoutMs,

@@ -51,6 +51,14 @@ export const HTTP_SERIES = seriesTable({
     labels: ['listener'],
     help: 'Open connections by listener, including that for Redis clients. `raft` includes incoming and outgoing connections between nodes.',
   },
+  insi_client_memory_bytes: {
+    labels: ['kind'],
+    help: 'Memory that clients make this node hold: for `requests` and connections, for `streams`, for `arriving` bodies, and for `unread` responses.',
+  },
+  insi_client_memory_limit_bytes: {
+    labels: ['kind'],
+    help: 'The limit of that memory. An entity can use half of what the others have left.',
+  },
   insi_tls_certificate_not_after_timestamp_seconds: {
     help: 'Expiration time of the certificate of the HTTP listeners, as a Unix timestamp. NaN without TLS.',
   },

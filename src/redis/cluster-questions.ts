@@ -1,12 +1,16 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, who has subscribed, and to run scripts.
+import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
 import { RecentMap } from '../services/recent-map.ts'
 import type { PeerChannel } from '../services/replicator.ts'
+import { Turns } from '../services/turns.ts'
 import type { EntityId, Space } from '../state/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './scripts/loaded-scripts.ts'
 
 /** Pages that SCAN can continue from on each node. */
 const REDIS_CURSORS_MAX = 10_000
+/** A cursor after a longer key counts several times. */
+const KEY_BYTES_PER_CURSOR = 1024
 const ANSWER_WAIT_MS = 1_000
 const SCRIPTS_WAIT_MS = 10_000
 const LEADER_CHECK_MS = 250
@@ -45,8 +49,12 @@ export class ClusterQuestions {
   readonly #scripts = new LoadedScripts()
   readonly #deps: QuestionsDeps
   readonly #channel: PeerChannel
-  readonly #places = new RecentMap<number, ScanPlace>(REDIS_CURSORS_MAX)
+  readonly #places = new RecentMap<number, ScanPlace>(REDIS_CURSORS_MAX, (_, { after }) =>
+    Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR),
+  )
   readonly #own: OwnAnswers
+  /** The counts contain all channels of an entity. */
+  readonly #counting = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(deps: QuestionsDeps, own: OwnAnswers) {
     this.#deps = deps
@@ -60,7 +68,8 @@ export class ClusterQuestions {
   /** Returns the cursor from which any node continues. */
   remember(place: ScanPlace): number {
     const cursor = Buffer.from(this.#deps.random.bytes(CURSOR_BYTES)).readUIntBE(0, CURSOR_BYTES) + 1
-    this.#places.set(cursor, { ...place, after: Buffer.from(place.after) })
+    // A small buffer from the shared pool would keep a much larger one in memory.
+    this.#places.set(cursor, { ...place, after: Buffer.alloc(place.after.length, place.after) })
     return cursor
   }
 
@@ -113,7 +122,11 @@ export class ClusterQuestions {
   }
 
   /** Of all nodes that respond in time. */
-  async channelCounts(entityId: EntityId): Promise<ChannelCounts> {
+  channelCounts(entityId: EntityId): Promise<ChannelCounts> {
+    return this.#counting.run(entityId, () => this.#channelCounts(entityId))
+  }
+
+  async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     const counts = [
       this.#own.countsOf(entityId),
       ...((await this.#askAll({ channelsOf: entityId })) as ChannelCounts[]),

@@ -1,5 +1,6 @@
 // One client: receives commands, runs them one after the other, and sends the replies.
 import type { Socket } from 'node:net'
+import { delay } from '../base/clock.ts'
 import { InsiError, asError } from '../base/errors.ts'
 import { plainAddress } from '../base/network-list.ts'
 import { VALUES } from '../contract/data-routes.ts'
@@ -9,22 +10,24 @@ import {
   OPERATIONS_BYTES_MAX,
   REDIS_COMMANDS_AT_ONCE_MAX,
   SMALL_RESPONSE_BYTES_MAX,
+  WAITING_MS_MAX,
 } from '../contract/limits.ts'
-import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
+import { outOfClientMemory } from '../services/client-memory.ts'
 import { hasLostAccess } from '../services/stream-access.ts'
 import type { Compare, Space } from '../state/commands.ts'
 import { DATABASES, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
+import { ConnectionMemory, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
-import { NO_AUTH, NO_DATABASE, RedisError, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
+import { NO_AUTH, NO_DATABASE, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
 import type { PlanContext } from './plan.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
-import type { ReceivedCommand } from './request-parser.ts'
+import type { Admit, ReceivedCommand } from './request-parser.ts'
 import type { Scripts } from './scripts/scripts.ts'
 import { Subscriptions } from './subscriptions.ts'
 
@@ -52,6 +55,12 @@ const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
 const ENTRY_OVERHEAD_BYTES = 64 * 1024
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
+/** How often a command that waits for memory asks again. */
+const MEMORY_POLL_MS = 50
+/** The memory for the queued commands and watched keys of one connection. */
+const TRANSACTION_MEMORY_BYTES_MAX = 64 * 1024 * 1024
+/** Writes that can wait for a client that does not read. Each needs memory, even if it is tiny. */
+const WAITING_WRITES_MAX = 16
 
 /** A command that needs more than the store, such as the connection's own state. */
 export interface SessionCommand {
@@ -65,9 +74,6 @@ export interface ConnectionDeps extends RedisDeps {
   readonly questions: ClusterQuestions
   readonly scripts: Scripts
   readonly sessionCommands: Readonly<Record<string, SessionCommand>>
-  /** Memory for commands that are arriving, and for replies that clients have not read yet. */
-  readonly arriving: ByteBudget
-  readonly unread: ByteBudget
 }
 
 interface Transaction {
@@ -77,10 +83,14 @@ interface Transaction {
   isBroken: boolean
 }
 
+/** Clients check their connection at any time, also after MULTI. */
+const PING: Prepared = { name: 'PING', route: VALUES.get, plan: { operations: [], reply: (out) => out.status('PONG') } }
+
 export class RedisConnection {
   readonly deps: ConnectionDeps
   readonly id: number
   readonly out = new ReplyWriter()
+  readonly memory: ConnectionMemory
   readonly runner: DataRunner
   readonly subscriptions: Subscriptions
   readonly address: string
@@ -88,7 +98,7 @@ export class RedisConnection {
   transaction: Transaction | null = null
   watched: Compare[] = []
   readonly #socket: Socket
-  readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX)
+  readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
   #space: Space = 'value'
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
   #hasDatabase = true
@@ -98,8 +108,11 @@ export class RedisConnection {
   #next: ReceivedCommand | undefined
   /** What the client sent after the last complete command cannot be understood. */
   #protocolError: ProtocolError | null = null
-  #arriving: HeldBytes
-  #unread: HeldBytes
+  /** When the next command began to wait for memory. */
+  #heldBackSinceMs: number | null = null
+  /** Why the next command has been discarded, unless it was too large. */
+  #refusal: Error | null = null
+  #waitingWriteCount = 0
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -111,22 +124,14 @@ export class RedisConnection {
     this.deps = deps
     this.id = id
     this.#socket = socket
-    this.#arriving = deps.arriving.begin('')
-    this.#unread = deps.unread.begin('')
+    this.memory = new ConnectionMemory(deps.services.memory)
     this.#startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.runner = new DataRunner(deps, this.address, this.out, () => this.#flush())
     this.subscriptions = new Subscriptions({
       events: deps.services.events,
-      send: (write, onSent) => {
-        // Messages can arrive while a reply is being written.
-        const message = new ReplyWriter()
-        message.version = this.out.version
-        write(message)
-        message.sendTo(socket, (error) => {
-          if (error === undefined || error === null) onSent()
-        })
-      },
+      held: this.memory.subscriptions,
+      send: (write, onSent) => this.#sendMessage(write, onSent),
       onEnd: () => this.finish(),
     })
     socket.setNoDelay(true)
@@ -136,9 +141,9 @@ export class RedisConnection {
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
-      this.#arriving.release()
-      this.#unread.release()
       this.subscriptions.close()
+      // A command in progress still needs its memory.
+      if (!this.#isBusy) this.memory.release()
     })
   }
 
@@ -198,27 +203,47 @@ export class RedisConnection {
     if (this.subscriptions.count > 0 && token !== this.#token) {
       throw new RedisError('ERR unsubscribe before you log in with another key')
     }
+    let caller: Caller
     try {
-      this.#caller = await this.deps.services.authenticator.authenticate(token)
+      caller = await this.deps.services.authenticator.authenticate(token)
     } catch (error) {
       if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
+    if (caller.entityId !== this.#caller?.entityId && !this.memory.logIn(caller)) {
+      this.quit()
+      throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)
+    }
+    this.#caller = caller
     this.#token = token
-    this.#arriving.release()
-    this.#arriving = this.deps.arriving.begin(this.#caller.presentedKeyUuid)
-    this.#unread.release()
-    this.#unread = this.deps.unread.begin(this.#caller.presentedKeyUuid)
     const valueBytes = this.deps.config.limits.valueSizeBytesMax + ENTRY_OVERHEAD_BYTES
     this.#parser.commandBytesMax = Math.max(valueBytes, OPERATIONS_BODY_BYTES_MAX)
+  }
+
+  /** Counts arguments that stay in memory until the transaction ends. */
+  keepForTransaction(args: readonly Buffer[]): void {
+    const { transaction: held } = this.memory
+    const sizeBytes = memoryOfCopies(args)
+    if (held.sizeBytes + sizeBytes > TRANSACTION_MEMORY_BYTES_MAX) {
+      throw new RedisError(
+        `ERR the transaction needs too much memory. The limit is ${TRANSACTION_MEMORY_BYTES_MAX} bytes`,
+      )
+    }
+    if (!held.add(sizeBytes)) throw outOfClientMemory()
+  }
+
+  /** Forgets the queued commands and the watched keys. */
+  endTransaction(): void {
+    this.transaction = null
+    this.watched = []
+    this.memory.transaction.release()
   }
 
   /** Forgets everything that the client has set. */
   reset(): void {
     this.subscriptions.end()
-    this.transaction = null
-    this.watched = []
+    this.endTransaction()
     this.#space = 'value'
     this.name = ''
     this.out.version = 2
@@ -264,21 +289,28 @@ export class RedisConnection {
   #onData(chunk: Buffer): void {
     if (this.#isEnding || this.deps.clock.monotonicMs() > this.#acceptsUntilMs) return
     this.#parser.push(chunk)
-    if (this.#isBusy) {
-      if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX) this.#socket.pause()
-    } else void this.#process()
+    if (!this.#isBusy) void this.#process()
+    else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addArriving(chunk.length))
+      this.#socket.pause()
   }
 
   async #process(): Promise<void> {
     this.#isBusy = true
     try {
-      for (let request = this.#take(); request !== undefined; request = this.#take()) {
-        await this.#answer(request)
-        if (this.out.sizeBytes > 0) await this.#flush()
-        if (this.#socket.destroyed || this.#hasQuit) break
+      while (!this.#socket.destroyed && !this.#hasQuit) {
+        const request = this.#take()
+        if (request !== undefined) {
+          await this.#answer(request)
+          if (this.out.sizeBytes > 0) await this.#flush()
+          this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
+        } else if (this.#parser.isHeldBack) {
+          this.#heldBackSinceMs ??= this.deps.clock.monotonicMs()
+          await delay(this.deps.clock, MEMORY_POLL_MS)
+        } else break
       }
       if (this.#protocolError !== null) throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
-      if (!this.#isWithin(this.#arriving, this.#parser.heldBytes)) {
+      this.#parser.dropParsed()
+      if (!this.memory.setArriving(this.#parser.heldBytes)) {
         throw new RedisError('ERR too many commands are arriving at the same time')
       }
     } catch (error) {
@@ -287,6 +319,7 @@ export class RedisConnection {
       this.#isEnding = true
     } finally {
       this.#isBusy = false
+      if (this.#socket.destroyed) this.memory.release()
       if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
       this.#socket.resume()
     }
@@ -306,10 +339,19 @@ export class RedisConnection {
     }
   }
 
-  /** Counts memory that the client's key uses for longer than a moment. Returns false if that is too much. */
-  #isWithin(held: HeldBytes, sizeBytes: number): boolean {
-    held.release()
-    return sizeBytes <= SMALL_RESPONSE_BYTES_MAX || held.add(sizeBytes)
+  /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
+  #admit(argumentCount: number): ReturnType<Admit> {
+    const { clock, services } = this.deps
+    const sinceMs = this.#heldBackSinceMs
+    if (!this.memory.addCommand(argumentCount)) {
+      const isTooLarge = !services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
+      if (sinceMs === null || (!isTooLarge && clock.monotonicMs() - sinceMs < WAITING_MS_MAX)) return 'wait'
+      this.#refusal = isTooLarge
+        ? new RedisError('ERR the command has too many arguments for the memory of this node')
+        : outOfClientMemory()
+    }
+    this.#heldBackSinceMs = null
+    return this.#refusal === null ? 'read' : 'discard'
   }
 
   async #answer(request: ReceivedCommand): Promise<void> {
@@ -325,8 +367,12 @@ export class RedisConnection {
     }
     try {
       if (request === null) {
-        if (this.transaction !== null) this.transaction.isBroken = true
-        throw new RedisError(`ERR the command is too large. The limit is ${this.#parser.commandBytesMax} bytes`)
+        const refusal = this.#refusal
+        this.#refusal = null
+        if (this.transaction !== null) this.#break(this.transaction)
+        throw (
+          refusal ?? new RedisError(`ERR the command is too large. The limit is ${this.#parser.commandBytesMax} bytes`)
+        )
       }
       this.#require(name)
       if (this.transaction !== null && !TRANSACTION_COMMANDS.has(name)) this.#queue(this.transaction, name, request)
@@ -382,46 +428,48 @@ export class RedisConnection {
     }
   }
 
-  /** The arguments are kept for longer than the data that they arrived with. */
   #queue(transaction: Transaction, name: string, args: readonly Buffer[]): void {
     try {
-      if (name === 'PING') {
-        // Clients check their connection at any time.
-        transaction.commands.push({
-          name,
-          route: VALUES.get,
-          plan: { operations: [], reply: (out) => out.status('PONG') },
-        })
-        this.out.status('QUEUED')
-        return
-      }
-      if (!Object.hasOwn(DATA_COMMANDS, name)) {
-        const isKnown = Object.hasOwn(this.deps.sessionCommands, name)
-        throw new RedisError(isKnown ? `ERR ${name} is not possible between MULTI and EXEC` : unknownCommand(args))
-      }
-      if (transaction.commands.length >= GUARDED_COMMANDS_MAX) {
-        throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
-      }
-      transaction.sizeBytes += args.reduce((sum, one) => sum + one.length, 0)
-      if (transaction.sizeBytes > OPERATIONS_BYTES_MAX) {
-        throw new RedisError(`ERR the transaction is too large. The limit is ${OPERATIONS_BYTES_MAX} bytes`)
-      }
-      this.requireDatabase(name)
-      requireArity(name, DATA_COMMANDS[name]?.arity ?? 0, args)
-      // If another argument is wrong, only this command will fail.
-      const prepared = this.#prepare(
-        args.map((one) => Buffer.from(one)),
-        this.context,
-      )
-      if (!(prepared.plan instanceof Error) && (prepared.plan.together?.compare.length ?? 0) > 0) {
-        throw new RedisError(`ERR ${name} is not possible between MULTI and EXEC`)
-      }
-      transaction.commands.push(prepared)
+      if (!transaction.isBroken) this.keepForTransaction(args)
+      const prepared = name === 'PING' ? PING : this.#prepareQueued(transaction, name, args)
+      if (!transaction.isBroken) transaction.commands.push(prepared)
       this.out.status('QUEUED')
     } catch (error) {
-      transaction.isBroken = true
+      this.#break(transaction)
       throw error
     }
+  }
+
+  /** None of its commands will run, so they need no memory. */
+  #break(transaction: Transaction): void {
+    this.endTransaction()
+    this.transaction = { ...transaction, commands: [], isBroken: true }
+  }
+
+  /** The arguments are copied, because they are kept for longer than the data that they arrived with. */
+  #prepareQueued(transaction: Transaction, name: string, args: readonly Buffer[]): Prepared {
+    if (!Object.hasOwn(DATA_COMMANDS, name)) {
+      const isKnown = Object.hasOwn(this.deps.sessionCommands, name)
+      throw new RedisError(isKnown ? `ERR ${name} is not possible between MULTI and EXEC` : unknownCommand(args))
+    }
+    if (transaction.commands.length >= GUARDED_COMMANDS_MAX) {
+      throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
+    }
+    transaction.sizeBytes += args.reduce((sum, one) => sum + one.length, 0)
+    if (transaction.sizeBytes > OPERATIONS_BYTES_MAX) {
+      throw new RedisError(`ERR the transaction is too large. The limit is ${OPERATIONS_BYTES_MAX} bytes`)
+    }
+    this.requireDatabase(name)
+    requireArity(name, DATA_COMMANDS[name]?.arity ?? 0, args)
+    // If another argument is wrong, only this command will fail.
+    const prepared = this.#prepare(
+      args.map((one) => Buffer.from(one)),
+      this.context,
+    )
+    if (!(prepared.plan instanceof Error) && (prepared.plan.together?.compare.length ?? 0) > 0) {
+      throw new RedisError(`ERR ${name} is not possible between MULTI and EXEC`)
+    }
+    return prepared
   }
 
   async #runSession(name: string, args: readonly Buffer[]): Promise<void> {
@@ -444,19 +492,40 @@ export class RedisConnection {
   async #flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
     const { sizeBytes } = this.out
-    if (sizeBytes === 0 || this.out.sendTo(this.#socket)) return
-    if (!this.#isWithin(this.#unread, sizeBytes)) {
+    if (sizeBytes === 0) return
+    const hasRoom = this.out.sendTo(this.#socket)
+    this.#waitingWriteCount = this.#socket.writableLength === 0 ? 0 : this.#waitingWriteCount + 1
+    if (hasRoom && this.#waitingWriteCount <= WAITING_WRITES_MAX) return
+    if (sizeBytes > SMALL_RESPONSE_BYTES_MAX && !this.memory.replies.add(sizeBytes)) {
       this.#socket.destroy()
       return
     }
-    const { promise, resolve } = Promise.withResolvers<void>()
+    const { promise, resolve } = Promise.withResolvers<unknown>()
     const { clock, config } = this.deps
     const late = clock.after(config.limits.answerTimeoutMs, () => this.#socket.destroy(), { unref: true })
-    this.#socket.once('drain', resolve).once('close', resolve)
+    // Its callback comes after those of all earlier writes.
+    this.#socket.once('close', resolve).write('', resolve)
     await promise
     late.cancel()
-    this.#socket.off('drain', resolve).off('close', resolve)
-    this.#unread.release()
+    this.#socket.off('close', resolve)
+    this.#waitingWriteCount = 0
+    this.memory.replies.release()
+  }
+
+  /** Messages can arrive while a reply is being written. */
+  #sendMessage(write: (out: ReplyWriter) => number, onSent: () => void): void {
+    const message = new ReplyWriter()
+    message.version = this.out.version
+    // The subscriber counts an event once, but it is sent once for each pattern that matches.
+    const sizeBytes = write(message) > 1 ? message.sizeBytes : 0
+    if (sizeBytes > 0 && !this.memory.messages.add(sizeBytes)) {
+      this.#socket.destroy()
+      return
+    }
+    message.sendTo(this.#socket, (error) => {
+      this.memory.messages.release(Math.max(0, this.memory.messages.sizeBytes - sizeBytes))
+      if (error === undefined || error === null) onSent()
+    })
   }
 }
 

@@ -76,10 +76,16 @@ export async function scan(
   return { cursor: last === null ? 0 : questions.remember({ entityId: caller.entityId, space, after: last }), keys }
 }
 
-export async function keysMatching(lists: KeyLists, pattern: string): Promise<readonly Buffer[]> {
+/** `hold` counts the memory of each page. */
+export async function keysMatching(
+  lists: KeyLists,
+  pattern: string,
+  hold: (keys: readonly Buffer[]) => void,
+): Promise<readonly Buffer[]> {
   const found: Buffer[] = []
   for (let after: Buffer | null = NO_BYTES; after !== null;) {
     const page: Page = await pageOf(lists, pattern, after, ITERATE_LIMIT_MAX)
+    hold(page.keys)
     found.push(...page.keys)
     if (found.length > REDIS_KEYS_MAX) throw new RedisError(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`)
     after = page.last

@@ -46,6 +46,11 @@ export interface DataCommand {
 
 export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }>
 
+// All operations share these, because one command can have thousands.
+const NO_CONDITIONS: Update['conditions'] = []
+const NO_CHANGE: Update['change'] = { type: 'none' }
+const SAME_EXPIRY: Update['expiry'] = { type: 'keep', ms: 0 }
+
 /** Reads a record and, with `more`, changes it. */
 export function updateOf(
   key: Buffer,
@@ -56,9 +61,9 @@ export function updateOf(
     op: 'update',
     space,
     key,
-    conditions: [],
-    change: { type: 'none' },
-    expiry: { type: 'keep', ms: 0 },
+    conditions: NO_CONDITIONS,
+    change: NO_CHANGE,
+    expiry: SAME_EXPIRY,
     withValue: false,
     valueBytesMax,
     ...more,

@@ -3,13 +3,15 @@ import type { Socket } from 'node:net'
 
 /** Longer byte strings are sent from where they are instead of being copied. */
 const COPIED_BYTES_MAX = 4 * 1024
+/** More text than this is moved out of the heap. */
+const TEXT_BYTES_MAX = 16 * 1024
 const LINE_BREAKS = /[\r\n]+/g
 
 export class ReplyWriter {
   version: 2 | 3 = 2
   /** Small replies together, with one character per byte. */
   #text = ''
-  #parts: (string | Buffer)[] = []
+  #parts: Buffer[] = []
   #partsBytes = 0
 
   get sizeBytes(): number {
@@ -17,19 +19,19 @@ export class ReplyWriter {
   }
 
   status(text: string): void {
-    this.#text += `+${text.replaceAll(LINE_BREAKS, ' ')}\r\n`
+    this.#add(`+${text.replaceAll(LINE_BREAKS, ' ')}\r\n`)
   }
 
   error(text: string): void {
-    this.#text += `-${Buffer.from(text.replaceAll(LINE_BREAKS, ' ')).toString('latin1')}\r\n`
+    this.#add(`-${Buffer.from(text.replaceAll(LINE_BREAKS, ' ')).toString('latin1')}\r\n`)
   }
 
   integer(value: number | bigint | string): void {
-    this.#text += `:${value}\r\n`
+    this.#add(`:${value}\r\n`)
   }
 
   null(): void {
-    this.#text += this.version === 3 ? '_\r\n' : '$-1\r\n'
+    this.#add(this.version === 3 ? '_\r\n' : '$-1\r\n')
   }
 
   /** Null if there is none. */
@@ -39,19 +41,30 @@ export class ReplyWriter {
       return
     }
     const bytes = typeof value === 'string' ? Buffer.from(value) : value
-    this.#text += `$${bytes.length}\r\n`
-    if (bytes.length <= COPIED_BYTES_MAX) this.#text += bytes.toString('latin1')
+    this.#add(`$${bytes.length}\r\n`)
+    if (bytes.length <= COPIED_BYTES_MAX) this.#add(bytes.toString('latin1'))
     else {
-      this.#parts.push(this.#text, bytes)
-      this.#partsBytes += this.#text.length + bytes.length
-      this.#text = ''
+      this.#endText()
+      this.#parts.push(bytes)
+      this.#partsBytes += bytes.length
     }
-    this.#text += '\r\n'
+    this.#add('\r\n')
+  }
+
+  #add(text: string): void {
+    this.#text += text
+    if (this.#text.length > TEXT_BYTES_MAX) this.#endText()
+  }
+
+  #endText(): void {
+    this.#parts.push(Buffer.from(this.#text, 'latin1'))
+    this.#partsBytes += this.#text.length
+    this.#text = ''
   }
 
   /** The items follow. */
   array(count: number): void {
-    this.#text += `*${count}\r\n`
+    this.#add(`*${count}\r\n`)
   }
 
   list(values: readonly (Buffer | string)[]): void {
@@ -60,36 +73,34 @@ export class ReplyWriter {
   }
 
   nullArray(): void {
-    this.#text += this.version === 3 ? '_\r\n' : '*-1\r\n'
+    this.#add(this.version === 3 ? '_\r\n' : '*-1\r\n')
   }
 
   /** Alternating names and values follow. */
   map(count: number): void {
-    this.#text += this.version === 3 ? `%${count}\r\n` : `*${2 * count}\r\n`
+    this.#add(this.version === 3 ? `%${count}\r\n` : `*${2 * count}\r\n`)
   }
 
   /** A message that does not answer a command. Its items follow. */
   push(count: number): void {
-    this.#text += this.version === 3 ? `>${count}\r\n` : `*${count}\r\n`
+    this.#add(this.version === 3 ? `>${count}\r\n` : `*${count}\r\n`)
   }
 
   /** Sends everything written so far. Returns false if the client has not read enough yet. */
   sendTo(socket: Socket, onSent?: (error?: Error | null) => void): boolean {
-    if (this.#parts.length === 0) {
+    // A string that has to wait would stay in the heap.
+    if (this.#parts.length === 0 && socket.writableLength === 0) {
       const text = this.#text
       this.#text = ''
       return socket.write(text, 'latin1', onSent)
     }
-    const parts = [...this.#parts, this.#text]
+    this.#endText()
+    const parts = this.#parts
     this.#parts = []
     this.#partsBytes = 0
-    this.#text = ''
     socket.cork()
     let isRead = true
-    for (const [at, part] of parts.entries()) {
-      const done = at === parts.length - 1 ? onSent : undefined
-      isRead = typeof part === 'string' ? socket.write(part, 'latin1', done) : socket.write(part, done)
-    }
+    for (const [at, part] of parts.entries()) isRead = socket.write(part, at === parts.length - 1 ? onSent : undefined)
     socket.uncork()
     return isRead
   }

@@ -1,5 +1,6 @@
 // Splits what a client sends into commands: arrays of byte strings, or lines of text as people type them.
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
+import { addChunk } from '../base/chunks.ts'
 
 /** Arguments per command, and length of a command that is sent as a line of text. */
 const REDIS_ARGUMENTS_MAX = 65_536
@@ -19,15 +20,19 @@ const LINE_END_BYTES = 2
 const DIGITS_MAX = 15
 /** Memory that an argument needs in addition to its content. */
 const ARGUMENT_BYTES = 64
-/** Even a chunk with a single byte takes up about 200 bytes. */
-const CHUNKS_MAX = 1_000
 
-/** A command and its arguments. Null if it was too large, and has been discarded. */
+/** What to do with a command, decided before its arguments take up memory. */
+export type Admit = (argumentCount: number) => 'read' | 'wait' | 'discard'
+
+/** A command and its arguments. Null if it has been discarded. */
 export type ReceivedCommand = readonly Buffer[] | null
 
 export class RequestParser {
   /** Largest command in bytes. Larger ones are discarded while they arrive. */
   commandBytesMax: number
+  /** The next command has to wait, and next() asks again. */
+  isHeldBack = false
+  readonly #admit: Admit
   /** Received but not parsed yet. */
   #data: Buffer = NO_BYTES
   #at = 0
@@ -42,19 +47,25 @@ export class RequestParser {
   /** What is left of a byte string that is being discarded. */
   #discardBytes = 0
 
-  constructor(commandBytesMax: number) {
+  constructor(commandBytesMax: number, admit: Admit = () => 'read') {
+    this.#admit = admit
     this.commandBytesMax = commandBytesMax
   }
 
   /** Size of everything that has not been returned yet. */
   get heldBytes(): number {
-    return this.#data.length - this.#at + this.#chunksBytes + this.#commandBytes
+    const argumentsBytes = this.#commandBytes > this.commandBytesMax ? 0 : this.#commandBytes
+    return this.#data.length - this.#at + this.#chunksBytes + argumentsBytes
+  }
+
+  /** Whether a command has been admitted, and is not complete yet. */
+  get isInCommand(): boolean {
+    return this.#missingCount > 0
   }
 
   push(chunk: Buffer): void {
-    this.#chunks.push(chunk)
+    addChunk(this.#chunks, chunk)
     this.#chunksBytes += chunk.length
-    if (this.#chunks.length > CHUNKS_MAX) this.#chunks = [Buffer.concat(this.#chunks)]
   }
 
   /** The next complete command, or undefined if more data is needed. Its arguments share memory with the chunks. */
@@ -66,9 +77,22 @@ export class RequestParser {
         this.#join()
       }
       this.#neededBytes = 1
+      this.isHeldBack = false
       const found = this.#parse()
-      if (found !== undefined || this.#chunksBytes === 0) return found
+      if (found !== undefined || this.#isWaiting()) return found
     }
+  }
+
+  #isWaiting(): boolean {
+    return this.isHeldBack || this.#chunksBytes === 0
+  }
+
+  /** Call this when the connection becomes idle. Otherwise, it would keep its last command in memory. */
+  dropParsed(): void {
+    const leftBytes = this.#data.length - this.#at
+    if (this.#at <= leftBytes) return
+    this.#data = leftBytes === 0 ? NO_BYTES : Buffer.from(this.#data.subarray(this.#at))
+    this.#at = 0
   }
 
   #join(): void {
@@ -83,15 +107,23 @@ export class RequestParser {
     for (;;) {
       if (this.#at >= this.#data.length) return this.#need(1)
       if (this.#missingCount === 0) {
-        if (this.#data[this.#at] !== STAR) {
+        const start = this.#at
+        if (this.#data[start] !== STAR) {
           const words = this.#parseLine()
-          if (words?.length === 0) continue
-          return words
+          if (words === undefined) return undefined
+          if (words.length === 0) continue
+          const verdict = this.#admit(words.length)
+          if (verdict === 'wait') return this.#holdBack(start)
+          return verdict === 'read' ? words : null
         }
         const count = this.#number()
         if (count === undefined) return undefined
         if (count > REDIS_ARGUMENTS_MAX) throw new ProtocolError('invalid multibulk length')
-        this.#missingCount = Math.max(0, count)
+        if (count <= 0) continue
+        const verdict = this.#admit(count)
+        if (verdict === 'wait') return this.#holdBack(start)
+        if (verdict === 'discard') this.#commandBytes = this.commandBytesMax + 1
+        this.#missingCount = count
         continue
       }
       if (!this.#parseArgument()) return undefined
@@ -170,6 +202,12 @@ export class RequestParser {
     const words = splitLine(line)
     if (words === undefined) throw new ProtocolError('unbalanced quotes in request')
     return words
+  }
+
+  #holdBack(start: number): undefined {
+    this.#at = start
+    this.isHeldBack = true
+    return undefined
   }
 
   #need(sizeBytes: number): undefined {

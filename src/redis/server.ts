@@ -8,25 +8,18 @@ import type { Timer } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
 import { TLS_SETTINGS } from '../base/tls-material.ts'
 import type { TlsMaterial } from '../base/tls-material.ts'
-import {
-  ARRIVING_BYTES_MAX,
-  ARRIVING_BYTES_PER_KEY_MAX,
-  SESSION_CHECK_INTERVAL_MS,
-  UNREAD_BYTES_MAX,
-  UNREAD_BYTES_PER_KEY_MAX,
-} from '../contract/limits.ts'
-import { ByteBudget } from '../services/byte-budget.ts'
+import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands.ts'
 import { ClusterQuestions } from './cluster-questions.ts'
 import type { ChannelCounts } from './cluster-questions.ts'
 import { RedisConnection } from './connection.ts'
 import type { ConnectionDeps } from './connection.ts'
 import type { RedisDeps } from './deps.ts'
+import { TOO_MANY_CLIENTS } from './errors.ts'
 import { Scripts } from './scripts/scripts.ts'
 import { SESSION_COMMANDS } from './session-commands.ts'
 
 const KEEP_ALIVE_MS = 60_000
-const TOO_MANY = '-ERR max number of clients reached\r\n'
 
 export class RedisServer {
   readonly #deps: ConnectionDeps
@@ -44,14 +37,7 @@ export class RedisServer {
       runScripts: (question) => scripts.answer(question),
     })
     const scripts = new Scripts(deps, (question) => questions.runOnLeader(question))
-    this.#deps = {
-      ...deps,
-      scripts,
-      questions,
-      sessionCommands: SESSION_COMMANDS,
-      arriving: new ByteBudget({ totalBytesMax: ARRIVING_BYTES_MAX, keyBytesMax: ARRIVING_BYTES_PER_KEY_MAX }),
-      unread: new ByteBudget({ totalBytesMax: UNREAD_BYTES_MAX, keyBytesMax: UNREAD_BYTES_PER_KEY_MAX }),
-    }
+    this.#deps = { ...deps, scripts, questions, sessionCommands: SESSION_COMMANDS }
     this.#address = address
     this.#permitted = new NetworkList(deps.config.permittedIps)
     const accept = (socket: Socket): void => this.#accept(socket)
@@ -105,7 +91,7 @@ export class RedisServer {
     const isPermitted = isEmpty || includesEveryone || this.#permitted.has(socket.remoteAddress ?? '')
     if (!isPermitted || this.#connections.size >= this.#deps.config.limits.connectionsMax) {
       socket.on('error', () => socket.destroy())
-      socket.write(isPermitted ? TOO_MANY : '')
+      socket.write(isPermitted ? `-${TOO_MANY_CLIENTS}\r\n` : '')
       // The client may never close its side.
       socket.resume().destroySoon()
       return

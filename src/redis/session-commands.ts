@@ -69,13 +69,12 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   EXEC: command(1, exec),
   DISCARD: command(1, (connection) => {
     if (connection.transaction === null) throw new RedisError('ERR DISCARD without MULTI')
-    connection.transaction = null
-    connection.watched = []
+    connection.endTransaction()
     connection.out.status('OK')
   }),
   WATCH: command(-2, watch),
   UNWATCH: command(1, (connection) => {
-    connection.watched = []
+    connection.endTransaction()
     connection.out.status('OK')
   }),
 
@@ -89,7 +88,10 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     }),
   ),
   KEYS: command(2, (connection, [, pattern]) =>
-    list(connection, 'iterate', async (lists) => connection.out.list(await keysMatching(lists, String(pattern)))),
+    list(connection, 'iterate', async (lists) => {
+      const { memory, out } = connection
+      out.list(await keysMatching(lists, String(pattern), (keys) => memory.addKeys(keys)))
+    }),
   ),
   DBSIZE: command(1, (connection) =>
     list(connection, 'count', async (lists) => connection.out.integer(await permittedKeyCount(lists))),
@@ -202,12 +204,14 @@ function info({ deps, out }: RedisConnection): void {
 async function exec(connection: RedisConnection): Promise<void> {
   const { out, transaction, watched } = connection
   if (transaction === null) throw new RedisError('ERR EXEC without MULTI')
-  connection.transaction = null
-  connection.watched = []
-  if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
-  const { commands } = transaction
-  if (commands.length === 0 && watched.length === 0) out.array(0)
-  else if (!(await connection.runner.transact(await connection.authenticated(), commands, watched))) out.nullArray()
+  try {
+    if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
+    const { commands } = transaction
+    if (commands.length === 0 && watched.length === 0) out.array(0)
+    else if (!(await connection.runner.transact(await connection.authenticated(), commands, watched))) out.nullArray()
+  } finally {
+    connection.endTransaction()
+  }
 }
 
 /** Remembers the revisions of the keys. EXEC does nothing if one of them has changed. */
@@ -222,6 +226,7 @@ async function watch(connection: RedisConnection, [, ...names]: readonly Buffer[
   if (connection.watched.length + keys.length > GUARDED_COMMANDS_MAX) {
     throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`)
   }
+  connection.keepForTransaction(keys)
   const watched = keys.map(() => ({ route }))
   await connection.runner.admit(caller, watched)
   for (const key of keys) {

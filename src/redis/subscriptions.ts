@@ -3,10 +3,13 @@ import { must } from '../base/assert.ts'
 import { insiError } from '../contract/errors.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
 import { mayReceive, requireTopic } from '../services/authorization/grants.ts'
+import type { HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
+import { outOfClientMemory } from '../services/client-memory.ts'
 import type { EventService } from '../services/events.ts'
 import type { EventFrame } from '../services/events/frame.ts'
 import type { EventSubscriber } from '../services/events/subscriber.ts'
+import { memoryOfFilter } from '../services/events/topics.ts'
 import type { TopicFilter } from '../services/events/topics.ts'
 import { channelOf } from './arguments.ts'
 import { RedisError } from './errors.ts'
@@ -27,8 +30,10 @@ export type SubscriptionKind = 'subscribe' | 'psubscribe'
 
 export interface SubscriptionsOptions {
   readonly events: EventService
-  /** Sends what `write` writes. `onSent` is called when it has been written to the network. */
-  readonly send: (write: (out: ReplyWriter) => void, onSent: () => void) => void
+  /** Counts the memory of the channels and patterns. */
+  readonly held: HeldBytes
+  /** Sends what `write` writes, which returns the number of messages. `onSent` is called when it has been written to the network. */
+  readonly send: (write: (out: ReplyWriter) => number, onSent: () => void) => void
   /** The node has ended the subscriptions. */
   readonly onEnd: () => void
 }
@@ -56,7 +61,13 @@ export class Subscriptions {
     if (this.count + topics.length > REDIS_SUBSCRIPTIONS_MAX) {
       throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions`)
     }
+    const current = kind === 'subscribe' ? this.channels : this.patterns
+    const sizeBytes = [...new Set(topics)].reduce((sum, topic) => sum + (current.has(topic) ? 0 : memoryOf(topic)), 0)
     this.#subscriber ??= await this.#begin(caller)
+    if (!this.#options.held.add(sizeBytes)) {
+      if (this.count === 0) this.end()
+      throw outOfClientMemory()
+    }
     this.#caller = caller
     const { hub } = this.#options.events
     for (const topic of topics) {
@@ -72,6 +83,7 @@ export class Subscriptions {
   }
 
   remove(kind: SubscriptionKind, name: string): void {
+    if ((kind === 'subscribe' ? this.channels : this.patterns).has(name)) this.#options.held.force(-memoryOf(name))
     const filter = kind === 'subscribe' ? this.channels.get(name) : EVERYTHING
     const isGone =
       kind === 'subscribe' ? this.channels.delete(name) : this.patterns.delete(name) && this.patterns.size === 0
@@ -84,6 +96,7 @@ export class Subscriptions {
   end(): void {
     this.channels.clear()
     this.patterns.clear()
+    this.#options.held.release()
     const subscriber = this.#subscriber
     this.#subscriber = undefined
     subscriber?.close(STREAM_ENDS.left)
@@ -126,8 +139,10 @@ export class Subscriptions {
     const { data, topic } = must(event, 'only events are wanted')
     const message = fromEventData(data)
     this.#options.send((out) => {
-      if (this.channels.has(topic)) writeMessage(out, ['message', topic], message)
-      for (const pattern of this.#patternsFor(topic) ?? []) writeMessage(out, ['pmessage', pattern, topic], message)
+      const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
+      if (this.channels.has(topic)) heads.unshift(['message', topic])
+      for (const head of heads) writeMessage(out, head, message)
+      return heads.length
     }, onSent)
   }
 
@@ -141,6 +156,9 @@ export class Subscriptions {
     }
   }
 }
+
+/** Names have no wildcards for the index, whatever they look like. */
+const memoryOf = (name: string): number => memoryOfFilter({ topic: name, pattern: null })
 
 function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
   out.push(head.length + 1)

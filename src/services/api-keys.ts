@@ -18,6 +18,9 @@ import { isRepeated, newUuid } from './idempotency.ts'
 import type { CommonParts } from './parts.ts'
 
 /** What the services for entities and their keys depend on. */
+/** The memory that a key needs in a list. */
+const LISTED_KEY_BYTES = 1024
+
 export interface ApiKeyParts extends CommonParts {
   readonly secret: TokenSecret
   readonly authenticator: Authenticator
@@ -61,12 +64,14 @@ export function createApiKeys(deps: ApiKeyParts) {
     /** The keys of the entity that the caller may change: its own first, then the others from oldest to newest. */
     async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof ENTITY_KEYS.list>> {
       requireManager(caller)
-      await readGate.enter(caller, consistency)
-      const entity = reader.entity(caller.entityId)
-      const records = (entity?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-      const own = reader.key(caller.keyUuid)
-      const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
-      return { keys: ordered.filter((key) => mayChange(caller, key)).map(described) }
+      return readGate.read(caller, consistency, ['value'], () => {
+        const entity = reader.entity(caller.entityId)
+        const records = (entity?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
+        const own = reader.key(caller.keyUuid)
+        const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
+        readGate.count(caller, ordered.length * LISTED_KEY_BYTES)
+        return { keys: ordered.filter((key) => mayChange(caller, key)).map(described) }
+      })
     },
 
     /**

@@ -1,44 +1,94 @@
-// Limits the memory that the requests of a listener hold, in total and per key. Each request has its own limit, but many clients that send
-// or read slowly could still exhaust the memory of the node.
+// Limits memory that the entities of a node share. Each can use at most half of what the others have left, so there is always room for one
+// more.
+import type { EntityId } from '../state/commands.ts'
 
-/** The memory held by one request. */
-export interface HeldBytes {
-  /** Returns false if this exceeds the key's or the listener's limit. */
-  add(sizeBytes: number): boolean
-  release(): void
-}
+/** Null before a client is authenticated. All such clients together count as one entity. */
+export type Owner = { readonly entityId: EntityId } | null
+
+/** What an entity holds for a long time has a separate account, so that it never takes the place of the entity's own requests. */
+export type Lifetime = 'brief' | 'lasting'
+
+const accountOf = (owner: Owner, lifetime: Lifetime): number =>
+  2 * (owner?.entityId ?? -1) + Number(lifetime === 'lasting')
 
 export class ByteBudget {
-  readonly #totalBytesMax: number
-  readonly #keyBytesMax: number
-  #totalBytes = 0
-  readonly #byKey = new Map<string, number>()
+  readonly totalBytesMax: number
+  readonly #accountBytesMax: number
+  readonly #accounts = new Map<number, number>()
+  totalBytes = 0
 
-  constructor(limits: { readonly totalBytesMax: number; readonly keyBytesMax: number }) {
-    this.#totalBytesMax = limits.totalBytesMax
-    this.#keyBytesMax = limits.keyBytesMax
+  constructor(totalBytesMax: number, accountBytesMax = totalBytesMax / 2) {
+    this.totalBytesMax = totalBytesMax
+    this.#accountBytesMax = accountBytesMax
   }
 
-  /** For a request made with the key `keyUuid`. */
-  begin(keyUuid: string): HeldBytes {
-    let sizeBytes = 0
-    return {
-      add: (more) => {
-        sizeBytes += more
-        this.#count(keyUuid, more)
-        return this.#totalBytes <= this.#totalBytesMax && (this.#byKey.get(keyUuid) ?? 0) <= this.#keyBytesMax
-      },
-      release: () => {
-        if (sizeBytes > 0) this.#count(keyUuid, -sizeBytes)
-        sizeBytes = 0
-      },
-    }
+  begin(owner: Owner, lifetime: Lifetime = 'brief'): HeldBytes {
+    return new HeldBytes(this, owner, lifetime)
   }
 
-  #count(keyUuid: string, sizeBytes: number): void {
-    this.#totalBytes += sizeBytes
-    const ofKey = (this.#byKey.get(keyUuid) ?? 0) + sizeBytes
-    if (ofKey > 0) this.#byKey.set(keyUuid, ofKey)
-    else this.#byKey.delete(keyUuid)
+  /** Whether this much would fit if nothing else were held. */
+  canEverHold(sizeBytes: number): boolean {
+    return sizeBytes <= this.#accountBytesMax
+  }
+
+  hasRoom(account: number, sizeBytes: number): boolean {
+    const ownBytes = (this.#accounts.get(account) ?? 0) + sizeBytes
+    return ownBytes <= this.#accountBytesMax && ownBytes <= this.totalBytesMax - this.totalBytes - sizeBytes
+  }
+
+  count(account: number, sizeBytes: number): void {
+    this.totalBytes += sizeBytes
+    const ownBytes = (this.#accounts.get(account) ?? 0) + sizeBytes
+    if (ownBytes > 0) this.#accounts.set(account, ownBytes)
+    else this.#accounts.delete(account)
+  }
+}
+
+/** The memory that one request, connection or group of streams holds. */
+export class HeldBytes {
+  readonly #budget: ByteBudget
+  readonly #lifetime: Lifetime
+  #account: number
+  sizeBytes = 0
+
+  constructor(budget: ByteBudget, owner: Owner, lifetime: Lifetime) {
+    this.#budget = budget
+    this.#lifetime = lifetime
+    this.#account = accountOf(owner, lifetime)
+  }
+
+  /** Whether the entity holds more than it may at the moment. */
+  get isOver(): boolean {
+    return !this.#budget.hasRoom(this.#account, 0)
+  }
+
+  /** Whether it would even be too much with a third less. */
+  get isFarOver(): boolean {
+    return !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)
+  }
+
+  /** Returns false, and adds nothing, if there is no room. */
+  add(sizeBytes: number): boolean {
+    if (!this.#budget.hasRoom(this.#account, sizeBytes)) return false
+    this.force(sizeBytes)
+    return true
+  }
+
+  /** For memory that is already in use. */
+  force(sizeBytes: number): void {
+    this.sizeBytes += sizeBytes
+    this.#budget.count(this.#account, sizeBytes)
+  }
+
+  moveTo(owner: Owner): void {
+    const { sizeBytes } = this
+    this.release()
+    this.#account = accountOf(owner, this.#lifetime)
+    this.force(sizeBytes)
+  }
+
+  /** Releases everything except `keptBytes`. */
+  release(keptBytes = 0): void {
+    if (this.sizeBytes > keptBytes) this.force(keptBytes - this.sizeBytes)
   }
 }

@@ -19,7 +19,7 @@ import { refusalOfStream } from './stream-access.ts'
 /** Subscribers are disconnected over this period when the node stops, so that they do not all reconnect at once. */
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000
 
-export interface EventServiceDeps extends CommonParts, Parts<'commandOf'> {
+export interface EventServiceDeps extends CommonParts, Parts<'commandOf' | 'memory'> {
   /** Maximum number of subscribers on this node. */
   readonly subscribersMax: number
   /** Maximum number of events that can wait for one subscriber. */
@@ -165,7 +165,7 @@ export class EventService {
 }
 
 /** Throws INVALID_TOPIC. */
-function filterOf(topic: string): TopicFilter {
+export function filterOf(topic: string): TopicFilter {
   const pattern = parsePattern(topic)
   if (pattern !== undefined) return { topic, pattern }
   throw insiError('INVALID_TOPIC', 'Invalid topic: * must be a whole word, and > must be the whole last word')

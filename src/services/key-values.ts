@@ -33,6 +33,8 @@ const ENTRIES_PAGE_BYTES_MAX = 4 * 1024 * 1024
 /** A page of groups covers at most this many keys, or ends after this many bytes. */
 const GROUPS_PAGE_KEYS_MAX = 100_000
 const GROUPS_PAGE_BYTES_MAX = 32 * 1024 * 1024
+/** It also ends when its groups need this much memory. */
+const GROUPS_BYTES_MAX = 2 * 1024 * 1024
 
 type KeyValueDeps = Parts<'clock' | 'commandOf' | 'reader' | 'readGate' | 'proposer'>
 
@@ -113,15 +115,17 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
     reads,
 
     /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. */
-    async get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
-      await readGate.enter(caller, consistency, [space])
-      const record = reader.get(space, caller.entityId, key, clock.nowMs())
-      if (record === undefined) {
-        reads.misses += 1
-        throw insiError('KEY_NOT_FOUND')
-      }
-      reads.hits += 1
-      return record
+    get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
+      return readGate.read(caller, consistency, [space], () => {
+        const record = reader.get(space, caller.entityId, key, clock.nowMs())
+        if (record === undefined) {
+          reads.misses += 1
+          throw insiError('KEY_NOT_FOUND')
+        }
+        reads.hits += 1
+        readGate.count(caller, record.value.length)
+        return record
+      })
     },
 
     /** Keys in byte order, without the scope prefix. */
@@ -151,7 +155,11 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
       consistency: Consistency,
     ): Promise<GroupsPage> {
       const owner = { space, entityId: caller.entityId }
-      const bounds = { keysMax: GROUPS_PAGE_KEYS_MAX, sizeBytesMax: GROUPS_PAGE_BYTES_MAX }
+      const bounds = {
+        keysMax: GROUPS_PAGE_KEYS_MAX,
+        sizeBytesMax: GROUPS_PAGE_BYTES_MAX,
+        groupsBytesMax: GROUPS_BYTES_MAX,
+      }
       return inTurn(caller, consistency, (nowMs) => reader.groups({ ...owner, ...bounds, ...request }, nowMs))
     },
 

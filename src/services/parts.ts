@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { StateReader } from '../state/state-reader.ts'
+import type { ClientMemory } from './client-memory.ts'
 import type { TranslateOperation } from './operation-commands.ts'
 import type { Proposer } from './proposer.ts'
 import type { ReadGate } from './read-gate.ts'
@@ -18,9 +19,10 @@ interface AllParts {
   readonly proposer: Proposer
   readonly readGate: ReadGate
   readonly commandOf: TranslateOperation
+  readonly memory: ClientMemory
 }
 
 export type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 /** What most services depend on. */
-export type CommonParts = Omit<AllParts, 'commandOf'>
+export type CommonParts = Omit<AllParts, 'commandOf' | 'memory'>

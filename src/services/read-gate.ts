@@ -5,6 +5,7 @@ import type { Consistency } from '../contract/route.ts'
 import type { Space } from '../state/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
+import { ReadPace } from './read-pace.ts'
 import type { Replicator } from './replicator.ts'
 
 /** Message if the key was deleted while its request was in progress. */
@@ -25,9 +26,31 @@ interface ReadGateDeps {
 
 export class ReadGate {
   readonly #deps: ReadGateDeps
+  readonly #pace: ReadPace
 
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
+    this.#pace = new ReadPace((callback) => deps.replicator.channel.schedule(callback))
+  }
+
+  /** Like enter(), and then calls `work`. For results that can be large, so `work` must report their size with count(). */
+  async read<Result>(
+    caller: Caller,
+    consistency: Consistency,
+    spaces: readonly Space[],
+    work: () => Result,
+  ): Promise<Result> {
+    for (;;) {
+      // Also after a pause, because the cache can then have changes that may still be lost.
+      await this.enter(caller, consistency, spaces)
+      const pause = this.#pace.pause(caller.entityId)
+      if (pause === undefined) return work()
+      await pause
+    }
+  }
+
+  count({ entityId }: Caller, sizeBytes: number): void {
+    this.#pace.count(entityId, sizeBytes)
   }
 
   /**

@@ -3,10 +3,14 @@
 /** Holds at most `entriesMax` entries. Keeps all entries that have been used since the last `entriesMax / 2` additions. */
 export class RecentMap<K, V> {
   readonly #generationMax: number
+  readonly #weightOf: (key: K, value: V) => number
   #young = new Map<K, V>()
+  #youngWeight = 0
   #old = new Map<K, V>()
 
-  constructor(entriesMax: number) {
+  /** `weightOf` says as how many entries a large one counts. */
+  constructor(entriesMax: number, weightOf: (key: K, value: V) => number = () => 1) {
+    this.#weightOf = weightOf
     this.#generationMax = Math.max(1, Math.floor(entriesMax / 2))
   }
 
@@ -25,12 +29,14 @@ export class RecentMap<K, V> {
   }
 
   set(key: K, value: V): void {
-    if (this.#young.size >= this.#generationMax && !this.#young.has(key)) {
+    if (this.#youngWeight >= this.#generationMax && !this.#young.has(key)) {
       this.#old = this.#young
       this.#young = new Map()
+      this.#youngWeight = 0
     }
-    this.#old.delete(key)
+    this.delete(key)
     this.#young.set(key, value)
+    this.#youngWeight += this.#weightOf(key, value)
   }
 
   *entries(): Generator<[K, V]> {
@@ -39,6 +45,8 @@ export class RecentMap<K, V> {
   }
 
   delete(key: K): void {
+    const young = this.#young.get(key)
+    if (young !== undefined) this.#youngWeight -= this.#weightOf(key, young)
     this.#young.delete(key)
     this.#old.delete(key)
   }

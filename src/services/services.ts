@@ -15,6 +15,7 @@ import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
 import { CacheGroup } from './cache/cache-group.ts'
 import type { CacheState } from '../state/cache-state.ts'
+import { createClientMemory } from './client-memory.ts'
 import type { ClusterHistory } from './cluster-history.ts'
 import { ClusterService } from './cluster.ts'
 import type { ClusterAdmin } from './cluster.ts'
@@ -61,6 +62,8 @@ export interface ServicesDeps extends Parts<'clock' | 'random' | 'log' | 'reader
   readonly snapshots: Pick<StateMachine, 'cacheGate' | 'checkFiles' | 'openSnapshot' | 'openWholeSnapshot'>
   /** This node's copy of the cache. Until cacheGroup.start(), the cache is part of the replicated state. */
   readonly cacheState: CacheState
+  /** The limit of the heap. */
+  readonly heapBytes: number
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Release version. */
@@ -94,7 +97,8 @@ export function createServices(given: ServicesDeps) {
   const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, evicts: evict, gate: snapshots.cacheGate })
   const proposer = new Proposer({ cacheGroup, clock, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup })
-  const shared = { ...given, clock, localClock, commandOf, proposer, readGate }
+  const memory = createClientMemory(given.heapBytes)
+  const shared = { ...given, clock, localClock, commandOf, memory, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
 
   const { instanceSecret, previousInstanceSecret, rootPrefix } = config
@@ -137,6 +141,8 @@ export function createServices(given: ServicesDeps) {
   return {
     /** Shows the cluster's time. */
     clock,
+    heapBytes: given.heapBytes,
+    memory,
     admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),

@@ -158,26 +158,31 @@ export class TransactionService {
     return this.#readTurns.run(caller.entityId, unhurried, count)
   }
 
-  async #read<Result>(
+  #read<Result>(
     caller: Caller,
     operations: readonly { readonly space: Space }[],
     work: (read: ReadRecord) => Result,
   ): Promise<Result> {
     const { clock, reader, readGate } = this.#deps
-    await readGate.enter(caller, 'linearizable', [...new Set(operations.map(({ space }) => space))])
-    const nowMs = clock.nowMs()
-    return work(({ key, space, withValue }) => {
-      const revision = reader.revisionIn(space)
-      try {
-        const record = reader.get(space, caller.entityId, key, nowMs)
-        if (record === undefined) return accepted(revision, { succeeded: true })
-        const { expiresAtMs, value } = record
-        const found = { sizeBytes: value.length, expiresAtMs, ...(withValue ? { value } : {}) }
-        return accepted(revision, { succeeded: true, record: found })
-      } catch (error) {
-        if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
-        throw error
-      }
+    return readGate.read(caller, 'linearizable', [...new Set(operations.map(({ space }) => space))], () => {
+      const nowMs = clock.nowMs()
+      let readBytes = 0
+      const result = work(({ key, space, withValue }) => {
+        const revision = reader.revisionIn(space)
+        try {
+          const record = reader.get(space, caller.entityId, key, nowMs)
+          if (record === undefined) return accepted(revision, { succeeded: true })
+          const { expiresAtMs, value } = record
+          readBytes += value.length
+          const found = { sizeBytes: value.length, expiresAtMs, ...(withValue ? { value } : {}) }
+          return accepted(revision, { succeeded: true, record: found })
+        } catch (error) {
+          if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
+          throw error
+        }
+      })
+      readGate.count(caller, readBytes)
+      return result
     })
   }
 

@@ -26,7 +26,7 @@ export const WATCH_UNSENT_BYTES_PER_ENTITY_MAX = 16 * 1024 * 1024
 const TURN_MS = 2
 const SHARED_FRAMES_BYTES_MAX = 16 * 1024 * 1024
 
-interface WatchServiceDeps extends Parts<'clock' | 'reader' | 'readGate'> {
+interface WatchServiceDeps extends Parts<'clock' | 'memory' | 'reader' | 'readGate'> {
   /** Where the watched data is. */
   readonly data: Pick<StateReader, 'appliedIndex'>
 }
@@ -181,6 +181,8 @@ export class WatchService {
 
   #attach(caller: Caller, { prefixes, space }: WatchRequest, revision: number, sink: EventSink) {
     const { entityId, presentedKeyUuid: keyUuid } = caller
+    const unsent = this.#unsent.get(entityId) ?? new UnsentFrames(this.#deps.memory.streams.begin(caller, 'lasting'))
+    this.#unsent.set(entityId, unsent)
     const watcher: Watcher = {
       entityId,
       keyUuid,
@@ -189,7 +191,7 @@ export class WatchService {
       sink,
       revision,
       position: 0,
-      inFlight: new FramesInFlight(),
+      inFlight: new FramesInFlight(unsent),
       isOpen: true,
     }
     const watchers = this.#watchers.get(entityId) ?? new Set()
@@ -275,15 +277,12 @@ export class WatchService {
 
   #send(watcher: Watcher, frame: EventFrame): void {
     const { entityId, inFlight } = watcher
-    const unsent = this.#unsent.get(entityId) ?? new UnsentFrames()
-    this.#unsent.set(entityId, unsent)
-    unsent.add(frame)
+    this.#unsent.get(entityId)?.add(frame)
     inFlight.add(frame)
     watcher.sink.send(frame, () => {
       // A closed watcher has nothing in flight anymore.
       if (!watcher.isOpen) return
       inFlight.removeOldest()
-      unsent.remove(frame)
       if (this.#isBehind(watcher)) this.#wake(entityId, [watcher])
       this.#wakeCrowded(entityId)
     })
@@ -333,7 +332,7 @@ export class WatchService {
     watcher.isOpen = false
     const watchers = this.#watchers.get(watcher.entityId)
     watchers?.delete(watcher)
-    for (const frame of watcher.inFlight.frames) this.#unsent.get(watcher.entityId)?.remove(frame)
+    watcher.inFlight.clear()
     if (watchers?.size === 0) {
       this.#watchers.delete(watcher.entityId)
       this.#unsent.delete(watcher.entityId)
@@ -345,9 +344,11 @@ export class WatchService {
   }
 }
 
+/** The changes of one revision can be too large for a string in the heap. */
 function frameOf(revision: number, changes: readonly RecordedChange[]): EventFrame {
-  const json = `{"revision":${revision},"changes":[${changes.map(changeJson).join(',')}]}`
-  return new EventFrame(revision, Buffer.from(json, 'utf8'))
+  const parts = changes.map((change, at) => Buffer.from(`${at === 0 ? '' : ','}${changeJson(change)}`))
+  const head = Buffer.from(`{"revision":${revision},"changes":[`)
+  return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
 }
 
 function changeJson({ key, value, expiresAtMs }: RecordedChange): string {

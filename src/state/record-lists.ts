@@ -17,6 +17,8 @@ const BRIEF_COUNT_MAX = 200
 
 /** A group is the part of a key up to the first of these after the prefix. */
 const SEPARATORS = new Set(Buffer.from(':/'))
+/** The memory that a group needs besides its name. */
+const GROUP_BYTES = 128
 
 /** A stored record. `revision` is the log index of its last write. `expiresAtMs` is 0 if it never expires. */
 export interface StoredRecord {
@@ -80,6 +82,8 @@ export interface GroupOptions extends KeySet {
   /** The page ends after reading this much. */
   readonly keysMax: number
   readonly sizeBytesMax: number
+  /** It also ends when its groups need this much memory. */
+  readonly groupsBytesMax: number
 }
 
 /** Keys that have not expired, without the entity's prefix. */
@@ -134,7 +138,7 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
 export async function readGroups(state: LoadedState, options: GroupOptions, nowMs: number): Promise<GroupsPage> {
   const atMs = Math.max(nowMs, state.applied.timeMs)
   const groups = new Map<string, KeyGroup>()
-  let [readCount, readBytes] = [0, 0]
+  let [readCount, readBytes, groupsBytes] = [0, 0, 0]
   options.signal?.throwIfAborted()
   for await (const entries of batchesFrom(state.store.scan(rangeAfterCursor(options)))) {
     for (const { key: storeKey, value } of entries) {
@@ -144,10 +148,11 @@ export async function readGroups(state: LoadedState, options: GroupOptions, nowM
       if (isExpired(expiresAtMs, atMs)) continue
       const group = groupOf(key, options.prefix.length)
       const { bytes, keys } = groups.get(group) ?? { keys: 0, bytes: 0 }
+      if (keys === 0) groupsBytes += GROUP_BYTES + group.length
       groups.set(group, { group, keys: keys + 1, bytes: bytes + key.length + payload.length })
     }
     readCount += entries.length
-    if (readCount >= options.keysMax || readBytes >= options.sizeBytesMax) {
+    if (readCount >= options.keysMax || readBytes >= options.sizeBytesMax || groupsBytes >= options.groupsBytesMax) {
       return { groups: [...groups.values()], next: entries.at(-1)?.key.subarray(DATA_KEY_OFFSET) ?? null }
     }
     options.signal?.throwIfAborted()

@@ -43,9 +43,12 @@ describe('creating a key', () => {
     })
   })
 
-  test.each(['', '   ', 'x'.repeat(129), 'a\u0000b', '\ud800'])('refuses the name %j', async (name) => {
-    expect(codeOf(await admin('api/create', { key_name: name }))).toEqual([400, 'INVALID_NAME'])
-  })
+  test.each(['', '   ', 'x'.repeat(129), 'x'.padEnd(513), 'a\u0000b', '\ud800'])(
+    'refuses the name %j',
+    async (name) => {
+      expect(codeOf(await admin('api/create', { key_name: name }))).toEqual([400, 'INVALID_NAME'])
+    },
+  )
 
   test('is allowed only for root on the private listener', async () => {
     const token = await node.createKey()

@@ -34,14 +34,23 @@ test('ioredis with the URL of another database deletes nothing', async () => {
 test('no command on keys runs until a SELECT succeeds', async () => {
   const onKeys = [
     ...Object.keys(DATA_COMMANDS).flatMap((name) => (name === 'PUBLISH' ? [] : `${name} kept 1`)),
-    ...['FLUSHDB', 'FLUSHALL', 'DBSIZE', 'RANDOMKEY', 'SCAN 0', 'KEYS *', 'WATCH kept'],
+    'FLUSHDB',
+    'FLUSHALL',
+    'DBSIZE',
+    'RANDOMKEY',
+    'SCAN 0',
+    'KEYS *',
+    'WATCH kept',
     ...['EVAL', 'EVAL_RO', 'EVALSHA', 'EVALSHA_RO'].map((name) => `${name} redis.call('DEL','kept') 0`),
   ]
   const lines = ['SELECT 99', ...onKeys, 'PING', 'PUBLISH news 1', 'SELECT 0', 'GET kept']
   expect(await client.sendAll(lines.map((line) => line.split(' ')))).toEqual([
     expect.any(Error),
     ...onKeys.map(() => REFUSED),
-    ...['PONG', 0, 'OK', 'yes'],
+    'PONG',
+    0,
+    'OK',
+    'yes',
   ])
 })
 

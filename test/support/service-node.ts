@@ -37,6 +37,7 @@ export async function serviceNode(
     /** What all members support. */
     readonly commandVersion?: number
     readonly cacheBytesMax?: number
+    readonly heapBytes?: number
   } = {},
 ): Promise<ServiceNode> {
   const state = options.state ?? (await StateMachine.open(new ReplaceableMemoryStore()))
@@ -50,6 +51,7 @@ export async function serviceNode(
   const services = createServices({
     ...unwatched(clock),
     ...deps,
+    ...(options.heapBytes === undefined ? {} : { heapBytes: options.heapBytes }),
     snapshots: state,
     cacheState: await openCacheState(state.reader, options.cacheBytesMax ?? CACHE_BYTES_MAX),
     blobFiles: options.blobFiles ?? new MemoryBlobFiles(),

@@ -3,10 +3,14 @@ import type { Clock } from '../../src/base/clock.ts'
 import { ClusterHistory } from '../../src/services/cluster-history.ts'
 import type { ServicesDeps } from '../../src/services/services.ts'
 
-type Watching = Pick<ServicesDeps, 'history' | 'liveMembers' | 'machineLoad' | 'onDamage' | 'rateObserver'>
+type Watching = Pick<
+  ServicesDeps,
+  'heapBytes' | 'history' | 'liveMembers' | 'machineLoad' | 'onDamage' | 'rateObserver'
+>
 
 export function unwatched(clock: Clock): Watching {
   return {
+    heapBytes: 4 * 1024 ** 3,
     history: new ClusterHistory(clock),
     liveMembers: () => null,
     machineLoad: async () => ({ cpuCores: null, diskFreeBytes: null }),

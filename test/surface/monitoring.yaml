@@ -41,6 +41,16 @@ metrics:
     unit: count
     labels:
       listener: any
+  insi_client_memory_bytes:
+    type: gauge
+    unit: bytes
+    labels:
+      kind: any
+  insi_client_memory_limit_bytes:
+    type: gauge
+    unit: bytes
+    labels:
+      kind: any
   insi_tls_certificate_not_after_timestamp_seconds:
     type: gauge
     unit: seconds

@@ -6,6 +6,7 @@ import type { Authenticator } from '../../services/authorization/authenticator.t
 import type { Caller } from '../../services/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
+import { memoryOfRequest } from './hold-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
 const BEARER = /^Bearer +/i
@@ -21,13 +22,21 @@ export function authenticate({ services }: HttpDeps): Middleware {
     ctx.state.trace?.enter('auth')
     const caller = identify(ctx, services.authenticator)
     if (caller instanceof Promise) {
-      return caller.then(
-        (found) => {
-          admit(ctx, found)
-          return next()
-        },
-        (error: unknown) => refuse(ctx, error),
-      )
+      // Without a leader, this takes seconds, and clients send new requests in the meantime.
+      const held = services.memory.requests.begin(null)
+      if (!held.add(memoryOfRequest(ctx.req))) {
+        caller.catch(() => {})
+        throw insiError('OVERLOADED')
+      }
+      return caller
+        .finally(() => held.release())
+        .then(
+          (found) => {
+            admit(ctx, found)
+            return next()
+          },
+          (error: unknown) => refuse(ctx, error),
+        )
     }
     admit(ctx, caller)
     return next()

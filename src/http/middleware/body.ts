@@ -1,20 +1,17 @@
 // Reads the request body up to its size limit. This happens after authentication, so that unknown callers cannot use up the memory of
 // the node.
 import type { IncomingHttpHeaders } from 'node:http'
+import { addChunk } from '../../base/chunks.ts'
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
-import {
-  ARRIVING_BYTES_MAX,
-  ARRIVING_BYTES_PER_KEY_MAX,
-  BODY_DISCARD_BYTES_MAX,
-  WAITING_MS_MAX,
-  WAITING_REQUESTS_PER_ENTITY_MAX,
-} from '../../contract/limits.ts'
-import { ByteBudget } from '../../services/byte-budget.ts'
-import type { HeldBytes } from '../../services/byte-budget.ts'
+import { BODY_DISCARD_BYTES_MAX, WAITING_MS_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import type { ByteBudget, HeldBytes } from '../../services/byte-budget.ts'
 import { Turns } from '../../services/turns.ts'
 import type { Middleware, RequestContext } from '../context.ts'
+import { JSON_VALUES_MAX } from '../fields.ts'
+import { requireMemory } from './hold-memory.ts'
 
 /**
  * Size of the bodies that a node processes at a time for one entity. Without this, one busy entity could delay all others. A larger body is
@@ -32,8 +29,10 @@ export class RequestAborted extends Error {
 const JSON_TYPES =
   /^(application\/(json|octet-stream|x-www-form-urlencoded|[\w.+-]+\+json)|text\/(plain|json))\s*(;|$)/i
 
-/** Each chunk needs about 200 bytes of memory, even if it contains only one. */
-const CHUNKS_MAX = 1_000
+/** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
+const VALUE_BYTES = 200
+/** The memory that is counted for each request covers a body of this size. */
+const TINY_BODY_BYTES_MAX = 256
 
 interface Limits {
   readonly arriving: ByteBudget
@@ -41,10 +40,10 @@ interface Limits {
   readonly paced: ReturnType<typeof parsePacer>
 }
 
-export function readBody({ clock }: { readonly clock: Clock }): Middleware {
+export function readBody({ clock }: { readonly clock: Clock }, arriving: ByteBudget): Middleware {
   const limits = {
     paced: parsePacer(clock),
-    arriving: new ByteBudget({ totalBytesMax: ARRIVING_BYTES_MAX, keyBytesMax: ARRIVING_BYTES_PER_KEY_MAX }),
+    arriving,
     turns: new Turns({
       runningMax: PROCESSED_BYTES_PER_ENTITY_MAX,
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
@@ -79,7 +78,7 @@ async function collectThen(
   }
   requireNoEncoding(headers)
   const { caller } = ctx.state
-  const held = arriving.begin(caller?.keyUuid ?? '')
+  const held = arriving.begin(caller)
   try {
     ctx.state.body = await collect(ctx, held, bytesMax)
     const { length } = ctx.state.body
@@ -87,6 +86,7 @@ async function collectThen(
       const process = async (): Promise<void> => {
         held.release()
         if (ctx.res.destroyed) throw new RequestAborted()
+        holdParsed(ctx)
         return next()
       }
       return await turns.run(caller.entityId, () => paced(process), length)
@@ -94,7 +94,15 @@ async function collectThen(
   } finally {
     held.release()
   }
+  holdParsed(ctx)
   await next()
+}
+
+/** Strings can need two bytes for each character. */
+function holdParsed(ctx: RequestContext): void {
+  const { body } = ctx.state
+  if (body.length <= TINY_BODY_BYTES_MAX) return
+  requireMemory(ctx, 2 * body.length + VALUE_BYTES * countValues(body, JSON_VALUES_MAX))
 }
 
 function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promise<Buffer> {
@@ -102,7 +110,6 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
   return new Promise((resolve, reject) => {
     const declaredBytes = Number(req.headers['content-length'] ?? 0)
     const chunks: Buffer[] = []
-    let chunkCount = 0
     let sizeBytes = 0
     let done = false
     const fail = (error: Error): void => {
@@ -118,9 +125,7 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
     const onData = (chunk: Buffer): void => {
       sizeBytes += chunk.length
       if (sizeBytes <= bytesMax) {
-        chunks.push(chunk)
-        chunkCount += 1
-        if (chunkCount % CHUNKS_MAX === 0) chunks.push(Buffer.concat(chunks.splice(-CHUNKS_MAX)))
+        addChunk(chunks, chunk)
         // Most bodies are small, arrive in one piece, and are processed immediately.
         const isBrief = sizeBytes === declaredBytes && sizeBytes <= SMALL_BODY_BYTES_MAX
         if (!isBrief && !held.add(chunk.length)) {

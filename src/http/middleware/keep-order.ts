@@ -1,49 +1,55 @@
 // Makes pipelined requests take effect in the order in which the client sent them.
 import type { Socket } from 'node:net'
 import type { Middleware } from '../context.ts'
+import { RequestAborted } from './body.ts'
 
-/** A request that has not finished. Most are never waited for, so the promise is created only when it is needed. */
-class Turn {
+/** A request that has not finished. */
+interface Turn {
   readonly isWrite: boolean
-  #done: PromiseWithResolvers<void> | undefined
-
-  constructor(isWrite: boolean) {
-    this.isWrite = isWrite
-  }
-
-  done(): Promise<void> {
-    this.#done ??= Promise.withResolvers<void>()
-    return this.#done.promise
-  }
-
-  finish(): void {
-    this.#done?.resolve()
-  }
+  /** Nothing waits for streams, because they do not end by themselves. */
+  readonly isStream: boolean
+  /** Null unless the request is waiting. */
+  begin: (() => void) | null
 }
 
-/**
- * A write waits for all earlier requests, and a read only for earlier writes. Nothing waits for streams, because they do not end by
- * themselves.
- */
+/** A write waits for all earlier requests, and a read only for earlier writes. */
 export function keepOrder(): Middleware {
   const lines = new WeakMap<Socket, Set<Turn>>()
+  const newLine = (socket: Socket): Set<Turn> => {
+    const line = new Set<Turn>()
+    lines.set(socket, line)
+    // Nothing counts the memory of waiting requests after that.
+    socket.once('close', () => line.forEach(({ begin }) => begin?.()))
+    return line
+  }
   return async (ctx, next) => {
     const { socket } = ctx.req
     const route = ctx.state.endpoint?.route
-    let line = lines.get(socket)
-    if (line === undefined) {
-      line = new Set()
-      lines.set(socket, line)
-    }
-    const turn = new Turn(route?.kind === 'write')
-    const earlier = line.size === 0 ? null : [...line].filter((one) => turn.isWrite || one.isWrite)
-    if (route?.stream !== true) line.add(turn)
+    const line = lines.get(socket) ?? newLine(socket)
+    const turn: Turn = { isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
+    const mustWait = line.size > 0 && [...line].some((one) => !one.isStream && (turn.isWrite || one.isWrite))
+    line.add(turn)
     try {
-      if (earlier !== null) await Promise.all(earlier.map((one) => one.done()))
+      if (mustWait) {
+        await new Promise<void>((begin) => (turn.begin = begin))
+        if (socket.destroyed) throw new RequestAborted()
+      }
       await next()
     } finally {
       line.delete(turn)
-      turn.finish()
+      beginNext(line)
     }
+  }
+}
+
+function beginNext(line: ReadonlySet<Turn>): void {
+  let isFirst = true
+  for (const turn of line) {
+    if (isFirst || !turn.isWrite) {
+      turn.begin?.()
+      turn.begin = null
+    }
+    if (turn.isWrite) return
+    isFirst &&= turn.isStream
   }
 }

@@ -3,8 +3,7 @@
 import { LineBudget } from '../../base/log.ts'
 import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
-import { FAILURE_LINES_PER_SECOND_MAX, UNREAD_BYTES_MAX, UNREAD_BYTES_PER_KEY_MAX } from '../../contract/limits.ts'
-import { ByteBudget } from '../../services/byte-budget.ts'
+import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
 
@@ -29,7 +28,7 @@ export function requestIds(prefix: string): () => string {
 /** Uses the client's X-Request-Id if it is valid, otherwise generates one. */
 export function observeRequests({ clock, logAccess, metrics, nextRequestId, node, services }: AppDeps): Middleware {
   const { admission } = services
-  const unread = new ByteBudget({ totalBytesMax: UNREAD_BYTES_MAX, keyBytesMax: UNREAD_BYTES_PER_KEY_MAX })
+  const { unread } = services.memory
   return async (ctx, next) => {
     const given = ctx.req.headers['x-request-id']
     const requestId = typeof given === 'string' && isSane(given) ? given : nextRequestId()
@@ -43,6 +42,7 @@ export function observeRequests({ clock, logAccess, metrics, nextRequestId, node
       session: null,
       body: NO_BODY,
       read: null,
+      held: null,
       unread,
       trace: null,
       isExplained: false,

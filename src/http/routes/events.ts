@@ -1,6 +1,8 @@
 // The routes that publish events and manage subscriptions.
 import { insiError } from '../../contract/errors.ts'
 import { EVENTS } from '../../contract/event-routes.ts'
+import { filterOf } from '../../services/events.ts'
+import { memoryOfFilter } from '../../services/events/topics.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { topicField } from '../field-types.ts'
 import { eachValue, payloadWords, queryText } from '../fields.ts'
@@ -21,9 +23,11 @@ export function eventHandlers(deps: HttpDeps): Handlers {
     ),
     'event.subscribe': (ctx) => {
       checkStream(ctx, deps)
-      return serveStream(ctx, deps, async () =>
-        events.admit(callerOf(ctx), { topics: eachValue(ctx, 'topic', requiredTopic), since: sinceOf(ctx) }),
-      )
+      return serveStream(ctx, deps, () => {
+        const request = { topics: eachValue(ctx, 'topic', requiredTopic), since: sinceOf(ctx) }
+        const filtersBytes = request.topics.reduce((sum, topic) => sum + memoryOfFilter(filterOf(topic)), 0)
+        return { filtersBytes, admit: () => events.admit(callerOf(ctx), request) }
+      })
     },
     ...routeHandler(EVENTS.purge, (_input, { caller }) => ({
       success: true,

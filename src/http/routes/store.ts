@@ -36,6 +36,8 @@ const CACHE_WRITES: typeof VALUE_WRITES = {
 }
 
 const REVISION = /^\d{1,15}$/
+/** The heap that a prefix of a watch needs. */
+const PREFIX_BYTES = 128
 
 export function dataHandlers(deps: HttpDeps): Handlers {
   const { cache, values } = deps.services
@@ -164,9 +166,11 @@ function timeOf(expiresAtMs: number): string | null {
 function watch(ctx: RequestContext, deps: HttpDeps, space: Space): Promise<void> {
   checkStream(ctx, deps)
   const since = sinceOf(ctx)
-  return serveStream(ctx, deps, async () =>
-    deps.services.watches.admit(callerOf(ctx), { space, prefixes: eachValue(ctx, 'prefix', prefixField), since }),
-  )
+  return serveStream(ctx, deps, () => {
+    const request = { space, prefixes: eachValue(ctx, 'prefix', prefixField), since }
+    const filtersBytes = request.prefixes.length * PREFIX_BYTES
+    return { filtersBytes, admit: () => deps.services.watches.admit(callerOf(ctx), request) }
+  })
 }
 
 /** The revision after which to start: the Last-Event-ID header that browsers send when they reconnect to an event stream, or `since`. */

@@ -1,4 +1,5 @@
 // EVAL and its relatives, and SCRIPT, which loads scripts so that clients do not have to send them each time.
+import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { INT64_MIN } from '../../base/int64.ts'
 import type { Caller } from '../../services/caller.ts'
@@ -57,11 +58,13 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
   }
   const scripts: (Script | Error)[] = []
   for (const args of requests) scripts.push(await scriptOf(deps.questions, caller, space, args))
-  const outcomes = await Promise.allSettled(
-    scripts.map((one) => (one instanceof Error ? Promise.reject(one) : deps.scripts.run(caller, one))),
+  const running = scripts.map((one) =>
+    Promise.allSettled([one instanceof Error ? Promise.reject(one) : deps.scripts.run(caller, one)]),
   )
   let operationCount = 0
-  for (const [at, outcome] of outcomes.entries()) {
+  for (const at of requests.keys()) {
+    // Each reply is written and forgotten as soon as possible, because it can be large.
+    const [outcome] = await must(running.shift(), 'each request has a script')
     const name = word(requests[at]?.[0])
     const failure: unknown = outcome.status === 'rejected' ? outcome.reason : undefined
     if (outcome.status === 'rejected') out.error(errorReplyText(failure))

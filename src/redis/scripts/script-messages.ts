@@ -60,3 +60,6 @@ export interface ScriptOutcome {
 export type ScriptAnswer =
   | { readonly outcomes: readonly ScriptOutcome[]; readonly operations: readonly StoreOperation[] }
   | { readonly missing: readonly RecordName[] }
+
+/** Keys that the scripts of one job can use. */
+export const SCRIPT_KEYS_MAX = 1_000

@@ -1,6 +1,7 @@
 // The program of a script thread. It runs scripts one after the other, without the rest of the node: it gets all records that they need, and
 // returns all changes.
 import { parentPort } from 'node:worker_threads'
+import { GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
 import { databaseOf, word } from '../arguments.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
 import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
@@ -9,12 +10,13 @@ import type { Replies } from '../plan.ts'
 import type { EntityId, Space } from '../../state/commands.ts'
 import { Lua, ScriptEnd } from './lua.ts'
 import { ScriptData } from './script-data.ts'
+import { SCRIPT_KEYS_MAX } from './script-messages.ts'
 import type { Script, ScriptAnswer, ScriptJob, ScriptOutcome, ScriptValue } from './script-messages.ts'
 
 const MS_PER_SECOND = 1_000
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 /** Replies of all scripts together. */
-const REPLY_BYTES_MAX = 16 * 1024 * 1024
+const REPLY_BYTES_MAX = 2 * 1024 * 1024
 
 /** Returns fewer results if the replies become too large. The other scripts have not run then. */
 function runScripts(lua: Lua, job: ScriptJob): ScriptAnswer {
@@ -22,7 +24,7 @@ function runScripts(lua: Lua, job: ScriptJob): ScriptAnswer {
   const outcomes: ScriptOutcome[] = []
   let replyBytes = 0
   for (const script of job.scripts) {
-    if (replyBytes > REPLY_BYTES_MAX) break
+    if (replyBytes > REPLY_BYTES_MAX || data.missing.length > SCRIPT_KEYS_MAX) break
     const undo = data.mark()
     const commands = new ScriptCommands(script, job, data)
     let reply: ScriptValue
@@ -36,7 +38,9 @@ function runScripts(lua: Lua, job: ScriptJob): ScriptAnswer {
     outcomes.push({ reply, operationCount: commands.operationCount })
     replyBytes += lua.returnedBytes
   }
-  return data.missing.length > 0 ? { missing: data.missing } : { outcomes, operations: data.changes() }
+  // The node refuses more than these anyway, so the others do not have to fill its heap.
+  if (data.missing.length > 0) return { missing: data.missing.slice(0, SCRIPT_KEYS_MAX + 1) }
+  return { outcomes, operations: data.changes().slice(0, GUARDED_COMMANDS_MAX + 1) }
 }
 
 /** The commands of one script. */

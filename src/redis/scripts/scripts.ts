@@ -10,7 +10,7 @@ import type { Compare } from '../../state/commands.ts'
 import type { RedisDeps } from '../deps.ts'
 import { RedisError, isUnavailable } from '../errors.ts'
 import { bufferOf } from './script-data.ts'
-import { countWithRoom } from './script-messages.ts'
+import { SCRIPT_KEYS_MAX, countWithRoom } from './script-messages.ts'
 import type { KnownRecord, RecordName, Script, ScriptOutcome } from './script-messages.ts'
 import { ScriptThreads } from './script-threads.ts'
 import { SharedQueue, answerScripts } from './shared-queue.ts'
@@ -53,7 +53,8 @@ export class Scripts {
     const { endsAtMs, entityId, presentedKeyUuid } = caller
     const id = `${script.space} ${entityId} ${presentedKeyUuid} ${endsAtMs}`
     const queue = this.#queues.get(id) ?? []
-    if (queue.length >= WAITING_REQUESTS_PER_ENTITY_MAX) return Promise.reject(insiError('OVERLOADED'))
+    if (queue.length >= WAITING_REQUESTS_PER_ENTITY_MAX + SCRIPTS_AT_ONCE_MAX)
+      return Promise.reject(insiError('OVERLOADED'))
     const done = Promise.withResolvers<ScriptOutcome>()
     queue.push({ caller, script, term, done })
     if (!this.#queues.has(id)) {
@@ -71,26 +72,30 @@ export class Scripts {
   async #runQueue(id: string, queue: Waiting[]): Promise<void> {
     // Other connections may have sent scripts at the same time.
     await new Promise<void>((resolve) => this.#deps.replicator.channel.schedule(resolve))
+    /** How many of the next scripts run one by one. */
+    let aloneCount = 0
     while (queue.length > 0) {
-      const first = queue.slice(0, SCRIPTS_AT_ONCE_MAX).map(({ script }) => script)
-      await this.#runTogether(id, queue.splice(0, Math.max(1, countWithRoom(first))))
+      const first = queue.slice(0, aloneCount > 0 ? 1 : SCRIPTS_AT_ONCE_MAX).map(({ script }) => script)
+      const count = Math.max(1, countWithRoom(first))
+      const isAnswered = await this.#runFirst(id, queue, count)
+      aloneCount = isAnswered ? Math.max(0, aloneCount - 1) : count
     }
     this.#queues.delete(id)
   }
 
-  async #runTogether(id: string, waiting: readonly Waiting[]): Promise<void> {
+  /** Takes the scripts that it answers out of the queue. Returns false if there are none, because one may be too slow or too large. */
+  async #runFirst(id: string, queue: Waiting[], count: number): Promise<boolean> {
     try {
-      const outcomes = await this.#outcomesOf(id, waiting)
-      for (const [at, outcome] of outcomes.entries()) {
-        if (outcome instanceof Error) waiting[at]?.done.reject(outcome)
-        else waiting[at]?.done.resolve(outcome)
+      for (const outcome of await this.#outcomesOf(id, queue.slice(0, count))) {
+        const { done } = must(queue.shift(), 'each outcome belongs to a script')
+        if (outcome instanceof Error) done.reject(outcome)
+        else done.resolve(outcome)
       }
-      if (outcomes.length < waiting.length) await this.#runTogether(id, waiting.slice(outcomes.length))
     } catch (error) {
-      // One of them may be too slow or too large.
-      if (waiting.length > 1 && !isUnavailable(error)) for (const one of waiting) await this.#runTogether(id, [one])
-      else for (const { done } of waiting) done.reject(error)
+      if (count > 1 && !isUnavailable(error)) return false
+      for (const { done } of queue.splice(0, count)) done.reject(error)
     }
+    return true
   }
 
   async #outcomesOf(id: string, waiting: readonly Waiting[]): Promise<readonly (ScriptOutcome | Error)[]> {
@@ -140,7 +145,6 @@ function withBuffers(operation: StoreOperation): StoreOperation {
 }
 
 const MIB = 1024 * 1024
-const KEYS_MAX = 1_000
 const RECORDS_BYTES_MAX = 32 * MIB
 /** Each time a script needs another key, it gets all records again. */
 const READ_BYTES_MAX = 8 * RECORDS_BYTES_MAX
@@ -164,8 +168,8 @@ class ScriptReads {
 
   add(name: RecordName): void {
     this.#names.set(`${name.space} ${bufferOf(name.key).toString('latin1')}`, name)
-    if (this.#names.size <= KEYS_MAX) return
-    throw new RedisError(`ERR the script uses too many keys. The limit is ${KEYS_MAX}`)
+    if (this.#names.size <= SCRIPT_KEYS_MAX) return
+    throw new RedisError(`ERR the script uses too many keys. The limit is ${SCRIPT_KEYS_MAX}`)
   }
 
   read(caller: Caller): Promise<Reads> {

@@ -70,19 +70,17 @@ export async function answerScripts(
   run: (caller: Caller, script: Script, term: number | undefined) => Promise<ScriptOutcome>,
 ): Promise<string> {
   const { caller, scripts, term } = valueOf(text) as Request
-  const outcomes = scripts.map((script) =>
-    run(caller, script, term).catch((error) => ({ error: errorReplyText(error) })),
-  )
   let sizeBytes = 0
-  const texts = (await Promise.all(outcomes)).map((outcome) => {
-    const one = textOf(outcome)
+  // Each outcome becomes text at once, because all of them together could fill the heap.
+  const texts = scripts.map(async (script) => {
+    const one = textOf(await run(caller, script, term).catch((error) => ({ error: errorReplyText(error) })))
     sizeBytes += one.length
     // The script has run, but the message has no room for its reply.
     return sizeBytes <= PEER_BATCH_SIZE_BYTES_MAX
       ? one
       : textOf({ error: errorReplyText(insiError('OUTCOME_UNKNOWN')) })
   })
-  return `[${texts.join(',')}]`
+  return `[${(await Promise.all(texts)).join(',')}]`
 }
 
 /** JSON in which bytes are base64. */

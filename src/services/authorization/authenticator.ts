@@ -20,6 +20,8 @@ import { RecentMap } from '../recent-map.ts'
 const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
 /** Number of verified tokens a node caches, to avoid computing a MAC for every request. */
 const TOKEN_CACHE_ENTRIES_MAX = 10_000
+/** A longer token counts several times. */
+const TOKEN_CHARS_PER_ENTRY = 400
 
 interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   /** This node's clock. */
@@ -59,7 +61,9 @@ export class Authenticator {
   readonly #rootKey: Buffer
   readonly #rootCaller: Caller
   readonly #rememberMs: number
-  readonly #checked = new RecentMap<string, CheckedToken>(TOKEN_CACHE_ENTRIES_MAX)
+  readonly #checked = new RecentMap<string, CheckedToken>(TOKEN_CACHE_ENTRIES_MAX, ({ length }) =>
+    Math.ceil(length / TOKEN_CHARS_PER_ENTRY),
+  )
 
   constructor(deps: AuthenticatorDeps, { instanceSecret, rootPrefix, rememberMs }: AuthenticatorOptions) {
     this.#deps = deps
@@ -91,7 +95,8 @@ export class Authenticator {
     if (this.isRootKey(token)) return this.#rootCaller
     const checked = this.#remembered(token) ?? this.#check(token)
     if (checked === undefined) {
-      if (isSignedToken(token) && token.length <= SIGNED_TOKEN_CHARS_MAX) return this.#authenticateSigned(token)
+      if (isSignedToken(token) && token.length <= SIGNED_TOKEN_CHARS_MAX)
+        return this.#authenticateSigned(ownCopyOf(token))
       // This node may not have received the cluster's first key yet.
       if (parseToken(token) !== undefined && this.#deps.secret.codec === undefined)
         return this.#authenticateUnknown(token)
@@ -211,7 +216,8 @@ export class Authenticator {
     return checked !== undefined && this.#deps.clock.monotonicMs() < checked.untilMs ? checked : undefined
   }
 
-  #check(token: string): CheckedToken | undefined {
+  #check(presented: string): CheckedToken | undefined {
+    const token = ownCopyOf(presented)
     const content = parseToken(token)
     if (content === undefined || !this.#isGenuine(token, content)) return undefined
     return this.#remember(token, content, null)
@@ -229,4 +235,9 @@ export class Authenticator {
     if (digest !== undefined && timingSafeEqual(tokenDigest(token), digest)) return true
     return this.#deps.secret.codec?.isAuthentic(token) === true
   }
+}
+
+/** A part of a string keeps the whole string in memory, such as the URL that a token came with. */
+function ownCopyOf(text: string): string {
+  return Buffer.from(text).toString()
 }

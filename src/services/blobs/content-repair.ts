@@ -1,5 +1,6 @@
 // Finds damaged content on this node, and copies it and missing content from other nodes. Content can be missing because this node was down,
 // got a new disk, or was too slow during an upload.
+import { hash } from 'node:crypto'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
@@ -122,8 +123,9 @@ export class ContentRepair {
   }
 }
 
+/** A hash, because thousands of long keys would fill the heap. */
 function nameIn(entityId: EntityId, key: Buffer): string {
-  return `${entityId} ${key.toString('latin1')}`
+  return `${entityId} ${hash('sha256', key, 'base64')}`
 }
 
 /** Checks the SHA-256 of all content regularly, slowly enough not to disturb requests, until `signal` aborts. Then rejects. */

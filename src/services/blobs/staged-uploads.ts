@@ -13,11 +13,14 @@ import {
   BLOB_SILENCE_MS_MAX,
   BLOB_TRANSFERS_MAX,
   BLOB_TRANSFERS_PER_ENTITY_MAX,
+  PAGES_PER_ENTITY_MAX,
+  WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
 import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../base/service-messages.ts'
 import type { EntityId } from '../../state/commands.ts'
 import type { Caller } from '../caller.ts'
 import { isRepeated } from '../idempotency.ts'
+import { Turns } from '../turns.ts'
 import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
 
@@ -71,6 +74,8 @@ type Found = ServiceResponseTo<'upload-find'> & { readonly address: string }
 export class StagedUploads {
   readonly #deps: BlobDeps
   readonly #staged = new Map<string, Staged>()
+  /** A list can take up several MiB. */
+  readonly #lists = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(deps: BlobDeps) {
     this.#deps = deps
@@ -121,7 +126,11 @@ export class StagedUploads {
   }
 
   /** The entity's uploads that no request has used yet, on all nodes, in the order of their keys. */
-  async unfinished(entityId: EntityId, prefix: Uint8Array = Buffer.alloc(0)): Promise<readonly UnfinishedUpload[]> {
+  unfinished(entityId: EntityId, prefix: Uint8Array = Buffer.alloc(0)): Promise<readonly UnfinishedUpload[]> {
+    return this.#lists.run(entityId, () => this.#unfinished(entityId, prefix))
+  }
+
+  async #unfinished(entityId: EntityId, prefix: Uint8Array): Promise<readonly UnfinishedUpload[]> {
     const { channel } = this.#deps
     const answers = await Promise.all(
       channel.otherAddresses().map((one) => channel.ask(one, { type: 'uploads', entityId }, BLOB_PIECE_TIMEOUT_MS)),

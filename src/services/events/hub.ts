@@ -29,7 +29,7 @@ export const DELIVERIES_PER_TURN_MAX = 1_000
 /** Size of the events that wait for an entity's subscribers on a node. An event that several of them wait for counts once. */
 export const SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 
-export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader'> {
+export interface EventHubDeps extends Parts<'clock' | 'memory' | 'random' | 'reader'> {
   /** Called when a subscriber has ended and its slot can be released. */
   readonly onEnd: (entityId: EntityId, epoch: number) => void
   /** Maximum number of events that can wait for one subscriber. */
@@ -82,7 +82,7 @@ export class EventHub {
 
   /** Adds a subscriber. It receives all events applied from now on. */
   attach(request: SubscriberRequest, sink: EventSink): EventSubscriber {
-    const { reader, queueCountMax } = this.#deps
+    const { memory, reader, queueCountMax } = this.#deps
     const { entityId, filters, scope } = request
     const entity = this.#entities.get(entityId) ?? {
       index: new TopicIndex(),
@@ -90,7 +90,7 @@ export class EventHub {
       scope,
       newestEventId: reader.eventWindow(entityId).lastEventId,
       deliveries: [],
-      unsent: new UnsentFrames(),
+      unsent: new UnsentFrames(memory.streams.begin(request)),
     }
     this.#entities.set(entityId, entity)
     const subscriber = new EventSubscriber(request, sink, {
@@ -168,7 +168,7 @@ export class EventHub {
 
   /** Closes the slowest subscribers of an entity if all of them together hold too much. */
   #freeMemory({ all, unsent }: EntitySubscribers): void {
-    while (unsent.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX) {
+    while (unsent.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX || unsent.heap.isFarOver) {
       let slowest: EventSubscriber | undefined
       for (const one of all) if (one.unsentBytes > (slowest?.unsentBytes ?? 0)) slowest = one
       if (slowest === undefined) return

@@ -90,13 +90,14 @@ export class EventSubscriber {
   /** Null while nothing is waiting, which saves memory because most subscribers are idle. */
   #queue: EventFrame[] | null = null
   #queueBytes = 0
-  #inFlight = new FramesInFlight()
+  readonly #inFlight: FramesInFlight
 
   constructor(request: SubscriberRequest, sink: EventSink, deps: SubscriberDeps) {
     this.request = request
     this.filters = new Set(request.filters)
     this.#sink = sink
     this.#deps = deps
+    this.#inFlight = new FramesInFlight(deps.unsent)
     this.#position = request.since ?? deps.reader.eventWindow(request.entityId).lastEventId
     this.#isReplaying = request.since !== null
     if (this.#isReplaying) this.#replayLater()
@@ -142,8 +143,8 @@ export class EventSubscriber {
   close(end: StreamEnd): void {
     if (!this.#isOpen) return
     this.#isOpen = false
-    for (const frame of [...this.#inFlight.frames, ...(this.#queue ?? [])]) this.#deps.unsent.remove(frame)
-    this.#inFlight = new FramesInFlight()
+    for (const frame of this.#queue ?? []) this.#deps.unsent.remove(frame)
+    this.#inFlight.clear()
     this.#queue = null
     this.#queueBytes = 0
     this.#deps.onEnd(this)
@@ -169,7 +170,6 @@ export class EventSubscriber {
       // A closed subscriber has released everything.
       if (!this.#isOpen) return
       this.#inFlight.removeOldest()
-      this.#deps.unsent.remove(frame)
       if (this.#queue !== null || this.#isReplaying) this.#pump()
     })
   }

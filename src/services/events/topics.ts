@@ -22,6 +22,13 @@ export function parsePattern(text: string): readonly string[] | null | undefined
   return words.some(isMisplaced) ? undefined : words
 }
 
+/** The heap that a topic, or each word of a pattern, needs in the index and in its subscriber. */
+const FILTER_BYTES = 500
+
+export function memoryOfFilter({ pattern, topic }: TopicFilter): number {
+  return FILTER_BYTES * (pattern?.length ?? 1) + 2 * topic.length
+}
+
 /** True if the topic matches a pattern from parsePattern(). */
 export function matchesPattern(pattern: readonly string[], topic: string): boolean {
   // Split no more than needed. A topic can have thousands of words, and a request can have a thousand topics.

@@ -1,4 +1,4 @@
-// Large responses count towards the memory of their key until their clients have read them.
+// Large responses count towards the memory of their entity until their clients have read them.
 import { EventEmitter } from 'node:events'
 import { sendJson } from '../../../src/http/answers.ts'
 import { ByteBudget } from '../../../src/services/byte-budget.ts'
@@ -23,34 +23,34 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-function requests(): (kind: 'read' | 'write', keyUuid: string) => { readonly res: FakeResponse; send: () => void } {
-  const unread = new ByteBudget({ totalBytesMax: 4 * MIB, keyBytesMax: 2.5 * MIB })
+function requests(): (kind: 'read' | 'write', entityId: number) => { readonly res: FakeResponse; send: () => void } {
+  const unread = new ByteBudget(5 * MIB)
   const node = { nodeId: 'node0', term: () => 1, appliedIndex: () => 1, date: () => '' }
-  return (kind, keyUuid) => {
+  return (kind, entityId) => {
     const res = new FakeResponse()
-    const state = { unread, node, caller: { keyUuid }, endpoint: { route: { kind } }, read: null, trace: null }
+    const state = { unread, node, caller: { entityId }, endpoint: { route: { kind } }, read: null, trace: null }
     return { res, send: () => sendJson({ res, state } as unknown as RequestContext, LARGE) }
   }
 }
 
 test('a read is refused while too many responses are unread, and a write says that its outcome is unknown', () => {
   const request = requests()
-  const sent = [request('read', 'a'), request('read', 'a')]
+  const sent = [request('read', 1), request('read', 1)]
   for (const { send } of sent) send()
-  expect(request('read', 'a').send).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
-  expect(request('write', 'a').send).toThrow(expect.objectContaining({ code: 'OUTCOME_UNKNOWN' }))
-  request('read', 'b').send()
-  expect(request('read', 'b').send).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
-  sent[0]?.res.emit('close')
-  const next = request('read', 'a')
+  expect(request('read', 1).send).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
+  expect(request('write', 1).send).toThrow(expect.objectContaining({ code: 'OUTCOME_UNKNOWN' }))
+  request('read', 2).send()
+  expect(request('read', 2).send).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
+  for (const { res } of sent) res.emit('close')
+  const next = request('read', 1)
   next.send()
   expect(next.res.isSent).toBe(true)
 })
 
 test('small responses count while they wait for earlier ones on their connection, until it closes', () => {
-  const unread = new ByteBudget({ totalBytesMax: MIB, keyBytesMax: 10 * 4096 })
+  const unread = new ByteBudget(MIB, 10 * 4096)
   const node = { nodeId: 'node0', term: () => 1, appliedIndex: () => 1, date: () => '' }
-  const state = { unread, node, caller: { keyUuid: 'a' }, read: null, trace: null }
+  const state = { unread, node, caller: { entityId: 1 }, read: null, trace: null }
   const [socket, other] = [new FakeSocket(), new FakeSocket()]
   const send = (on: FakeSocket): FakeResponse => {
     const res = Object.assign(new FakeResponse(), { socket: null })
@@ -68,7 +68,7 @@ test('small responses count while they wait for earlier ones on their connection
 test('a response whose client has disconnected does not count', () => {
   const request = requests()
   for (let count = 0; count < 9; count++) {
-    const { res, send } = request('read', 'a')
+    const { res, send } = request('read', 1)
     res.destroyed = true
     expect(send).not.toThrow()
   }

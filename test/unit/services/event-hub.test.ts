@@ -171,7 +171,14 @@ test('an entity with many subscribers does not delay the events of others', asyn
 
 test('if many entities have events, they are delivered over several turns too', () => {
   const { clock, state } = node
-  const hub = new EventHub({ clock, random: systemRandom, reader: state.reader, onEnd: () => {}, queueCountMax: 10 })
+  const hub = new EventHub({
+    clock,
+    memory: node.services.memory,
+    random: systemRandom,
+    reader: state.reader,
+    onEnd: () => {},
+    queueCountMax: 10,
+  })
   const request = { scope: '', keyUuid: '', filters: [{ topic: 't', pattern: null }], since: null, epoch: 0 }
   const event = { type: 'event', topic: 't', data: Buffer.from('1'), timeMs: 0 } as const
   const sinks = Array.from({ length: 2 * DELIVERIES_PER_TURN_MAX }, () => new TestSink(true))

@@ -1,0 +1,20 @@
+// Finds out how much heap this process can fill before it ends.
+import { getHeapStatistics } from 'node:v8'
+import { processEnvironment } from './environment.ts'
+
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g
+const MIB = 1024 * 1024
+
+/**
+ * The limit that V8 reports includes the space for new objects, which cannot hold anything for long. That space depends on the memory of
+ * the machine, so it can be most of a heap that was made small with the flag.
+ */
+export function heapBytesMax(): number {
+  const limitBytes = getHeapStatistics().heap_size_limit
+  const flags = [processEnvironment()['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ')
+  // A percentage takes precedence.
+  const oldMib = /old[-_]space[-_]size[-_]percentage/.test(flags)
+    ? 0
+    : Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1])
+  return oldMib > 0 ? Math.min(limitBytes, oldMib * MIB) : limitBytes
+}

@@ -1,0 +1,36 @@
+// Counts the memory of each request toward its entity, and rejects the request if the entity has too much in progress.
+import type { IncomingMessage } from 'node:http'
+import { outOfClientMemory } from '../../services/client-memory.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+
+/** What Node.js, Koa and the services keep for a request or a stream, and for each of its headers, besides their text. */
+const REQUEST_BYTES = 8 * 1024
+const HEADER_BYTES = 100
+
+/** The heap that a request needs without its body. The text counts twice, because fields are parsed from it. */
+export function memoryOfRequest({ rawHeaders, url = '' }: IncomingMessage): number {
+  let sizeBytes = REQUEST_BYTES + (rawHeaders.length / 2) * HEADER_BYTES + 2 * url.length
+  for (const { length } of rawHeaders) sizeBytes += length
+  return sizeBytes
+}
+
+/** Requests without a key are answered at once, so they hold nothing. */
+export function holdMemory({ services: { memory } }: HttpDeps): Middleware {
+  return async (ctx, next) => {
+    const { caller } = ctx.state
+    if (caller === null) return next()
+    const held = memory.requests.begin(caller)
+    ctx.state.held = held
+    try {
+      requireMemory(ctx, memoryOfRequest(ctx.req))
+      await next()
+    } finally {
+      held.release()
+    }
+  }
+}
+
+/** Counts more memory until the request has been answered. Throws OVERLOADED. */
+export function requireMemory({ state }: RequestContext, sizeBytes: number): void {
+  if (state.held?.add(sizeBytes) === false) throw outOfClientMemory()
+}

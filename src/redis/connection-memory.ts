@@ -1,0 +1,108 @@
+// Counts the memory that a connection holds toward its entity. See services/client-memory.ts.
+import { SMALL_RESPONSE_BYTES_MAX } from '../contract/limits.ts'
+import type { HeldBytes, Owner } from '../services/byte-budget.ts'
+import { outOfClientMemory } from '../services/client-memory.ts'
+import type { ClientMemory } from '../services/client-memory.ts'
+
+/** The heap for a connection with one small command in progress. */
+const CONNECTION_BYTES = 7 * 1024
+const SMALL_ARGUMENT_COUNT_MAX = 8
+/** The heap for a command and for each of its arguments besides their content, with the operations and results that are made from them. */
+const COMMAND_BYTES = 600
+const ARGUMENT_BYTES = 400
+const FOUND_KEY_BYTES = 128
+
+export const memoryOfCommand = (argumentCount: number): number => COMMAND_BYTES + argumentCount * ARGUMENT_BYTES
+
+/** The memory for arguments that are copied, because they are needed for longer than the data that they arrived with. */
+export const memoryOfCopies = (args: readonly Buffer[]): number =>
+  args.reduce((sum, { length }) => sum + length, memoryOfCommand(args.length))
+
+export class ConnectionMemory {
+  /** For queued commands and watched keys. */
+  readonly transaction: HeldBytes
+  readonly subscriptions: HeldBytes
+  /** For what the client has not read yet. */
+  readonly replies: HeldBytes
+  readonly messages: HeldBytes
+  readonly #memory: ClientMemory
+  readonly #connection: HeldBytes
+  readonly #arriving: HeldBytes
+  /** For the commands that are being parsed or processed. */
+  readonly #commands: HeldBytes
+  #commandCount = 0
+  #lastCommandBytes = 0
+
+  constructor(memory: ClientMemory) {
+    const { arriving, requests, unread } = memory
+    this.#memory = memory
+    this.#connection = requests.begin(null, 'lasting')
+    this.transaction = requests.begin(null, 'lasting')
+    this.subscriptions = requests.begin(null, 'lasting')
+    this.#commands = requests.begin(null)
+    this.#arriving = arriving.begin(null)
+    this.replies = unread.begin(null)
+    this.messages = unread.begin(null)
+  }
+
+  get #all(): readonly HeldBytes[] {
+    return [
+      this.#connection,
+      this.transaction,
+      this.subscriptions,
+      this.#commands,
+      this.#arriving,
+      this.replies,
+      this.messages,
+    ]
+  }
+
+  /** Counts everything toward this entity from now on. Returns false, and changes nothing, if it has no room for another connection. */
+  logIn(owner: Owner): boolean {
+    const trial = this.#memory.requests.begin(owner, 'lasting')
+    if (!trial.add(CONNECTION_BYTES)) return false
+    trial.release()
+    for (const held of this.#all) held.moveTo(owner)
+    this.#connection.force(CONNECTION_BYTES - this.#connection.sizeBytes)
+    return true
+  }
+
+  /** Returns false if there is no room for another command at the moment. */
+  addCommand(argumentCount: number): boolean {
+    const isCovered = this.#commandCount === 0 && argumentCount <= SMALL_ARGUMENT_COUNT_MAX
+    const sizeBytes = isCovered ? 0 : memoryOfCommand(argumentCount)
+    if (!isCovered && !this.#commands.add(sizeBytes)) return false
+    this.#commandCount += 1
+    this.#lastCommandBytes = sizeBytes
+    return true
+  }
+
+  /** Counts keys that the current command has found. Throws OVERLOADED. */
+  addKeys(keys: readonly Buffer[]): void {
+    const sizeBytes = keys.reduce((sum, { length }) => sum + FOUND_KEY_BYTES + length, 0)
+    if (!this.#commands.add(sizeBytes)) throw outOfClientMemory()
+  }
+
+  /** Call this when the commands have been answered, except perhaps the last one. `leftBytes` have not been parsed yet. */
+  endCommands(isLastOpen: boolean, leftBytes: number): void {
+    this.#arriving.release(leftBytes)
+    this.#commands.release(isLastOpen ? this.#lastCommandBytes : 0)
+    this.#commandCount = isLastOpen ? 1 : 0
+  }
+
+  /** Counts what has been received and not answered yet. Returns false if that is too much. */
+  setArriving(sizeBytes: number): boolean {
+    this.#arriving.release()
+    return sizeBytes <= SMALL_RESPONSE_BYTES_MAX || this.#arriving.add(sizeBytes)
+  }
+
+  /** Counts more that has been received. Returns false if the node should stop reading. */
+  addArriving(sizeBytes: number): boolean {
+    this.#arriving.force(sizeBytes)
+    return !this.#arriving.isOver
+  }
+
+  release(): void {
+    for (const held of this.#all) held.release()
+  }
+}

@@ -1,0 +1,87 @@
+// What Redis clients see when their entity has used up its share of the memory.
+import { eventually } from '../support/eventually.ts'
+import type { RedisClient } from '../support/redis-client.ts'
+import { RedisNode } from '../support/redis-node.ts'
+import type { HeldBytes, Lifetime } from '../../src/services/byte-budget.ts'
+
+const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^TRYAGAIN .*too much memory/) })
+const MANY_KEYS = Array.from({ length: 100 }, () => 'k')
+
+let node: RedisNode
+let token: string
+let client: RedisClient
+beforeEach(async () => {
+  node = await RedisNode.start()
+  token = await node.http.createKey()
+  client = await node.connect(token)
+})
+afterEach(() => node.stop())
+
+async function useUp(lifetime: Lifetime): Promise<HeldBytes> {
+  const { authenticator, memory } = node.http.services
+  const held = memory.requests.begin(await authenticator.authenticate(token), lifetime)
+  held.force(memory.requests.totalBytesMax / 2)
+  return held
+}
+
+test('small commands still work, in a pipeline too', async () => {
+  await useUp('brief')
+  expect(await client.sendAll(MANY_KEYS.map((key) => ['INCR', key]))).toEqual(MANY_KEYS.map((_, at) => at + 1))
+})
+
+test('a large command waits, while other entities are served', async () => {
+  const held = await useUp('brief')
+  const waiting = client.sendAll([['EXISTS', ...MANY_KEYS], ['PING']])
+  expect(await (await node.connect()).send('EXISTS', ...MANY_KEYS)).toBe(0)
+  await (await node.connect(token)).line('SET k 1')
+  held.release()
+  expect(await waiting).toEqual([MANY_KEYS.length, 'PONG'])
+})
+
+test('a command that waits too long fails, and the connection continues', async () => {
+  await useUp('brief')
+  expect(
+    await client.sendAll([
+      ['SET', 'k', 1],
+      ['DEL', ...MANY_KEYS],
+      ['GET', 'k'],
+    ]),
+  ).toEqual(['OK', TRY_AGAIN, '1'])
+})
+
+test('transactions, watched keys, subscriptions and further connections are refused', async () => {
+  await useUp('lasting')
+  const replies = await client.sendAll([
+    ['WATCH', 'k'],
+    ['SUBSCRIBE', 'news'],
+    ['MULTI'],
+    ['SET', 'k', 1],
+    ['SET', 'k', 2],
+    ['EXEC'],
+    ['GET', 'k'],
+  ])
+  const aborted = new Error('EXECABORT Transaction discarded because of previous errors.')
+  expect(replies).toEqual([TRY_AGAIN, TRY_AGAIN, 'OK', TRY_AGAIN, 'QUEUED', aborted, null])
+  const late = await node.connect(null)
+  expect(await late.send('AUTH', token)).toMatchObject({ message: expect.stringMatching(/^ERR max number of clients/) })
+})
+
+test('HTTP requests count toward the same limit', async () => {
+  await useUp('brief')
+  const answer = await node.http.call('public', '/db/api/v1/count', { token })
+  expect([answer.status, answer.text]).toEqual([503, expect.stringContaining('too much memory')])
+})
+
+test('one transaction has a limit, however large the heap is', async () => {
+  const command = ['MGET', ...Array.from({ length: 65_000 }, () => 'k')]
+  const replies = await client.sendAll([['MULTI'], command, command, command])
+  expect(replies.map(String)).toEqual(['OK', 'QUEUED', 'QUEUED', expect.stringContaining('needs too much memory')])
+})
+
+test('everything is released when the connection ends', async () => {
+  await client.sendAll([['HELLO', 3], ['WATCH', 'k'], ['MULTI'], ['GET', 'k']])
+  client.socket.end('*100\r\n$4\r\nMGET\r\n')
+  const { requests } = node.http.services.memory
+  expect(requests.totalBytes).toBeGreaterThan(0)
+  await eventually('nothing is held', () => requests.totalBytes === 0 || undefined)
+})
