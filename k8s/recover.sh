@@ -7,7 +7,7 @@ usage="k8s/recover.sh [options]: continue with the data that survived the loss o
   -n, --namespace NAME   (default insi)
   --release NAME         (default insi)
   --confirm CLUSTER      recover this cluster; without this option, only show what would survive
-  --lost NODE            do without the disk of this node, if it cannot be read; can be repeated
+  --lost NODE            ignore and delete the disk of this node if it cannot be read; can be repeated
   --timeout SECONDS      time limit for reading each disk (default 120)
 The script stops all nodes to read their disks. It refuses to recover a cluster that still works, or that most disks still belong to.
 Needs kubectl."
@@ -52,7 +52,7 @@ ask() { # NODE COMMAND
 insid='insid --config /etc/insi/cluster.yaml'
 read_id() { # NODE: sets `output` to the ID of its cluster
   ask "$1" "$insid describe-disk --id --as $1" || stop "$pod_log" "The disk of $1 cannot be read."
-  [ -n "$output" ] || stop "The pod $pod has left no result."
+  [ -n "$output" ] || stop "The pod $pod returned no result. Run this script again."
 }
 
 echo "1/4 check that the cluster does not work anymore"
@@ -110,13 +110,13 @@ if [ "$current" = "$abandoned" ]; then
   done
   [ -n "$nodes" ] || stop "There are no disks. Restore a backup: see docs/KUBERNETES.md."
   reports=$(printf '%s' "$reports" | base64 | tr -d '\n')
-  ask '' "echo $reports | base64 -d | $insid choose-survivor $nodes" ||
-    stop "$pod_log" "Nothing was deleted. To do without a disk that is lost for good, run this script again with: --lost NODE" "$start"
+  ask '' "echo $reports | base64 -d | $insid choose-survivor --ignore-former $nodes" ||
+    stop "$pod_log" "Nothing was deleted. Only if a disk cannot be read or belongs to another cluster, --lost NODE ignores and deletes it." "$start"
   echo "$pod_log"
   read -r survivor current <<<"$output"
   abandoned=$current
 fi
-[[ -n $current && " $claims " == *" data-$survivor "* ]] || stop "The pod $pod has left no result."
+[[ -n $current && " $claims " == *" data-$survivor "* ]] || stop "The pod $pod returned no result. Run this script again."
 if [ "$confirmed" != "$abandoned" ]; then
   stop "" "$survivor has the latest data. Writes that were not copied to its disk will be lost." \
     "All other disks will be deleted, including those of former members, because they cannot join the new cluster." \

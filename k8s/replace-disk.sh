@@ -31,7 +31,8 @@ done
 [[ $timeout =~ ^[0-9]+$ ]] || refuse "--timeout must be a number of seconds"
 # shellcheck source=k8s/disk-pod.sh
 . "$(dirname "$0")/disk-pod.sh"
-kube get pvc "data-$node" --output name >/dev/null || stop "The disk of $node was not found in the namespace $namespace."
+claims=$(names pvc)
+[[ " $claims " == *" data-$node "* ]] || stop "$node has no disk in the release $release of the namespace $namespace. Nothing was deleted."
 replicas=$(json "statefulset/$set" '{.spec.replicas}')
 
 echo "1/3 check that the cluster does not need the disk of $node"
@@ -50,7 +51,7 @@ done
   stop "No other node is ready, so the cluster may need the disk of $node. Nothing was deleted." \
     "If disks are full, see docs/runbooks/InsiDiskFull.md, otherwise docs/runbooks/InsiNoLeader.md."
 if cluster release --help >/dev/null 2>&1; then
-  cluster release "$node"
+  cluster release "$node" --former
 else
   # Older versions lack that command. These two make the same checks, but refuse if the node is the leader or not a member.
   echo "    If this fails because $node is the leader, run: kubectl -n $namespace exec $through -- insic --root cluster transfer"

@@ -24,6 +24,11 @@ export async function release(context: CommandContext): Promise<void> {
   const incarnations = ({ members }: ClusterStatus) => members.filter((member) => member.nodeId === nodeId)
 
   let status = confirmed(await cluster.status())
+  if (incarnations(status).length === 0 && context.flags['former'] !== true) {
+    throw new CommandFailure([
+      `Error: No member is called ${nodeId}. Check the name. If the node was removed, add --former.`,
+    ])
+  }
   if (status.leader === nodeId) {
     // A new leader needs a few seconds to notice which members cannot store entries.
     const { quorumAfter } = await cluster.plan({ action: 'remove', nodeId })

@@ -30,12 +30,13 @@ export function parseReports(text: string): DiskReport[] {
 
 /**
  * `nodeIds` are the nodes that still have a disk. A disk without a report could not be read. A node is a former member if it is neither
- * `configured` nor a member according to the newest log.
+ * `configured` nor a member according to the newest log. Without `ignoresFormer`, its disk must have been read too, because its name may be a typo.
  */
 export function chooseSurvivor(
   nodeIds: readonly string[],
   reports: readonly DiskReport[],
   configured: readonly string[],
+  ignoresFormer = false,
 ): Choice {
   const isConfigured = ({ nodeId }: Disk): boolean => configured.includes(nodeId)
   const all = reports.flatMap(({ data, nodeId }) => (data === null ? [] : [{ ...data, nodeId }]))
@@ -49,10 +50,12 @@ export function chooseSurvivor(
   const current = new Set([...configured, ...(members ?? []).map(({ id }) => nodeIdOf(id))])
   if (newest !== undefined) current.add(newest.nodeId)
   const reportOf = (nodeId: string): DiskReport | undefined => reports.find((report) => report.nodeId === nodeId)
-  const findings = nodeIds.map((id) => `${id}: ${current.has(id) ? contentOf(reportOf(id)) : 'former member'}`)
+  const findings = nodeIds.map((id) => `${id}: ${current.has(id) ? contentOf(reportOf(id)) : 'not a member'}`)
   const refused = (refusal: string): Choice => ({ findings, refusal })
 
-  const unread = nodeIds.filter((nodeId) => current.has(nodeId) && reportOf(nodeId) === undefined)
+  const unnamed = reports.find((report) => !nodeIds.includes(report.nodeId) || reportOf(report.nodeId) !== report)
+  if (unnamed !== undefined) return refused(`Name ${unnamed.nodeId} and pass its report once, or leave out both.`)
+  const unread = nodeIds.filter((nodeId) => (current.has(nodeId) || !ignoresFormer) && reportOf(nodeId) === undefined)
   if (unread.length > 0)
     return refused(`These disks were not read, and may have the latest data: ${unread.join(', ')}.`)
   if (newest === undefined) return refused('No member has any data. Restore a backup: see docs/BACKUP.md.')

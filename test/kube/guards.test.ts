@@ -48,7 +48,7 @@ test(
 )
 
 test(
-  'a healthy disk is not deleted while another node cannot store anything',
+  'a healthy disk is not deleted while another node is down',
   async () => {
     await release.kubectl('create', 'quota', 'no-new-pods', '--hard=pods=0')
     await release.kubectl('delete', 'pod', 'insi-2')

@@ -341,6 +341,8 @@ insic:
         --plan: no value
     cluster release:
       requires: --root <node>
+      flags:
+        --former: no value
     cluster transfer:
       requires: --root
       accepts:
@@ -456,6 +458,8 @@ insid:
         --id: no value
     choose-survivor:
       requires: <nodes>
+      flags:
+        --ignore-former: no value
     recover-alone:
       requires: nothing
       flags:

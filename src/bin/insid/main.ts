@@ -136,12 +136,15 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .action(exitWith(runDescribeDisk))
   program
     .command('choose-survivor')
-    .description('read the output of describe-disk from stdin; exits with 0 and names a node if it should be recovered')
+    .description('choose the node to recover from the output of describe-disk on stdin')
     .argument('<nodes...>', 'all nodes whose disks are not lost')
-    .action(async (nodeIds: string[], _: unknown, command: Command) => {
-      const { config } = await loadWith(command.optsWithGlobals(), false)
-      setExitCode(await (await import('./survivor.ts')).choose(config, nodeIds))
-    })
+    .option('--ignore-former', 'continue if the disk of a node that is not a member was not read')
+    .action(
+      async (nodeIds: string[], { ignoreFormer = false }: { readonly ignoreFormer?: boolean }, command: Command) => {
+        const { config } = await loadWith(command.optsWithGlobals(), false)
+        setExitCode(await (await import('./survivor.ts')).choose(config, nodeIds, ignoreFormer))
+      },
+    )
   program
     .command('recover-alone')
     .description('turn a stopped node into a new cluster after most disks were lost')

@@ -22,7 +22,7 @@ export async function describe(stopped: StoppedNode, isIdOnly: boolean): Promise
 }
 
 /** Reads reports from stdin, and prints the survivor and its cluster ID. Returns the exit code, which is 0 if it may be recovered. */
-export async function choose(config: Config, nodeIds: readonly string[]): Promise<number> {
+export async function choose(config: Config, nodeIds: readonly string[], ignoresFormer: boolean): Promise<number> {
   let reports: DiskReport[]
   try {
     reports = parseReports(await text(process.stdin))
@@ -30,7 +30,7 @@ export async function choose(config: Config, nodeIds: readonly string[]): Promis
     process.stderr.write('insid: each line of the input must be the output of insid describe-disk.\n')
     return 1
   }
-  const choice = chooseSurvivor(nodeIds, reports, Object.keys(config.nodes))
+  const choice = chooseSurvivor(nodeIds, reports, Object.keys(config.nodes), ignoresFormer)
   process.stderr.write(choice.findings.map((finding) => `    ${finding}\n`).join(''))
   if ('refusal' in choice) process.stderr.write(`${choice.refusal}\n`)
   else process.stdout.write(`${choice.survivor.nodeId} ${choice.survivor.clusterId}\n`)

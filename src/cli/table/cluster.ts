@@ -86,8 +86,9 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster release': {
     summary: 'Prepare a node for the deletion of its disk.',
     details:
-      'Exits with 0 only if the disk can be deleted. Hands over the leadership and demotes the node, unless the cluster needs its vote or its files. With an empty disk, the node joins as a new member. To keep the disk after all, run cluster promote.',
+      'Exits with 0 only if the disk can be deleted. Hands over the leadership and demotes the node, unless the cluster needs its vote, or is still copying files from it. With an empty disk, the node joins as a new member. To keep the disk after all, run cluster promote.',
     args: [NODE],
+    flags: [flag('--former', 'Also succeed if no member has this name, for example after the node was removed.')],
     failure: 'Releasing the disk failed',
     examples: { 'insic --root cluster release node2': 'safe to repeat' },
     load: async () => (await import('../release-disk.ts')).release,

@@ -52,9 +52,9 @@ class BrokenRelease extends ModeledRelease {
       this.recovered = this.isKilled ? '' : node
       return this.isKilled ? FAILURE : printed('')
     }
-    const [, input = '', nodes] = /echo (\S*) .* choose-survivor +(.*) >/.exec(command) ?? []
+    const [, input = '', nodes] = /echo (\S*) .* choose-survivor --ignore-former +(.*) >/.exec(command) ?? []
     if (nodes === undefined) return super.runOnDisk(node, command)
-    const choice = chooseSurvivor(nodes.split(' '), parseReports(atob(input)), THREE)
+    const choice = chooseSurvivor(nodes.split(' '), parseReports(atob(input)), THREE, true)
     if ('refusal' in choice) return { code: 1, stdout: choice.refusal }
     return printed(`${choice.survivor.nodeId} ${choice.survivor.clusterId}`)
   }

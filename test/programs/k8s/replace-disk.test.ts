@@ -29,6 +29,12 @@ class RunningRelease extends ModeledRelease {
   /** The pod that is the only member of another cluster. */
   foreign = ''
 
+  /** The StatefulSet creates a new claim with the same name. */
+  override answer(line: string, stdin: string): ReturnType<ModeledRelease['answer']> {
+    this.disks = [...new Set([...this.disks, ...this.pods])]
+    return super.answer(line, stdin)
+  }
+
   override onDelete(node: string): void {
     if (this.roles.get(node) === 'voter') throw new Error(`the disk of the voter ${node} was deleted`)
   }
@@ -145,7 +151,17 @@ test('the leader of the previous release keeps its disk, and the script says how
 })
 
 test('the disk of a former member is deleted without waiting for its pod', async () => {
-  const release = releaseWith({})
+  const release = releaseWith({ disks: ['insi-0', 'insi-1', 'insi-2', 'insi-3'] })
   const { calls, code } = await runScript(release, 'replace-disk.sh insi-3')
   expect([code, release.deleted, calls.at(-1)]).toEqual([0, ['insi-3'], expect.stringContaining('delete pod')])
+})
+
+test('the disk of another application is not deleted', async () => {
+  const release = releaseWith({})
+  expect([(await runScript(release, 'replace-disk.sh postgres-0')).code, release.deleted]).toEqual([1, []])
+})
+
+test('a mistyped name is not taken for a former member', async () => {
+  const release = releaseWith({})
+  expect(await release.exec('insi-1', 'insic --root cluster release insi0')).toMatchObject({ code: 1 })
 })

@@ -17,7 +17,7 @@ const empty = (nodeId: string): DiskReport => ({ nodeId, data: null })
 function outcome(disks: readonly (DiskReport | string)[], configured = THREE): string {
   const nodeIds = disks.map((one) => (typeof one === 'string' ? one : one.nodeId))
   const reports = disks.filter((one) => typeof one !== 'string')
-  const choice = chooseSurvivor(nodeIds, reports, configured)
+  const choice = chooseSurvivor(nodeIds, reports, configured, true)
   return 'refusal' in choice ? choice.refusal : choice.survivor.nodeId
 }
 
@@ -70,4 +70,13 @@ test('input that is cut off or is not a report is rejected', () => {
   expect(parseReports(`${line}\n\n`)).toEqual([disk('n1', 90, THREE)])
   expect(() => parseReports(line.slice(0, -9))).toThrow('JSON')
   expect(() => parseReports('{"nodeId":"n1"}')).toThrow('data')
+})
+
+test('a mistyped, missing or repeated name prevents a choice', () => {
+  const [older, newer] = [disk('n2', 13, THREE), disk('n1', 14, THREE)]
+  expect(chooseSurvivor(['n2', 'nn1'], [older], THREE)).toMatchObject({ refusal: expect.stringContaining('nn1') })
+  expect(chooseSurvivor(['n2'], [older, newer], THREE)).toMatchObject({ refusal: expect.stringContaining('Name n1') })
+  expect(chooseSurvivor(['n2'], [older, { ...older }], THREE)).toMatchObject({
+    refusal: expect.stringContaining('once'),
+  })
 })
