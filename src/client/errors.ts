@@ -57,7 +57,7 @@ export function requireArgument(condition: boolean, message: string): asserts co
 
 /** Rejects misspelled options. If one were ignored, the call would do more than the caller wants. */
 export function requireKnown(options: object, known: readonly string[]): void {
-  requireArgument(typeof options === 'object', 'options must be an object')
+  requireArgument(Object(options) === options, 'options must be an object')
   const unknown = Object.keys(options).find((name) => !known.includes(name))
   requireArgument(unknown === undefined, `unknown option ${unknown}. Valid options: ${known.join(', ')}`)
 }

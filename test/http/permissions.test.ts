@@ -411,6 +411,8 @@ describe('a token signed with a key', () => {
     [{ exp: SOON, sub: { topics: ['a'] } }, 'The claim "sub" has no effect. Put "topics" at the top'],
     [{ exp: SOON, insi: '{"spaces":["blob"]}' }, 'The claim "insi" has no effect. Put "spaces" at the top'],
     [{ exp: SOON, resource_access: { insi: { roles: ['read'] } } }, 'The claim "resource_access" has no effect. '],
+    [{ exp: SOON, insi: { key_prefxes: ['a'] } }, 'The claim "insi" has no effect. Put restrictions at the top'],
+    [{ exp: SOON, permissions: ['read'], app: { key_prefixes: ['a'] } }, 'The claim "app" has no effect. '],
     [{ exp: SOON, insi: 'read' }, 'The claim "insi" is unknown. Did you mean "permissions"?'],
     [{ exp: SOON, insi_topics: ['a'] }, 'The claim "insi_topics" is unknown. Did you mean "topics"?'],
     [{ exp: SOON, 'https://a.example/prefixes': ['a'] }, 'The claim "https://a.example/prefixes" is unknown. '],
@@ -491,6 +493,11 @@ describe('a token signed with a key', () => {
     const claims = { ...person, ...contact, ...session, ...oauth, ...groups, ...keycloak, ...others, ...more }
     const answer = await call('count', await sign(claims))
     expect([answer.status, answer.text]).toEqual([200, expect.any(String)])
+  })
+
+  test('can have nested claims of the application if its permissions are at the top level', async () => {
+    const claims = { permissions: ['read'], profile: { topics: ['cats'] }, user: { permissions: ['billing'] } }
+    expect((await call('count', await sign(claims))).status).toBe(200)
   })
 
   test('is refused if it is expired, without an expiration, valid for too long, forged or malformed', async () => {

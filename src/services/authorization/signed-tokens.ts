@@ -86,8 +86,13 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): O
     if (unknownMember([name], RIGHTS) === undefined) continue
     // Applications can add claims of their own, but one that was meant as a restriction would allow too much.
     const nested = nestedRestriction([name], value)
-    if (nested !== undefined) {
+    // A token with permissions at the top level shows that its author knows where they belong.
+    const isOwn = claim('permissions') !== undefined && nested !== 'key_prefixes' && !/insi/i.test(name)
+    if (nested !== undefined && !isOwn) {
       throw refusedToken(`The claim "${name}" has no effect. Put "${nested}" at the top level of the token`)
+    }
+    if (/(^|[/:.#])insi$/i.test(name) && typeof value === 'object') {
+      throw refusedToken(`The claim "${name}" has no effect. Put restrictions at the top level of the token`)
     }
     if (unknownMember([name], REGISTERED) === undefined) continue
     const meant = restrictionMeant(name, value)
