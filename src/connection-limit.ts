@@ -28,18 +28,24 @@ export async function connectionsPerListener(hasRedis: boolean): Promise<number>
   )
 }
 
+const connectionsInHeap = (): number => Math.floor(heapBytesMax() / HEAP_BYTES_PER_CONNECTION)
+
 /** Returns `config` with at most `connectionsMax` connections per listener, and fewer if the heap is small. */
 export function limitConnections(config: Config, connectionsMax: number): Config {
   const { limits } = config
-  const heapCountMax = Math.floor(heapBytesMax() / HEAP_BYTES_PER_CONNECTION)
   return {
     ...config,
-    limits: { ...limits, connectionsMax: Math.min(limits.connectionsMax, connectionsMax, heapCountMax) },
+    limits: { ...limits, connectionsMax: Math.min(limits.connectionsMax, connectionsMax, connectionsInHeap()) },
   }
 }
 
 /** Reports a limit that an application can reach. A higher one would only distract from what else a node prints when it starts. */
 export function reportLimit({ limits }: Config, connectionsMax: number, log: Log): void {
+  if (connectionsInHeap() < Math.min(limits.connectionsMax, connectionsMax)) {
+    const fields = { configured: limits.connectionsMax, connectionsMax: connectionsInHeap() }
+    log.info(fields, 'the size of the heap allows fewer connections than limits.connectionsMax')
+    return
+  }
   if (connectionsMax >= Math.min(limits.connectionsMax, CONNECTIONS_ENOUGH)) return
   const fields = { configured: limits.connectionsMax, connectionsMax }
   log.info(fields, 'the open file limit (ulimit -n) allows fewer connections than limits.connectionsMax')

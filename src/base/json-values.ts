@@ -26,7 +26,7 @@ export function hasMoreValues(json: Buffer, countMax: number): boolean {
   return json.length > countMax && countValues(json, countMax) > countMax
 }
 
-/** Whether the arrays and objects in `json`, which must be valid, are nested in more than `levelsMax` levels. */
+/** Whether the arrays and objects in `json` are nested in more than `levelsMax` levels. The result is arbitrary for invalid JSON. */
 export function isDeeperThan(json: Uint8Array, levelsMax: number): boolean {
   // Every level needs two brackets.
   if (json.length <= 2 * levelsMax) return false

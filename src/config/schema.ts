@@ -145,7 +145,7 @@ const limitsSchema = section('HTTP limits and timeouts of each node.', {
   }),
   connectionsMax: option(integer({ min: 1, max: 1_000_000, unit: 'connections' }).prefault(CONNECTIONS_MAX), {
     description:
-      'Maximum number of HTTP connections per listener. Reduced automatically if the process cannot open enough files (ulimit -n), or if its heap is small.',
+      'Maximum number of connections per listener. Reduced automatically if the process cannot open enough files (ulimit -n), or if its heap is small.',
   }),
   proposalTimeout: option(duration({ minMs: 10 }).prefault('10s'), {
     description: 'How long to wait for a write to be committed before responding that its outcome is unknown.',

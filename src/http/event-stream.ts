@@ -46,6 +46,8 @@ export function acceptStream(ctx: RequestContext, clock: Clock, attach: AttachSi
     close: (end) => {
       if (isClosed) return
       isClosed = true
+      // The timer would keep the request in memory.
+      if (res.destroyed) return
       res.end(closeMessage(end))
       // Otherwise a client that does not read could keep the connection open indefinitely.
       const cut = clock.after(SOCKET_CLOSE_TIMEOUT_MS, () => res.destroy(), { unref: true })

@@ -60,7 +60,7 @@ export async function serveStream(
   }
 }
 
-/** The listener keeps its scope in memory, so that must not contain the request. */
+/** A separate function, so that the listener's closure does not keep the request in memory. */
 function releaseOnClose(connection: EventEmitter, held: HeldBytes): void {
   connection.once('close', () => held.release())
 }

@@ -57,7 +57,7 @@ export const HTTP_SERIES = seriesTable({
   },
   insi_client_memory_limit_bytes: {
     labels: ['kind'],
-    help: 'The limit of that memory. An entity can use half of what the others have left.',
+    help: 'The limit of that memory. An entity can use up to half of what other entities are not using.',
   },
   insi_tls_certificate_not_after_timestamp_seconds: {
     help: 'Expiration time of the certificate of the HTTP listeners, as a Unix timestamp. NaN without TLS.',

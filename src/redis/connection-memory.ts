@@ -6,11 +6,12 @@ import type { ClientMemory } from '../services/client-memory.ts'
 
 /** The heap for a connection with one small command in progress. */
 const CONNECTION_BYTES = 7 * 1024
-const SMALL_ARGUMENT_COUNT_MAX = 8
+export const SMALL_ARGUMENT_COUNT_MAX = 8
 /** The heap for a command and for each of its arguments besides their content, with the operations and results that are made from them. */
 const COMMAND_BYTES = 600
 const ARGUMENT_BYTES = 400
 const FOUND_KEY_BYTES = 128
+const SMALL_KEYS_BYTES_MAX = 1024
 
 export const memoryOfCommand = (argumentCount: number): number => COMMAND_BYTES + argumentCount * ARGUMENT_BYTES
 
@@ -27,7 +28,9 @@ export class ConnectionMemory {
   readonly messages: HeldBytes
   readonly #memory: ClientMemory
   readonly #connection: HeldBytes
+  /** For a command that is not complete yet, and for what has arrived while others were processed. */
   readonly #arriving: HeldBytes
+  readonly #backlog: HeldBytes
   /** For the commands that are being parsed or processed. */
   readonly #commands: HeldBytes
   #commandCount = 0
@@ -41,6 +44,7 @@ export class ConnectionMemory {
     this.subscriptions = requests.begin(null, 'lasting')
     this.#commands = requests.begin(null)
     this.#arriving = arriving.begin(null)
+    this.#backlog = arriving.begin(null, 'lasting')
     this.replies = unread.begin(null)
     this.messages = unread.begin(null)
   }
@@ -52,6 +56,7 @@ export class ConnectionMemory {
       this.subscriptions,
       this.#commands,
       this.#arriving,
+      this.#backlog,
       this.replies,
       this.messages,
     ]
@@ -71,35 +76,41 @@ export class ConnectionMemory {
   addCommand(argumentCount: number): boolean {
     const isCovered = this.#commandCount === 0 && argumentCount <= SMALL_ARGUMENT_COUNT_MAX
     const sizeBytes = isCovered ? 0 : memoryOfCommand(argumentCount)
-    if (!isCovered && !this.#commands.add(sizeBytes)) return false
+    // Commands can wait, but HTTP requests cannot, so some room is left for them.
+    if (!isCovered && (this.#commands.isHalfFull || !this.#commands.add(sizeBytes))) return false
     this.#commandCount += 1
     this.#lastCommandBytes = sizeBytes
     return true
   }
 
-  /** Counts keys that the current command has found. Throws OVERLOADED. */
+  /** Counts keys or patterns that the current command holds. Throws OVERLOADED. */
   addKeys(keys: readonly Buffer[]): void {
     const sizeBytes = keys.reduce((sum, { length }) => sum + FOUND_KEY_BYTES + length, 0)
-    if (!this.#commands.add(sizeBytes)) throw outOfClientMemory()
+    if (sizeBytes > SMALL_KEYS_BYTES_MAX && !this.#commands.add(sizeBytes)) throw outOfClientMemory()
   }
 
   /** Call this when the commands have been answered, except perhaps the last one. `leftBytes` have not been parsed yet. */
   endCommands(isLastOpen: boolean, leftBytes: number): void {
-    this.#arriving.release(leftBytes)
+    this.#arriving.release()
+    this.#backlog.release(leftBytes)
     this.#commands.release(isLastOpen ? this.#lastCommandBytes : 0)
     this.#commandCount = isLastOpen ? 1 : 0
   }
 
-  /** Counts what has been received and not answered yet. Returns false if that is too much. */
+  /** Counts a command that is not complete yet, with what it still needs. Returns false if there is no room for it at the moment. */
   setArriving(sizeBytes: number): boolean {
-    this.#arriving.release()
-    return sizeBytes <= SMALL_RESPONSE_BYTES_MAX || this.#arriving.add(sizeBytes)
+    const wantedBytes = sizeBytes <= SMALL_RESPONSE_BYTES_MAX ? 0 : sizeBytes
+    const moreBytes = wantedBytes - this.#arriving.sizeBytes
+    if (moreBytes > 0 && !this.#arriving.add(moreBytes)) return false
+    this.#arriving.release(wantedBytes)
+    this.#backlog.release()
+    return true
   }
 
-  /** Counts more that has been received. Returns false if the node should stop reading. */
-  addArriving(sizeBytes: number): boolean {
-    this.#arriving.force(sizeBytes)
-    return !this.#arriving.isOver
+  /** Counts more that has arrived while commands are processed. Returns false if the node should stop reading. */
+  addBacklog(sizeBytes: number): boolean {
+    this.#backlog.force(sizeBytes)
+    return !this.#backlog.isOver
   }
 
   release(): void {

@@ -18,7 +18,7 @@ import { hasLostAccess } from '../services/stream-access.ts'
 import type { Compare, Space } from '../state/commands.ts'
 import { DATABASES, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
-import { ConnectionMemory, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
+import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
@@ -240,7 +240,7 @@ export class RedisConnection {
     this.memory.transaction.release()
   }
 
-  /** Forgets everything that the client has set. */
+  /** Forgets what the client has set, except a failed SELECT. */
   reset(): void {
     this.subscriptions.end()
     this.endTransaction()
@@ -290,7 +290,7 @@ export class RedisConnection {
     if (this.#isEnding || this.deps.clock.monotonicMs() > this.#acceptsUntilMs) return
     this.#parser.push(chunk)
     if (!this.#isBusy) void this.#process()
-    else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addArriving(chunk.length))
+    else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addBacklog(chunk.length))
       this.#socket.pause()
   }
 
@@ -303,15 +303,13 @@ export class RedisConnection {
           await this.#answer(request)
           if (this.out.sizeBytes > 0) await this.#flush()
           this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
-        } else if (this.#parser.isHeldBack) {
+        } else if (this.#protocolError !== null) {
+          throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
+        } else if (this.#parser.isHeldBack || !this.#expectRest()) {
           this.#heldBackSinceMs ??= this.deps.clock.monotonicMs()
+          this.#socket.pause()
           await delay(this.deps.clock, MEMORY_POLL_MS)
         } else break
-      }
-      if (this.#protocolError !== null) throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
-      this.#parser.dropParsed()
-      if (!this.memory.setArriving(this.#parser.heldBytes)) {
-        throw new RedisError('ERR too many commands are arriving at the same time')
       }
     } catch (error) {
       this.out.error(errorReplyText(error))
@@ -339,13 +337,28 @@ export class RedisConnection {
     }
   }
 
+  /** Returns false if the rest of a large command has to wait for memory. Throws if it has waited for too long. */
+  #expectRest(): boolean {
+    this.#parser.dropParsed()
+    if (!this.memory.setArriving(this.#parser.wantedBytes)) {
+      if (this.#hasWaitedEnough) throw new RedisError('ERR too many commands are arriving at the same time')
+      return false
+    }
+    this.#heldBackSinceMs = null
+    return true
+  }
+
+  get #hasWaitedEnough(): boolean {
+    return this.#heldBackSinceMs !== null && this.deps.clock.monotonicMs() - this.#heldBackSinceMs >= WAITING_MS_MAX
+  }
+
   /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
   #admit(argumentCount: number): ReturnType<Admit> {
-    const { clock, services } = this.deps
-    const sinceMs = this.#heldBackSinceMs
-    if (!this.memory.addCommand(argumentCount)) {
-      const isTooLarge = !services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
-      if (sinceMs === null || (!isTooLarge && clock.monotonicMs() - sinceMs < WAITING_MS_MAX)) return 'wait'
+    // All clients without a key share one account, so they must not use it up.
+    if (this.#token === null && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
+    else if (!this.memory.addCommand(argumentCount)) {
+      const isTooLarge = !this.deps.services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
+      if (this.#heldBackSinceMs === null || (!isTooLarge && !this.#hasWaitedEnough)) return 'wait'
       this.#refusal = isTooLarge
         ? new RedisError('ERR the command has too many arguments for the memory of this node')
         : outOfClientMemory()
@@ -378,7 +391,7 @@ export class RedisConnection {
       if (this.transaction !== null && !TRANSACTION_COMMANDS.has(name)) this.#queue(this.transaction, name, request)
       else await this.#runSession(name, request)
     } catch (error) {
-      // A client that has asked for the current database is not mistaken about it.
+      // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
       if (name === 'SELECT' && DATABASES[Number(word(request?.[1]) || Number.NaN)] !== this.#space)
         this.#hasDatabase = false
       this.out.error(errorReplyText(error))

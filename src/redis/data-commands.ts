@@ -197,7 +197,8 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     route: () => EVENTS.publish,
     plan: ([, channel = Buffer.alloc(0), message = Buffer.alloc(0)], context) => {
       const topic = channelOf(channel)
-      const data = toEventData(message)
+      // Parsing can need many times the memory of the message, and never makes it smaller.
+      const data = message.length > context.valueBytesMax ? message : toEventData(message)
       if (data.length > context.valueBytesMax) throw insiError('VALUE_TOO_LARGE', 'The message is too large')
       return {
         operations: [{ op: 'publish', topic, data }],

@@ -28,25 +28,36 @@ function matches(pattern: string, text: string, start: number, effort: Effort): 
   let retry: { at: number; readonly patternAt: number } | null = null
   while (at < text.length) {
     if (pattern[patternAt] === '*') {
-      patternAt += 1
+      patternAt = afterStars(pattern, patternAt, effort)
       retry = { at, patternAt }
       continue
     }
     const end = partEnd(pattern, patternAt)
+    if (pattern[patternAt] === '[') spend(effort, end - patternAt)
     const code = text.codePointAt(at) ?? 0
     if (patternAt < pattern.length && isMatch(pattern, patternAt, end, code)) {
       patternAt = end
       at += sizeOf(code)
     } else if (retry === null) return false
     else {
-      effort.left -= end - retry.patternAt
-      if (effort.left < 0) throw new RedisError('ERR comparing this pattern takes too long. Use a simpler one')
+      spend(effort, end - retry.patternAt)
       retry.at += sizeOf(text.codePointAt(retry.at) ?? 0)
       ;({ at, patternAt } = retry)
     }
   }
-  while (pattern[patternAt] === '*') patternAt += 1
-  return patternAt >= pattern.length
+  return afterStars(pattern, patternAt, effort) >= pattern.length
+}
+
+function afterStars(pattern: string, start: number, effort: Effort): number {
+  let at = start
+  while (pattern[at] === '*') at += 1
+  if (at - start > 1) spend(effort, at - start)
+  return at
+}
+
+function spend(effort: Effort, count: number): void {
+  effort.left -= count
+  if (effort.left < 0) throw new RedisError('ERR comparing this pattern takes too long. Use a simpler one')
 }
 
 const sizeOf = (code: number): number => (code > 0xff_ff ? 2 : 1)

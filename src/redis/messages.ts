@@ -15,7 +15,9 @@ export function toEventData(message: Buffer): Buffer {
   if (!isUtf8(message)) return Buffer.from(JSON.stringify({ base64: message.toString('base64') }))
   const text = message.toString()
   // Copied, because the message shares memory with everything else that the client has sent.
-  return isPlainJson(text) ? Buffer.from(text) : Buffer.from(JSON.stringify(text))
+  return !isDeeperThan(message, EVENT_LEVELS_MAX) && isPlainJson(text)
+    ? Buffer.from(text)
+    : Buffer.from(JSON.stringify(text))
 }
 
 export function fromEventData(data: Buffer): Buffer {
@@ -31,7 +33,7 @@ function isPlainJson(text: string): boolean {
   if (!/^[\s[{\d\-tfn]/.test(text)) return false
   try {
     const value: unknown = JSON.parse(text)
-    return typeof value !== 'string' && !BYTES.test(text) && !isDeeperThan(Buffer.from(text), EVENT_LEVELS_MAX)
+    return typeof value !== 'string' && !BYTES.test(text)
   } catch {
     return false
   }

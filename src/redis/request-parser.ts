@@ -58,6 +58,11 @@ export class RequestParser {
     return this.#data.length - this.#at + this.#chunksBytes + argumentsBytes
   }
 
+  /** The same with what has to arrive before next() can get any further. */
+  get wantedBytes(): number {
+    return this.heldBytes + Math.max(0, this.#neededBytes - (this.#data.length - this.#at) - this.#chunksBytes)
+  }
+
   /** Whether a command has been admitted, and is not complete yet. */
   get isInCommand(): boolean {
     return this.#missingCount > 0

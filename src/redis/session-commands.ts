@@ -81,15 +81,17 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   SCAN: command(-2, (connection, args) =>
     list(connection, 'iterate', async (lists) => {
       const { out } = connection
+      connection.memory.addKeys(args)
       const { cursor, keys } = await scan(lists, args)
       out.array(2)
       out.bytes(String(cursor))
       out.list(keys)
     }),
   ),
-  KEYS: command(2, (connection, [, pattern]) =>
+  KEYS: command(2, (connection, [, pattern = Buffer.alloc(0)]) =>
     list(connection, 'iterate', async (lists) => {
       const { memory, out } = connection
+      memory.addKeys([pattern])
       out.list(await keysMatching(lists, String(pattern), (keys) => memory.addKeys(keys)))
     }),
   ),
@@ -149,8 +151,9 @@ async function hello(connection: RedisConnection, [, version, ...options]: reado
 
 /** CLIENT INFO separates names by spaces and lines. */
 function clientNameOf(bytes: Buffer | undefined): string {
-  const name = String(bytes ?? '')
-  if (/^[!-~]*$/.test(name)) return name.slice(0, NAME_CHARS_MAX)
+  // A part of a string would keep all of it in memory.
+  const name = bytes?.toString('latin1', 0, NAME_CHARS_MAX) ?? ''
+  if (/^[!-~]*$/.test(name)) return name
   throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.')
 }
 

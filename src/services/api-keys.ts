@@ -17,10 +17,10 @@ import type { Caller } from './caller.ts'
 import { isRepeated, newUuid } from './idempotency.ts'
 import type { CommonParts } from './parts.ts'
 
-/** What the services for entities and their keys depend on. */
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
 
+/** What the services for entities and their keys depend on. */
 export interface ApiKeyParts extends CommonParts {
   readonly secret: TokenSecret
   readonly authenticator: Authenticator

@@ -1,4 +1,4 @@
-// Limits memory that the entities of a node share. Each can use at most half of what the others have left, so there is always room for one
+// Limits memory that the entities of a node share. Each can use at most half of what the others are not using, so there is always room for one
 // more.
 import type { EntityId } from '../state/commands.ts'
 
@@ -32,13 +32,17 @@ export class ByteBudget {
   }
 
   hasRoom(account: number, sizeBytes: number): boolean {
-    const ownBytes = (this.#accounts.get(account) ?? 0) + sizeBytes
+    const ownBytes = this.bytesOf(account) + sizeBytes
     return ownBytes <= this.#accountBytesMax && ownBytes <= this.totalBytesMax - this.totalBytes - sizeBytes
+  }
+
+  bytesOf(account: number): number {
+    return this.#accounts.get(account) ?? 0
   }
 
   count(account: number, sizeBytes: number): void {
     this.totalBytes += sizeBytes
-    const ownBytes = (this.#accounts.get(account) ?? 0) + sizeBytes
+    const ownBytes = this.bytesOf(account) + sizeBytes
     if (ownBytes > 0) this.#accounts.set(account, ownBytes)
     else this.#accounts.delete(account)
   }
@@ -62,7 +66,12 @@ export class HeldBytes {
     return !this.#budget.hasRoom(this.#account, 0)
   }
 
-  /** Whether it would even be too much with a third less. */
+  /** Whether the entity could not hold twice as much. */
+  get isHalfFull(): boolean {
+    return !this.#budget.hasRoom(this.#account, this.#budget.bytesOf(this.#account))
+  }
+
+  /** Whether the entity would still be over its limit if this held a third less. */
   get isFarOver(): boolean {
     return !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)
   }

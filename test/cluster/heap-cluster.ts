@@ -9,6 +9,9 @@ import { ROOT } from '../support/programs.ts'
 import { RedisClient, encoded } from '../support/redis-client.ts'
 
 export const API = '/db/api/v1'
+export const EVENT_STREAM = 'Accept: text/event-stream\r\n'
+/** Answers that show a mistake in a workload, which then does not load the node. */
+const MISTAKE = /^HTTP\/1\.1 4(00|05|15)|^-(ERR (unknown|syntax|Protocol|Error)|WRONGPASS|NOPERM)/m
 export const MIB = 1024 * 1024
 /** What docs/MEMORY.md asks for. */
 export const HEAP_MIB_MIN = 256
@@ -115,11 +118,11 @@ export class Tenant {
     return Buffer.concat([['AUTH', this.token], ...commands].map(encoded))
   }
 
-  async connect(door: 'http' | 'redis', count: number): Promise<Socket[]> {
+  async connect(protocol: 'http' | 'redis', count: number): Promise<Socket[]> {
     const { publicPort, redisPort } = this.#nodes.node(this.#nodeId)
     const sockets: Socket[] = []
     while (sockets.length < count) {
-      const socket = connect(door === 'http' ? publicPort : redisPort, '127.0.0.1').setNoDelay(true)
+      const socket = connect(protocol === 'http' ? publicPort : redisPort, '127.0.0.1').setNoDelay(true)
       this.#sockets.add(socket.on('error', () => {}).on('close', () => this.#sockets.delete(socket)))
       await once(socket, 'connect')
       sockets.push(socket)
@@ -128,8 +131,8 @@ export class Tenant {
   }
 
   /** Sends the same on many connections at once, and reads nothing. */
-  async send(door: 'http' | 'redis', count: number, data: string | Buffer): Promise<void> {
-    const sockets = await this.connect(door, count)
+  async send(protocol: 'http' | 'redis', count: number, data: string | Buffer): Promise<void> {
+    const sockets = await this.connect(protocol, count)
     await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.write(data, resolve))))
   }
 
@@ -150,7 +153,7 @@ export class Tenant {
 
 /** Sends data, and reads until `end` has arrived or the connection is closed. Resolves with the last part. */
 export function exchange(socket: Socket, data: string | Buffer, end: string): Promise<string> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     let text = ''
     const finish = (): void => {
       socket.pause().off('data', read).off('close', finish)
@@ -158,6 +161,7 @@ export function exchange(socket: Socket, data: string | Buffer, end: string): Pr
     }
     const read = (chunk: Buffer): void => {
       text = text.slice(-end.length) + chunk.toString('latin1')
+      if (MISTAKE.test(text)) reject(new Error(text.slice(0, 1_000)))
       if (text.includes(end)) finish()
     }
     if (socket.destroyed) finish()

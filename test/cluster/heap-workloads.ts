@@ -1,13 +1,12 @@
 // Everything with which one tenant could fill the heap of a node. docs/MEMORY.md lists the limits that prevent it.
 import { createHmac } from 'node:crypto'
 import { KEY_ID_CHARS } from '../../src/contract/limits.ts'
-import { MIB, exchange } from './heap-cluster.ts'
+import { EVENT_STREAM, MIB, exchange } from './heap-cluster.ts'
 import type { Tenant, Words } from './heap-cluster.ts'
 
 /** Resolves when everything has been sent. Its connections stay open. `scale` is 1 for a heap of 96 MiB. */
 type Workload = (tenant: Tenant, scale: number) => Promise<void>
 
-const EVENT_STREAM = 'Accept: text/event-stream\r\n'
 /** With one such character, a string needs two bytes for each. */
 const LARGE = `€${'x'.repeat(900_000)}`
 const MANY_KEYS: Words = ['MGET', ...times(65_000, () => 'k')]
@@ -24,12 +23,13 @@ export function signedToken({ token }: Tenant, number: number): string {
   return `${signed}.${createHmac('sha256', token).update(signed).digest('base64url')}`
 }
 
-/** Runs commands in pipelines of 100, and ignores errors. */
+/** Runs commands in pipelines of 100, and accepts that the node is too busy for some. */
 async function pipeline(tenant: Tenant, database: number, count: number, commandAt: (at: number) => Words) {
   const client = await tenant.redis()
   await client.send('SELECT', database)
   for (let start = 0; start < count; start += 100) {
-    await client.sendAll(times(Math.min(100, count - start), (at) => commandAt(start + at)))
+    const replies = await client.sendAll(times(Math.min(100, count - start), (at) => commandAt(start + at)))
+    expect(replies.filter((reply) => reply instanceof Error && !reply.message.startsWith('TRYAGAIN'))).toEqual([])
   }
 }
 
@@ -77,6 +77,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
       1,
       times(10, () => ['PUBLISH', 'news', 'x'.repeat(4_000)]),
     )
+  },
+
+  'a message of nested arrays': (tenant) =>
+    tenant.run(1, [['PUBLISH', 'news', '['.repeat(4_000_000) + ']'.repeat(4_000_000)]]),
+
+  'long names of connections': async (tenant, scale) => {
+    for (let at = 0; at < 100 * scale; at += 1) await tenant.run(1, [['CLIENT', 'SETNAME', 'a'.repeat(900_000)]])
   },
 
   'scripts with large replies': (tenant, scale) =>

@@ -64,6 +64,8 @@ test(
     await cluster.nodes.end(follower, 'SIGTERM')
     await fillCache(tenant, 1)
     await expectSurvival(cluster.start([follower]))
+    // It has missed more changes than the leader keeps, so only a whole copy lets it answer.
+    expect(await (await cluster.tenant(follower)).call('/cache/count')).toMatchObject({ status: 200 })
     expect(await cluster.heapBytes(follower)).toBeLessThan(0.6 * SMALL_HEAP_MIB * MIB)
   },
   TEST_TIMEOUT_MS,

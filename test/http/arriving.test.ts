@@ -100,6 +100,10 @@ test('a key that requests more than it reads is refused at its limit', async () 
   const count = (1.25 * UNREAD_BYTES_PER_ENTITY_MAX) / MIB
   const request = `GET /db/api/v1/get?key=k HTTP/1.1\r\nHost: x\r\nAuthorization: ${greedy}\r\n\r\n`
   const { socket } = sendPart(request.repeat(count))
+  const refused = /insi_http_requests_total\{route="value.get",status="5xx"\} [1-9]/
+  socket.pause()
+  await eventually('one is refused', async () => refused.test(await node.metrics.text()) || undefined)
+  socket.resume()
   const statuses: string[] = []
   let rest = ''
   socket.on('data', (chunk: Buffer) => {

@@ -40,6 +40,15 @@ test('a pattern that would have to be compared for minutes is refused', () => {
   expect(() => texts.filter((text) => matches(text, effort))).toThrow('takes too long')
 })
 
+test.each([`[${'a'.repeat(500_000)}]`, '*'.repeat(500_000)])(
+  'a very long part of a pattern counts for each text (%#)',
+  (pattern) => {
+    const matches = globOf(pattern)
+    const effort = { left: REDIS_PATTERN_EFFORT_MAX }
+    expect(() => Array.from({ length: 100 }, () => matches('b', effort))).toThrow('takes too long')
+  },
+)
+
 test('ranges can have any size, and characters beyond 16 bits count as one', () => {
   expect(['a', 'я', '😀'].filter(matchesOf('[!-\u{ffff}]'))).toEqual(['a', 'я'])
   expect(['😀', '😀!'].filter(matchesOf('?'))).toEqual(['😀'])

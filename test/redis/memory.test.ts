@@ -85,3 +85,31 @@ test('everything is released when the connection ends', async () => {
   expect(requests.totalBytes).toBeGreaterThan(0)
   await eventually('nothing is held', () => requests.totalBytes === 0 || undefined)
 })
+
+test('clients without a key cannot reserve memory', async () => {
+  const stranger = await node.connect(null)
+  const { requests } = node.http.services.memory
+  const beforeBytes = requests.totalBytes
+  expect(await stranger.write('PING\r\n*65536\r\n')).toBeInstanceOf(Error)
+  expect(requests.totalBytes).toBe(beforeBytes)
+})
+
+test('Redis commands leave room for HTTP requests', async () => {
+  const { authenticator, memory } = node.http.services
+  memory.requests.begin(await authenticator.authenticate(token)).force(memory.requests.totalBytesMax / 3)
+  const beforeBytes = memory.requests.totalBytes
+  expect(await client.write('PING\r\n*65536\r\n')).toBe('PONG')
+  expect(memory.requests.totalBytes).toBe(beforeBytes)
+  expect((await node.http.call('public', '/db/api/v1/count', { token })).status).toBe(200)
+})
+
+test('a large value waits until there is room for it to arrive', async () => {
+  const { authenticator, memory } = node.http.services
+  const held = memory.arriving.begin(await authenticator.authenticate(token))
+  held.force(memory.arriving.totalBytesMax / 2)
+  expect(await client.write('PING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000\r\n')).toBe('PONG')
+  const stored = client.write(`${'x'.repeat(500_000)}\r\n`)
+  expect(await (await node.connect(token)).line('EXISTS k')).toBe(0)
+  held.release()
+  expect(await stored).toBe('OK')
+})

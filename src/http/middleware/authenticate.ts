@@ -24,7 +24,7 @@ export function authenticate({ services }: HttpDeps): Middleware {
     if (caller instanceof Promise) {
       // Without a leader, this takes seconds, and clients send new requests in the meantime.
       const held = services.memory.requests.begin(null)
-      if (!held.add(memoryOfRequest(ctx.req))) {
+      if (!services.authenticator.hasLease && !held.add(memoryOfRequest(ctx.req))) {
         caller.catch(() => {})
         throw insiError('OVERLOADED')
       }

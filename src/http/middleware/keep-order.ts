@@ -18,7 +18,7 @@ export function keepOrder(): Middleware {
   const newLine = (socket: Socket): Set<Turn> => {
     const line = new Set<Turn>()
     lines.set(socket, line)
-    // Nothing counts the memory of waiting requests after that.
+    // Abort waiting requests, because their memory is no longer counted once the socket closes.
     socket.once('close', () => line.forEach(({ begin }) => begin?.()))
     return line
   }

@@ -80,6 +80,11 @@ export class Authenticator {
     }
   }
 
+  /** Without it, each key is checked after a read barrier. */
+  get hasLease(): boolean {
+    return this.#deps.lease.isHeld()
+  }
+
   isRootKey(token: string): boolean {
     const bytes = Buffer.from(token, 'utf8')
     return bytes.length === this.#rootKey.length && timingSafeEqual(bytes, this.#rootKey)

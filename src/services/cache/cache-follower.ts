@@ -286,7 +286,7 @@ export class CacheFollower {
     const copy = this.#copy
     if (copy === null || part !== copy.nextPart) return false
     if (this.hasCopy && this.#isInTheWay()) {
-      // The leader begins again, and then learns that this is another copy.
+      // The leader then restarts the transfer and sees that the old copy is gone.
       await copy.incoming.abort()
       this.#copy = null
       await this.#drop()

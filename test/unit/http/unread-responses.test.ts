@@ -24,7 +24,7 @@ class FakeSocket extends EventEmitter {
 }
 
 function requests(): (kind: 'read' | 'write', entityId: number) => { readonly res: FakeResponse; send: () => void } {
-  const unread = new ByteBudget(5 * MIB)
+  const unread = new ByteBudget(5.5 * MIB)
   const node = { nodeId: 'node0', term: () => 1, appliedIndex: () => 1, date: () => '' }
   return (kind, entityId) => {
     const res = new FakeResponse()
@@ -41,7 +41,7 @@ test('a read is refused while too many responses are unread, and a write says th
   expect(request('write', 1).send).toThrow(expect.objectContaining({ code: 'OUTCOME_UNKNOWN' }))
   request('read', 2).send()
   expect(request('read', 2).send).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
-  for (const { res } of sent) res.emit('close')
+  sent[0]?.res.emit('close')
   const next = request('read', 1)
   next.send()
   expect(next.res.isSent).toBe(true)
