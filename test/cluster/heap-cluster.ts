@@ -8,7 +8,7 @@ import { ProcessCluster } from '../support/process-cluster.ts'
 import { ROOT } from '../support/programs.ts'
 import { RedisClient, encoded } from '../support/redis-client.ts'
 
-export const API = '/db/api/v1'
+const API = '/db/api/v1'
 export const EVENT_STREAM = 'Accept: text/event-stream\r\n'
 /** Answers that show a mistake in a workload, which then does not load the node. */
 const MISTAKE = /^HTTP\/1\.1 4(00|05|15)|^-(ERR (unknown|syntax|Protocol|Error)|WRONGPASS|NOPERM)/m

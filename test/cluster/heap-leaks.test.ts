@@ -92,7 +92,7 @@ const following = (target: string) => async (tenant: Tenant) => {
 
 const OPERATIONS: Readonly<Record<string, Repeated>> = {
   'reads of the cache after an eviction': {
-    ...overRedis(1, (at) => [['GET', `filler${1_500 + (at % 500)}`]]),
+    ...overRedis(1, (at) => [['GET', `filler${1_500 + (at % 500)}`]], 60_000),
     prepare: (tenant) => overRedis(1, (at) => [['SET', `filler${at}`, 'x'.repeat(1_000)]]).run(tenant, 0, 2_000),
   },
   'writes to the cache that evict': {

@@ -49,14 +49,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'a transaction without EXEC': (tenant) => tenant.run(1, [['MULTI'], ...times(31, () => MANY_KEYS)]),
 
   'transactions on many connections': (tenant, scale) =>
-    tenant.run(10 * scale, [['MULTI'], ...times(10_000, () => ['GET', 'k'])]),
+    tenant.run(20 * scale, [['MULTI'], ...times(10_000, () => ['GET', 'k'])]),
 
   'watched keys': (tenant, scale) => tenant.run(40 * scale, [['WATCH', ...times(16_000, (at) => `${at}`)]]),
 
-  'commands with many keys at the same time': (tenant, scale) => tenant.run(20 * scale, [MANY_KEYS.slice(0, 15_000)]),
+  'commands with many keys at the same time': (tenant, scale) => tenant.run(40 * scale, [MANY_KEYS.slice(0, 15_000)]),
 
   'commands whose last argument never arrives': (tenant, scale) =>
-    tenant.send('redis', 40 * scale, tenant.commands([MANY_KEYS.slice(0, 15_000)]).subarray(0, -3)),
+    tenant.send('redis', 80 * scale, tenant.commands([MANY_KEYS.slice(0, 15_000)]).subarray(0, -3)),
 
   'pipelines on many connections': (tenant, scale) =>
     tenant.run(
@@ -104,7 +104,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'large values at the same time': async (tenant, scale) => {
     await tenant.call('/set', { key: 'large', value: LARGE })
     const operations = times(5, () => ({ op: 'get', key: 'large' }))
-    await tenant.ask(50 * scale, () => tenant.request('/batch', { operations }))
+    await tenant.ask(60 * scale, () => tenant.request('/batch', { operations }))
   },
 
   'responses that are not read': async (tenant, scale) => {
@@ -120,7 +120,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'large headers of requests whose body never arrives': (tenant, scale) =>
     tenant.send(
       'http',
-      150 * scale,
+      400 * scale,
       tenant.request('/set', {}, times(1_500, (at) => `x-${at}: ${'x'.repeat(70)}\r\n`).join('')).slice(0, -1),
     ),
 
@@ -133,15 +133,15 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
       return tenant.request(`/events/subscribe?${topics.join('&')}`, undefined, EVENT_STREAM)
     }),
 
-  'a watched change of many large values': async (tenant, scale) => {
+  'a watched change of many large values': async (tenant) => {
     await tenant.call('/set', { key: 'escaped', value: '\u0001'.repeat(MIB / 2) })
     await tenant.ask(1, () => tenant.request('/watch?prefix=copy', undefined, EVENT_STREAM))
-    await tenant.run(1, [['MULTI'], ...times(10 + 4 * scale, (at) => ['COPY', 'escaped', `copy${at}`]), ['EXEC']])
+    await tenant.run(1, [['MULTI'], ...times(30, (at) => ['COPY', 'escaped', `copy${at}`]), ['EXEC']])
   },
 
   'tokens in long URLs': async (tenant, scale) => {
     for (const socket of await tenant.connect('http', 1)) {
-      for (let at = 0; at < 600 * scale; at += 1) {
+      for (let at = 0; at < 800 * scale; at += 1) {
         const target = `/blob/get?key=k&token=${signedToken(tenant, at)}&more=${'x'.repeat(100_000)}`
         await exchange(socket, tenant.request(target).replace(/Authorization.*\r\n/, ''), '}\n')
       }

@@ -77,7 +77,7 @@ test(
     cluster = await HeapCluster.create(1, HEAP_MIB_MIN)
     await cluster.start()
     const [greedy, other] = [await cluster.tenant(), await cluster.tenant()]
-    const all = Promise.all(Object.values(WORKLOADS).map((workload) => workload(greedy, 3)))
+    const all = Promise.all(Object.values(WORKLOADS).map((workload) => workload(greedy, 2)))
     await expectSurvival(servedDuring(other, all))
     await expectReleased('node0')
   },
