@@ -246,7 +246,7 @@ export const CHART_VALUES: ValueTree = {
     settleSeconds: integer(30, 1, 'How long a pod must be gone before its node is removed from the cluster.'),
     logLevel: field({ type: 'string', enum: ['debug', 'info', 'warn', 'error'] }, 'info', 'Log level.'),
     resources: object(
-      { requests: { cpu: '20m', memory: '96Mi' }, limits: { cpu: '1', memory: '256Mi' } },
+      { requests: { cpu: '100m', memory: '96Mi' }, limits: { cpu: '1', memory: '256Mi' } },
       'Resource requests and limits.',
     ),
   }),

@@ -165,7 +165,7 @@ reconciler:
   # Resource requests and limits.
   resources:
     requests:
-      cpu: 20m
+      cpu: 100m
       memory: 96Mi
     limits:
       cpu: '1'

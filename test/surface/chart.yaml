@@ -268,7 +268,7 @@ reconciler:
     default: info
   resources:
     type: object
-    default: '{"requests":{"cpu":"20m","memory":"96Mi"},"limits":{"cpu":"1","memory":"256Mi"}}'
+    default: '{"requests":{"cpu":"100m","memory":"96Mi"},"limits":{"cpu":"1","memory":"256Mi"}}'
 backup:
   enabled:
     type: boolean

@@ -161,6 +161,14 @@ spec:
               path: /readyz
               port: ops
             periodSeconds: 3
+          # On a busy machine, loading the program can take longer than the liveness probe waits.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: ops
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 150
           livenessProbe:
             httpGet:
               path: /livez

@@ -563,6 +563,14 @@ spec:
               path: /readyz
               port: ops
             periodSeconds: 3
+          # On a busy machine, loading the program can take longer than the liveness probe waits.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: ops
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 150
           livenessProbe:
             httpGet:
               path: /livez
@@ -574,7 +582,7 @@ spec:
               cpu: "1"
               memory: 256Mi
             requests:
-              cpu: 20m
+              cpu: 100m
               memory: 96Mi
           env:
             - name: INSI_INSTANCE_SECRET_FILE
