@@ -233,10 +233,24 @@ const OPENAPI_ROUTES: readonly Route[] = [
   }),
 ]
 
+const WELCOME = route(
+  'node',
+  { ...OPS, listener: 'public', addressLimiter: 'system' },
+  {
+    name: 'welcome',
+    path: '/',
+    methods: ['GET'],
+    answer: 'plain text',
+    meaning: 'Says what this server is, and what to try next.',
+  },
+)
+
 export const NODE_ROUTES: readonly Route[] = [
   ...Object.values(LOGGING),
   OVERVIEW,
   REQUESTS,
+  // On a listener with the console, its page comes later and takes this path.
+  WELCOME,
   ...CONSOLE_ROUTES,
   ...OPS_ROUTES,
   ...OPENAPI_ROUTES,

@@ -41,7 +41,8 @@ test('by default, only the private listener serves the page', async () => {
   expect([page.status, page.headers['content-type']]).toEqual([200, 'text/html; charset=utf-8'])
   expect(page.headers['x-content-type-options']).toBe('nosniff')
   expect(page.headers['cache-control']).toBe('no-store')
-  for (const listener of ['public', 'ops'] as const) expect((await node.call(listener, '/')).status).toBe(404)
+  expect((await node.call('public', '/')).text).not.toContain('<html')
+  expect((await node.call('ops', '/')).status).toBe(404)
 })
 
 test('the page may run its own script and style, contact its own node, and nothing else', async () => {
@@ -79,7 +80,7 @@ test('the page fits on a phone and follows the color scheme of the browser', asy
 test('with `console: public`, the public listener serves the console as well, and with `none`, neither does', async () => {
   await node.stop()
   await start('console: public')
-  expect((await node.call('public', '/')).status).toBe(200)
+  expect((await node.call('public', '/')).text).toContain('<html')
   await node.stop()
   await start('console: none')
   expect((await node.call('private', '/')).status).toBe(404)

@@ -2219,6 +2219,16 @@ routes:
               duration_ms: number
               phases_ms:
                 any name: number
+  welcome:
+    path: /
+    methods:
+      - GET
+    listener: public
+    API key: none
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response: not JSON
   console.page:
     path: /
     methods:

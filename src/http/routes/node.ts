@@ -10,6 +10,19 @@ import { routeHandler } from '../route-handler.ts'
 
 const UNAVAILABLE = 503
 
+/** Anyone can read this, so it says nothing about this node. */
+const WELCOME = `This is Insi: a durable key-value store with a cache, events and files, for HTTP and Redis clients.
+
+Create an API key on a machine that has the configuration (in a checkout, use npx insic):
+  export INSI_API_KEY=$(insic admin create-key myapp --key-only)
+
+Store a value, and read it. If this server has another address, use that:
+  curl -H "Authorization: Bearer $INSI_API_KEY" localhost:8080/db/api/v1/set -d '{"key": "user", "value": "Alice"}'
+  curl -H "Authorization: Bearer $INSI_API_KEY" 'localhost:8080/db/api/v1/get?key=user'
+
+/openapi.json describes all routes. The console is on the private port, which is 8081 by default.
+`
+
 export function nodeHandlers(deps: HttpDeps): Handlers {
   const { config, log, logLevel, metrics, runtimeVersion, services, version } = deps
   const { health } = services
@@ -48,6 +61,7 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       ...(await services.overview()),
     })),
     ...routeHandler(REQUESTS, async () => ({ nodes: await services.requestsOfAll() })),
+    welcome: (ctx) => sendText(ctx, 200, WELCOME),
     'openapi.public': openApiHandler('public', version),
     'openapi.all': openApiHandler('all', version),
   }

@@ -29,8 +29,8 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'admin.requests': 'requests',
   limits: 'api limits',
 }
-/** For the console, monitoring and code generators. */
-const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^key\.own$/
+/** For people, the console, monitoring and code generators. */
+const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|welcome)$/
 
 test('every operation of the API has a command', () => {
   const commands = new Set(COMMANDS.map(nameOf))

@@ -21,7 +21,7 @@ test('all reads of data and administration support GET and POST', () => {
 })
 
 test('all routes except those for operations, the console and the API description require a key', () => {
-  const open = ['openapi.public', 'console.page', 'console.signOut']
+  const open = ['welcome', 'openapi.public', 'console.page', 'console.signOut']
   for (const route of ROUTES.filter(({ name }) => !open.includes(name)))
     expect([route.name, route.auth === 'none']).toEqual([route.name, route.listener === 'ops'])
 })
