@@ -105,6 +105,12 @@ module.exports = {
     ),
     only('client-layer', 'client', ['base/', 'contract/'], 'client/ ships to users, so it cannot import server code.'),
     only(
+      'testing-layer',
+      'testing',
+      ['base/', 'client/', 'contract/'],
+      'testing/ starts insid as a process, and is an ordinary client of it.',
+    ),
+    only(
       'console-layer',
       'console',
       ['base/', 'client/', 'contract/'],

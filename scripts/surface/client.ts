@@ -24,7 +24,11 @@ export function clientSurface(): SurfaceMap {
       const module = must(checker.getSymbolAtLocation(index), `${file} is a module`)
       return reader.read(checker.getExportsOfModule(module))
     }
-    return { 'insi-client': read('src/client/index.ts'), 'insi/client': read('src/client/node-client.ts') }
+    return {
+      'insi-client': read('src/client/index.ts'),
+      'insi/client': read('src/client/node-client.ts'),
+      'insi/testing': read('src/testing/start-insi.ts'),
+    }
   } finally {
     api.close()
   }

@@ -2608,3 +2608,21 @@ insi/client:
       argument 2: as Limits
       argument 3: as CallOptions
       returns: Promise<void>
+insi/testing:
+  startInsi:
+    required arguments: '0'
+    argument 1: as StartInsiOptions
+    returns:
+      Promise of: as TestInsi
+  StartInsiOptions:
+    config?: string
+  TestInsi:
+    url: string
+    privateUrl: string
+    redisUrl: string
+    cacheUrl: string
+    apiKey: string
+    rootKey: string
+    stop:
+      required arguments: '0'
+      returns: Promise<void>

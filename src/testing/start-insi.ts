@@ -1,0 +1,105 @@
+// `insi/testing`: starts a throwaway node for the tests of an application.
+import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import type { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { systemRandom } from '../base/random.ts'
+import { requireKnown } from '../client/errors.ts'
+import { connect } from '../client/node-client.ts'
+import { rootKeyOf } from '../contract/root-key.ts'
+
+export interface StartInsiOptions {
+  /** More lines for its cluster.yaml, such as `entityDefaults: { disk: 1MiB }`. */
+  readonly config?: string
+}
+
+export interface TestInsi extends AsyncDisposable {
+  /** The HTTP API. */
+  readonly url: string
+  /** Administration and the console. */
+  readonly privateUrl: string
+  /** For Redis clients, with the API key: the values, and the cache. */
+  readonly redisUrl: string
+  readonly cacheUrl: string
+  /** The key of an empty tenant. */
+  readonly apiKey: string
+  readonly rootKey: string
+  /** Ends the node and deletes its data. This also happens when the test process ends. */
+  readonly stop: () => Promise<void>
+}
+
+interface Addresses {
+  readonly publicUrl: string
+  readonly privateUrl: string
+  readonly redisAddress: string
+}
+
+const SECRET_BYTES = 32
+const OUTPUT_CHARS_MAX = 4_096
+const ANY_PORT = '127.0.0.1:0'
+const NODE = `{ publicBinding: ${ANY_PORT}, privateBinding: ${ANY_PORT}, raftBinding: ${ANY_PORT}, redisBinding: ${ANY_PORT} }`
+
+/** Starts a node on free ports, and resolves when it accepts writes. */
+export async function startInsi(options: StartInsiOptions = {}): Promise<TestInsi> {
+  requireKnown(options, ['config'])
+  const secret = Buffer.from(systemRandom.bytes(SECRET_BYTES)).toString('hex')
+  const directory = await mkdtemp(path.join(tmpdir(), 'insi-testing-'))
+  const config = `${options.config ?? ''}\ninstanceSecret: '${secret}'\ninsiHome: data\nnodes: { node0: ${NODE} }\n`
+  await writeFile(path.join(directory, 'cluster.yaml'), config)
+  const child = spawnNode(directory)
+  const ended = new Promise((resolve) => child.once('close', resolve))
+  const stop = async (): Promise<void> => {
+    keepAlive(child, 'ref')
+    child.kill('SIGKILL')
+    await ended
+    await rm(directory, { recursive: true, force: true })
+  }
+  try {
+    const { privateUrl, publicUrl: url, redisAddress } = await listening(child)
+    const rootKey = rootKeyOf(secret)
+    // The client repeats the request until the node has become the leader.
+    const root = connect({ publicUrl: url, privateUrl }, rootKey)
+    const { key: apiKey } = await root.entities.create('test').finally(() => root.close())
+    const redis = `redis://:${apiKey}@${redisAddress}`
+    keepAlive(child, 'unref')
+    const urls = { url, privateUrl, redisUrl: `${redis}/0`, cacheUrl: `${redis}/1` }
+    return { ...urls, apiKey, rootKey, stop, [Symbol.asyncDispose]: stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+function spawnNode(directory: string): ChildProcess {
+  const programOf = (name: string): URL => new URL(`../bin/${name}${path.extname(import.meta.url)}`, import.meta.url)
+  const preload = `${programOf('insid/throwaway').href}?directory=${encodeURIComponent(directory)}`
+  const words = ['--as', 'node0', '--config', 'cluster.yaml', '--supervised']
+  return spawn(process.execPath, ['--import', preload, fileURLToPath(programOf('insid')), ...words], {
+    cwd: directory,
+    // Variables such as INSI_HOME and NODE_OPTIONS are meant for others.
+    env: {},
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    // A signal to the tests' process group would end it before it can delete its directory.
+    detached: true,
+  })
+}
+
+/** Rejects with the node's output if it ends first. */
+function listening(child: ChildProcess): Promise<Addresses> {
+  return new Promise((resolve, reject) => {
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) {
+      stream?.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-OUTPUT_CHARS_MAX)))
+    }
+    child.once('message', ({ node }: { readonly node: Addresses }) => resolve(node))
+    child.on('error', reject).once('close', () => reject(new Error(`Insi did not start: ${output.trim()}`)))
+  })
+}
+
+/** A node that was not stopped must not keep the test process from ending. */
+function keepAlive(child: ChildProcess, method: 'ref' | 'unref'): void {
+  for (const handle of [child, child.channel, child.stdout as Socket, child.stderr as Socket]) handle?.[method]()
+}
