@@ -433,6 +433,14 @@ test('the connection is encrypted with the certificate of the node', async () =>
     expect(await secured.send('AUTH', ROOT_KEY)).toBe('OK')
     expect(await secured.line('SET a 1')).toBe('OK')
     expect(await secured.line('GET a')).toBe('1')
+    // Writes end later with TLS, so the node waits for them after many replies, and after a large one.
+    const large = 'x'.repeat(500_000)
+    const pings = Array.from({ length: 100 }, () => ['PING'])
+    expect(await secured.sendAll([...pings, ['ECHO', large], ['GET', 'a']])).toEqual([
+      ...pings.map(() => 'PONG'),
+      large,
+      '1',
+    ])
     secured.close()
   } finally {
     await encrypted.stop()
