@@ -29,6 +29,8 @@ const RANDOM = /^(?=.*\d)(?:(?=.*[a-z])(?=.*[A-Z])[A-Za-z0-9+/]{42,}={0,2}|[0-9a
 
 /** Words with the same separator between them, as password managers create them: at least five, or four with a digit. */
 const PASSPHRASE = /^(?=.*[a-z])(?=.*\d|([^ -]+[ -]){4})[A-Za-z0-9]+([ -])[A-Za-z0-9]+(\2[A-Za-z0-9]+){2,}$/
+/** At least 64 bits in hexadecimal, which can follow a label such as `shop-test-secret`. */
+const RANDOM_PART = /^(?=.*\d)(?=.*[a-f])(?!.*(0123|1234|abcd|(.)\2{3}))[\da-f]{16,}$/
 /** Sentences have such words. Randomly chosen words rarely do. */
 const SENTENCE = /\b(a|all|and|are|at|be|by|for|from|in|is|it|my|of|on|our|over|that|the|this|to|we|with|you|your)\b/i
 /** Words of sentences, and words that people use when they describe a secret. */
@@ -93,7 +95,7 @@ export function secretWeakness(secret: string): string | null {
   if (!isWritten && RANDOM.test(text)) return !text.endsWith('=') && isPhrase(text) ? NOT_RANDOM : null
   const { guessesLog10 } = estimator().check(text.slice(0, ESTIMATED_CHARS_MAX))
   if (guessesLog10 < GUESSES_LOG10_MIN) return EASY_TO_GUESS
-  if (isPassphrase && isFromWordList(words)) return null
+  if (isPassphrase && (isFromWordList(words) || words.some((word) => RANDOM_PART.test(word)))) return null
   return isText || isPhrase(text) || isJoinedPhrase(text) ? NOT_RANDOM : null
 }
 

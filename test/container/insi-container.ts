@@ -11,7 +11,7 @@ import { freePorts } from '../support/ports.ts'
 
 /** The image under test; see .ci/run. */
 export const IMAGE = process.env['INSI_IMAGE'] ?? 'insi:test'
-const SECRET = 'a-secret-of-the-container-suite-83b1c7'
+const SECRET = 'Jx4Tq9mZc2VbW7hKd0RfYs5LnP8gUe3AoXi6BtMw1Ck'
 const START_TIMEOUT_MS = 60_000
 export const MEMORY_LIMIT_GIB = 0.25
 

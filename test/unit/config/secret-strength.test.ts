@@ -83,3 +83,8 @@ describe('a secret', () => {
     }
   })
 })
+
+test('a label in front of a random part is accepted, but not in front of a pattern', () => {
+  expect(secretWeakness('a-test-secret-5d1f0c7b9e2a4836')).toBeNull()
+  expect(secretWeakness('put-your-key-here-0123456789abcdef')).not.toBeNull()
+})
