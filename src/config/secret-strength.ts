@@ -96,7 +96,8 @@ export function secretWeakness(secret: string): string | null {
   const { guessesLog10 } = estimator().check(text.slice(0, ESTIMATED_CHARS_MAX))
   if (guessesLog10 < GUESSES_LOG10_MIN) return EASY_TO_GUESS
   if (isPassphrase && (isFromWordList(words) || words.some((word) => RANDOM_PART.test(word)))) return null
-  return isText || isPhrase(text) || isJoinedPhrase(text) ? NOT_RANDOM : null
+  const isTemplate = isPassphrase && words.filter((word) => WRITTEN.test(word)).length >= PHRASE_WORDS_MIN
+  return isText || isTemplate || isPhrase(text) || isJoinedPhrase(text) ? NOT_RANDOM : null
 }
 
 /** Whether a program may have chosen the words. People use common ones, and most of those are not on the list. */
