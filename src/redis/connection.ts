@@ -112,6 +112,7 @@ export class RedisConnection {
   #heldBackSinceMs: number | null = null
   /** Why the next command has been discarded, unless it was too large. */
   #refusal: Error | null = null
+  #refusedAtMs = Number.NEGATIVE_INFINITY
   #waitingWriteCount = 0
   #isBusy = false
   #hasQuit = false
@@ -358,7 +359,11 @@ export class RedisConnection {
     if (this.#token === null && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
     else if (!this.memory.addCommand(argumentCount)) {
       const isTooLarge = !this.deps.services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
-      if (this.#heldBackSinceMs === null || (!isTooLarge && !this.#hasWaitedEnough)) return 'wait'
+      const nowMs = this.deps.clock.monotonicMs()
+      // Otherwise, each command of a long pipeline would wait again.
+      const isHopeless = isTooLarge || nowMs - this.#refusedAtMs < WAITING_MS_MAX
+      if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough)) return 'wait'
+      this.#refusedAtMs = nowMs
       this.#refusal = isTooLarge
         ? new RedisError('ERR the command has too many arguments for the memory of this node')
         : outOfClientMemory()

@@ -113,3 +113,10 @@ test('a large value waits until there is room for it to arrive', async () => {
   held.release()
   expect(await stored).toBe('OK')
 })
+
+test('after one command has waited in vain, the rest of its pipeline fails without waiting as long', async () => {
+  await useUp('brief')
+  // Waiting 5 s for each would exceed the time limit of the test.
+  const commands = Array.from({ length: 20 }, () => ['DEL', ...MANY_KEYS])
+  expect(await client.sendAll(commands)).toEqual(commands.map(() => TRY_AGAIN))
+})
