@@ -44,7 +44,7 @@ test('durations of a Certificate are written as cert-manager stores them, or Arg
 
 test('a node is never restarted because it takes long to join, to catch up or to find a leader', async () => {
   const probes = [...(await fieldsNamed('startupProbe', [])), ...(await fieldsNamed('livenessProbe', []))]
-  expect(probes).toHaveLength(3)
+  expect(probes).toHaveLength(4)
   for (const probe of probes) expect(probe).toMatchObject({ httpGet: { path: '/livez' } })
 })
 
