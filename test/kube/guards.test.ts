@@ -91,7 +91,7 @@ test(
     await release.loseDisks(['insi-0', 'insi-2'])
     const recovered = await script('recover.sh', '--confirm', clusterId)
     report(recovered)
-    for (const line of ['insi-3: former member', 'insi-4: former member', 'continue with the data of insi-1']) {
+    for (const line of ['insi-3: not a member', 'insi-4: not a member', 'continue with the data of insi-1']) {
       expect(recovered).toContain(line)
     }
     await release.scale(5)
