@@ -17,8 +17,8 @@ export interface Clock {
   every(intervalMs: number, callback: () => void, options?: { unref?: boolean }): Timer
 }
 
-// Kept from the start, because tests of applications replace them with fake timers. The server's time goes on, so a client that used those
-// would never retry a call or renew a lock.
+// Saved at load time, because application tests may install fake timers. With those, a client would never retry a call or renew a lock,
+// and the lock would expire on the server.
 const { Date, clearInterval, clearTimeout, performance, setInterval, setTimeout } = globalThis
 
 /** The system clock. In browsers, a timer is a number and has no `unref`. */

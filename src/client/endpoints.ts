@@ -13,7 +13,7 @@ export interface ParsedEndpoint {
   readonly privateUrl: URL
 }
 
-/** A route of its own, so that a renewal never waits behind other calls or shares their batch. They may be stuck on a node that hangs. */
+/** A separate route, so that a renewal is never queued or batched with other calls, which may be stuck on a hung node. */
 export const LOCK_RENEWAL = { ...VALUES.cas }
 
 /** The endpoints of a client, shared by all its calls. */

@@ -104,7 +104,7 @@ export class Lock {
       this.#after(sinceMs + part * ttlMs - this.#deps.clock.monotonicMs(), act)
     after(LOST_AFTER, () => this.#lose())
     after(RENEWED_AFTER, () => void this.#renew({ signal }))
-    // The node may hang, or just be slow. So the first request goes on, while a second one moves from node to node.
+    // The node may only be slow, so keep the first request open while a second one tries each node in turn.
     const timeoutMs = Math.min(NODE_HANGS_AFTER * ttlMs, NODE_TIMEOUT_MS)
     after(RENEWED_AFTER + NODE_HANGS_AFTER, () => void this.#renew({ signal, timeoutMs }))
   }

@@ -12,7 +12,7 @@ import type { Page } from './chromium.ts'
 const scripts = new Map<string | undefined, string>()
 const site = createServer((request, response) => {
   const { headers, method, url } = request
-  // The private listener only serves pages of its own origin, so the site passes those requests on.
+  // The private listener refuses cross-origin requests, so the site proxies them.
   if (url?.startsWith('/db/') === true) {
     const target = { host: '127.0.0.1', port: node.port('private'), path: url, method, headers }
     request.pipe(forward(target, (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers))))

@@ -13,7 +13,7 @@ function disk(nodeId: string, lastIndex: number, voters: readonly string[], chan
 }
 const empty = (nodeId: string): DiskReport => ({ nodeId, data: null })
 
-/** A name stands for a disk that could not be read. */
+/** Pass a node ID instead of a report for a disk that could not be read. */
 function outcome(disks: readonly (DiskReport | string)[], configured = THREE): string {
   const nodeIds = disks.map((one) => (typeof one === 'string' ? one : one.nodeId))
   const reports = disks.filter((one) => typeof one !== 'string')
