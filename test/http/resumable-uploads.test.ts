@@ -34,8 +34,8 @@ const commit = (upload: string, key = upload, headers: Record<string, string> = 
 const unfinished = async (): Promise<string[]> =>
   (await readdir(path.join(node.directory, 'blob-content'))).filter((name) => name.endsWith('.part'))
 
-const untilArriving = (): Promise<true> =>
-  eventually('a part is arriving', async () => ((await unfinished()).length > 0 ? true : undefined))
+const untilArriving = (earlier: readonly string[] = []): Promise<string> =>
+  eventually('a part is arriving', async () => (await unfinished()).find((name) => !earlier.includes(name)))
 
 test('parts become a blob when the upload is committed', async () => {
   const headers = { 'Content-Type': 'text/markdown' }
@@ -270,6 +270,8 @@ test('the client finishes a large upload although its connection is lost', async
   const proxy = await TcpProxy.start(node.port('public') ?? 0)
   const client = connect(`http://${proxy.address}`, token)
   const content = randomBytes(10 * MIB)
+  // The parts of earlier tests may not be deleted yet.
+  const earlier = await unfinished()
   let partCount = 0
   // Slow enough to be cut in time.
   proxy.bytesPerSecond = 4 * MIB
@@ -281,7 +283,7 @@ test('the client finishes a large upload although its connection is lost', async
     size: content.length,
     stream: () => new Blob([content]).stream(),
     slice: (startBytes: number) => {
-      if (++partCount === 1) void untilArriving().then(cut)
+      if (++partCount === 1) void untilArriving(earlier).then(cut)
       return new Blob([content.subarray(startBytes)])
     },
   }
