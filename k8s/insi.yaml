@@ -429,6 +429,32 @@ spec:
       port: 6379
       targetPort: redis
 ---
+# Has the Redis port inside the cluster, whatever the type of the main service is.
+apiVersion: v1
+kind: Service
+metadata:
+  name: insi-internal
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: insi
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+  ports:
+    - name: public
+      port: 8080
+      targetPort: public
+    - name: redis
+      port: 6379
+      targetPort: redis
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -684,10 +710,10 @@ spec:
                   - --reconciler=http://insi-reconciler.insi.svc.cluster.local.:9090
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
               cpu: 100m
-              memory: 256Mi
+              memory: 1Gi
           volumeMounts:
             - name: data
               mountPath: /data

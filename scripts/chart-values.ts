@@ -95,12 +95,22 @@ export const PATCHED_OBJECTS = [
   'RoleBinding-secret',
   'Service',
   'Service-headless',
+  'Service-internal',
   'Service-reconciler',
   'ServiceAccount',
   'ServiceAccount-reconciler',
   'ServiceAccount-secret',
   'StatefulSet',
 ] as const
+
+/** Values that only a parent chart sets. They have no defaults, because one for `enabled` would override its other conditions and tags. */
+export const PARENT_VALUES = {
+  enabled: { type: 'boolean', description: 'For `condition: insi.enabled` in a parent chart.' },
+  global: {
+    type: 'object',
+    description: 'Values of a parent chart. This chart uses imageRegistry, imagePullSecrets and storageClass.',
+  },
+}
 
 export const CHART_VALUES: ValueTree = {
   replicaCount: field(
@@ -111,7 +121,7 @@ export const CHART_VALUES: ValueTree = {
   image: group('The container image.', {
     registry: string(
       '',
-      'Registry, such as registry.example.org. Empty: the default registry of the container runtime.',
+      'Registry, such as registry.example.org. Empty: global.imageRegistry, or the default registry of the container runtime.',
     ),
     repository: string('insi', 'Repository.'),
     tag: string('', 'Tag. Empty: the appVersion of the chart.'),
@@ -119,7 +129,7 @@ export const CHART_VALUES: ValueTree = {
       pattern: '^$|^sha256:[0-9a-f]{64}$',
     }),
     pullPolicy: field({ type: 'string', enum: ['Always', 'IfNotPresent', 'Never'] }, 'IfNotPresent', 'Pull policy.'),
-    pullSecrets: list('Secrets for pulling the image: [{name: ...}].'),
+    pullSecrets: list('Secrets for pulling the image, in addition to global.imagePullSecrets: [{name: ...}].'),
     allowVersionJump: boolean(
       false,
       'Allow upgrades that skip a minor version, or that go back to an older one without helm rollback. Neither is tested.',
@@ -162,7 +172,7 @@ export const CHART_VALUES: ValueTree = {
       'Store data on persistent volumes. Otherwise data is lost with the pod, and only one node is allowed.',
     ),
     size: string('8Gi', 'Size of each disk, such as 20Gi.', { pattern: QUANTITY }),
-    storageClass: string('', 'Storage class. Empty: the default class. "-": none.'),
+    storageClass: string('', 'Storage class. Empty: global.storageClass, or the default class. "-": none.'),
     accessModes: field({ type: 'array', items: { type: 'string' }, minItems: 1 }, ['ReadWriteOnce'], 'Access modes.'),
     annotations: strings('Annotations for the volume claims.'),
   }),
@@ -180,7 +190,7 @@ export const CHART_VALUES: ValueTree = {
     enabled: boolean(true, 'Let Redis clients connect.'),
     external: boolean(
       false,
-      'Also include the port in a service of type NodePort or LoadBalancer. Enable TLS before you expose it to other networks.',
+      'Also include the port in a service of type NodePort or LoadBalancer. Enable TLS before you expose it to other networks. Inside the cluster, the service RELEASE-internal always has the port.',
     ),
   }),
   ingress: group('An Ingress for tenant requests. The administration port is never reachable through it.', {
@@ -191,8 +201,8 @@ export const CHART_VALUES: ValueTree = {
     annotations: strings('Annotations, for example for cert-manager or the ingress controller.'),
   }),
   resources: object(
-    { requests: { cpu: '100m', memory: '256Mi' }, limits: { memory: '1Gi' } },
-    'Resource requests and limits of the nodes. The heap size is 60% of the memory limit.',
+    { requests: { cpu: '100m', memory: '1Gi' }, limits: { memory: '2Gi' } },
+    'Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than its quota counts (docs/MEMORY.md). A memory request above the limit is lowered to the limit.',
   ),
   pod: group('Labels, scheduling, security and environment of the pods.', {
     labels: strings('Labels for the pods of the nodes.'),
@@ -327,6 +337,15 @@ export const CHART_VALUES: ValueTree = {
     administration: list('Peers that may connect to the private port, in addition to the nodes. Empty: none.'),
     metrics: list('Peers that may connect to the ops port. Empty: everyone, because the port exposes no data.'),
   }),
+  fullnameOverride: string(
+    '',
+    'Name of the StatefulSet and the service, and prefix of all other names. Empty: derived from the release name. It cannot be changed after the first install.',
+    { pattern: '^$|^[a-z]([-a-z0-9]*[a-z0-9])?$', maxLength: 40 },
+  ),
+  ignoreGlobal: boolean(
+    false,
+    'Do not use global.imageRegistry, global.imagePullSecrets and global.storageClass of a parent chart.',
+  ),
   commonLabels: strings('Labels for all objects and pods.'),
   objectPatches: field(
     {

@@ -1,6 +1,6 @@
 // Writes charts/insi/values.yaml, values.schema.json and files/defaults.json from chart-values.ts.
 import { stringify } from 'yaml'
-import { CHART_VALUES, type ValueField, type ValueGroup, type ValueTree } from './chart-values.ts'
+import { CHART_VALUES, PARENT_VALUES, type ValueField, type ValueGroup, type ValueTree } from './chart-values.ts'
 import type { GeneratedFile } from './markdown.ts'
 import { MOVED_VALUES } from './moved-chart-values.ts'
 
@@ -56,7 +56,7 @@ function yamlOf(tree: ValueTree, indent = ''): string[] {
 }
 
 function renderChartSchema(): string {
-  const schema = schemaOf(CHART_VALUES, '', { global: { type: 'object', description: 'Values of a parent chart.' } })
+  const schema = schemaOf(CHART_VALUES, '', PARENT_VALUES)
   return `${JSON.stringify({ $schema: 'http://json-schema.org/draft-07/schema#', ...schema }, null, 2)}\n`
 }
 

@@ -9,7 +9,6 @@ export const MOVED_VALUES: Readonly<Record<string, string | null>> = {
   extraEnv: 'pod.env',
   extraVolumeMounts: 'objectPatches.StatefulSet',
   extraVolumes: 'objectPatches.StatefulSet',
-  fullnameOverride: null,
   grafanaDashboards: 'monitoring.dashboards',
   imagePullSecrets: 'image.pullSecrets',
   leaderService: null,

@@ -7,7 +7,8 @@ replicaCount: null
 
 # The container image.
 image:
-  # Registry, such as registry.example.org. Empty: the default registry of the container runtime.
+  # Registry, such as registry.example.org. Empty: global.imageRegistry, or the default registry of the container
+  # runtime.
   registry: ''
   # Repository.
   repository: insi
@@ -17,7 +18,7 @@ image:
   digest: ''
   # Pull policy.
   pullPolicy: IfNotPresent
-  # Secrets for pulling the image: [{name: ...}].
+  # Secrets for pulling the image, in addition to global.imagePullSecrets: [{name: ...}].
   pullSecrets: []
   # Allow upgrades that skip a minor version, or that go back to an older one without helm rollback. Neither is
   # tested.
@@ -60,7 +61,7 @@ persistence:
   enabled: true
   # Size of each disk, such as 20Gi.
   size: 8Gi
-  # Storage class. Empty: the default class. "-": none.
+  # Storage class. Empty: global.storageClass, or the default class. "-": none.
   storageClass: ''
   # Access modes.
   accessModes:
@@ -84,7 +85,7 @@ redis:
   # Let Redis clients connect.
   enabled: true
   # Also include the port in a service of type NodePort or LoadBalancer. Enable TLS before you expose it to other
-  # networks.
+  # networks. Inside the cluster, the service RELEASE-internal always has the port.
   external: false
 
 # An Ingress for tenant requests. The administration port is never reachable through it.
@@ -100,13 +101,16 @@ ingress:
   # Annotations, for example for cert-manager or the ingress controller.
   annotations: {}
 
-# Resource requests and limits of the nodes. The heap size is 60% of the memory limit.
+# Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants
+# together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger
+# cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than
+# its quota counts (docs/MEMORY.md). A memory request above the limit is lowered to the limit.
 resources:
   requests:
     cpu: 100m
-    memory: 256Mi
-  limits:
     memory: 1Gi
+  limits:
+    memory: 2Gi
 
 # Labels, scheduling, security and environment of the pods.
 pod:
@@ -242,6 +246,13 @@ networkPolicy:
   administration: []
   # Peers that may connect to the ops port. Empty: everyone, because the port exposes no data.
   metrics: []
+
+# Name of the StatefulSet and the service, and prefix of all other names. Empty: derived from the release name. It
+# cannot be changed after the first install.
+fullnameOverride: ''
+
+# Do not use global.imageRegistry, global.imagePullSecrets and global.storageClass of a parent chart.
+ignoreGlobal: false
 
 # Labels for all objects and pods.
 commonLabels: {}

@@ -2,7 +2,7 @@
 import { readFileSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { parse } from 'yaml'
-import { CHART_VALUES, PATCHED_OBJECTS, type ValueTree } from '../../scripts/chart-values.ts'
+import { CHART_VALUES, PARENT_VALUES, PATCHED_OBJECTS, type ValueTree } from '../../scripts/chart-values.ts'
 import { MOVED_VALUES } from '../../scripts/moved-chart-values.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
@@ -40,7 +40,7 @@ describe('the chart and its values', () => {
       .filter((name) => /\.(yaml|tpl|txt)$/.test(name))
       .map((name) => read(`templates/${name}`))
       .join('\n')
-    const known = leaves(CHART_VALUES)
+    const known = [...leaves(CHART_VALUES), ...Object.keys(PARENT_VALUES)]
     const unused = known.filter((leaf) => !templates.includes(`.Values.${leaf}`))
     const named = [...templates.matchAll(/\.Values\.([A-Za-z.]+[A-Za-z])/g)].map((match) => match[1] ?? '')
     const unknown = named.filter((name) => !known.some((leaf) => leaf === name || leaf.startsWith(`${name}.`)))

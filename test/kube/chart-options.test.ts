@@ -93,6 +93,7 @@ describe('a certificate from cert-manager', () => {
       issuerRef: { name: 'internal', kind: 'Issuer', group: 'cert-manager.io' },
       dnsNames: expect.arrayContaining([
         'insi.insi.svc.cluster.local',
+        'insi-internal.insi.svc.cluster.local',
         '*.insi-headless.insi.svc.cluster.local',
         'insi.example.org',
       ]) as unknown,
@@ -230,6 +231,13 @@ test('an Ingress and a service that is reachable from outside expose only the pu
   expect(await portsWith('ClusterIP', 'redis.enabled=false')).toEqual(['public 80', 'private 8081'])
   expect(await portsWith('LoadBalancer')).toEqual(['public 80'])
   expect(await portsWith('LoadBalancer', 'redis.external=true')).toEqual(['public 80', 'redis 6379'])
+})
+
+test('an internal service has the Redis port if the load balancer does not', async () => {
+  expect((await one('Service', ['service.type=LoadBalancer'], [], 'insi-internal')).spec).toMatchObject({
+    type: 'ClusterIP',
+    ports: [{ port: 8080 }, { port: 6379 }],
+  })
 })
 
 describe('text that looks like a number', () => {

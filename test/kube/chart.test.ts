@@ -190,6 +190,17 @@ describe('the rendered chart', () => {
     },
   )
 
+  test.each([
+    ['512Mi', '512Mi'],
+    ['1G', '1G'],
+    ['4Gi', '1Gi'],
+    ['null', '1Gi'],
+  ])('with a memory limit of %s requests %s', async (limit, memory) => {
+    expect((await one('StatefulSet', `resources.limits.memory=${limit}`)).spec).toMatchObject({
+      template: { spec: { containers: [{ resources: { requests: { memory } } }] } },
+    })
+  })
+
   test('k8s/insi.yaml matches the rendered chart: run `node scripts/generate-chart-manifests.ts`', () => {
     expect(readFileSync(MANIFESTS, 'utf8')).toBe(renderManifests())
   })

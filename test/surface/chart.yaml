@@ -208,7 +208,7 @@ ingress:
     default: '{}'
 resources:
   type: object
-  default: '{"requests":{"cpu":"100m","memory":"256Mi"},"limits":{"memory":"1Gi"}}'
+  default: '{"requests":{"cpu":"100m","memory":"1Gi"},"limits":{"memory":"2Gi"}}'
 pod:
   labels:
     type:
@@ -397,6 +397,12 @@ networkPolicy:
   metrics:
     type: array of object
     default: '[]'
+fullnameOverride:
+  type: string
+  default: ''
+ignoreGlobal:
+  type: boolean
+  default: 'false'
 commonLabels:
   type:
     any name: string
@@ -426,6 +432,7 @@ objectPatches:
     RoleBinding-secret?: object
     Service?: object
     Service-headless?: object
+    Service-internal?: object
     Service-reconciler?: object
     ServiceAccount?: object
     ServiceAccount-reconciler?: object

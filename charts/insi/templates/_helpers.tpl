@@ -1,6 +1,7 @@
 {{- /* The name of all objects. Also the prefix of the node IDs, because pods and nodes have the same names. */ -}}
 {{- define "insi.fullname" -}}
-{{- ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) | trunc 40 | trimSuffix "-" -}}
+{{- $usual := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) -}}
+{{- .Values.fullnameOverride | default ($usual | trunc 40 | trimSuffix "-") -}}
 {{- end -}}
 
 {{- /* Adds the defaults of all values that are missing, because `helm upgrade --reuse-values` has only those of the previous chart. */ -}}
@@ -32,6 +33,16 @@
 {{- printf "%s-headless" (include "insi.fullname" .) -}}
 {{- end -}}
 
+{{- define "insi.internal" -}}
+{{- printf "%s-internal" (include "insi.fullname" .) -}}
+{{- end -}}
+
+{{- /* The full name of a service with the Redis port. Prefers the main service, because every certificate contains its name. */ -}}
+{{- define "insi.host" -}}
+{{- $isMissing := and .Values.redis.enabled (not .Values.redis.external) (ne .Values.service.type "ClusterIP") -}}
+{{- include (ternary "insi.internal" "insi.fullname" $isMissing) . }}.{{ .Release.Namespace }}.svc.{{ .Values.service.clusterDomain -}}
+{{- end -}}
+
 {{- define "insi.reconciler" -}}
 {{- printf "%s-reconciler" (include "insi.fullname" .) -}}
 {{- end -}}
@@ -46,12 +57,33 @@
 
 {{- define "insi.image" -}}
 {{- $name := .Values.image.repository -}}
-{{- with .Values.image.registry }}{{ $name = printf "%s/%s" . $name }}{{ end -}}
+{{- with .Values.image.registry | default (include "insi.globalRegistry" .) }}{{ $name = printf "%s/%s" . $name }}{{ end -}}
 {{- if .Values.image.digest -}}
 {{- printf "%s@%s" $name .Values.image.digest -}}
 {{- else -}}
 {{- printf "%s:%s" $name (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* A quantity such as 64Mi as a number of bytes. Empty if it is not one. */ -}}
+{{- define "insi.bytes" -}}
+{{- $text := toString . -}}
+{{- $unit := regexFind "([kMGTP]i?|Ki)$" $text -}}
+{{- $factors := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 -}}
+{{- if regexMatch "^[0-9.]+(e[+]?[0-9]+)?([kMGTP]i?|Ki)?$" $text -}}
+{{- mulf (trimSuffix $unit $text | float64) (get $factors $unit) | int64 -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The resources of a node. Kubernetes rejects a request above the limit, which the default request is if only the limit was lowered. */ -}}
+{{- define "insi.resources" -}}
+{{- $resources := deepCopy .Values.resources -}}
+{{- $limit := (get $resources "limits" | default dict).memory -}}
+{{- $request := (get $resources "requests" | default dict).memory -}}
+{{- if and (include "insi.bytes" $limit) (gt (include "insi.bytes" $request | int64) (include "insi.bytes" $limit | int64)) -}}
+{{- $_ := set $resources.requests "memory" $limit -}}
+{{- end -}}
+{{- toYaml $resources -}}
 {{- end -}}
 
 {{- /* The ports of the containers that cluster.yaml contains. */ -}}
@@ -104,7 +136,7 @@ app.kubernetes.io/part-of: insi
 enableServiceLinks: false
 securityContext:
   {{- toYaml .Values.pod.securityContext | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
+{{- with include "insi.pullSecrets" . | fromYamlArray }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -1,5 +1,8 @@
 {{- /* Rejects values that would fail, or harm the cluster, only after they have been applied. */ -}}
 {{- define "insi.validate" -}}
+{{- if eq (toString .Values.enabled) "false" -}}
+{{- fail (printf "enabled=false has no effect by itself: add `condition: %s.enabled` to the dependency in Chart.yaml of the parent chart." .Chart.Name) -}}
+{{- end -}}
 {{- include "insi.validateVersion" . -}}
 {{- include "insi.validateNames" . -}}
 {{- include "insi.validateTls" . -}}
@@ -37,9 +40,8 @@
 {{- /* Under load, the kernel kills nodes with less memory. Kubernetes itself rejects invalid quantities. */ -}}
 {{- define "insi.validateMemory" -}}
 {{- $limit := dig "limits" "memory" "" .Values.resources | toString -}}
-{{- $unit := regexFind "([kMG]i?|Ki)$" $limit -}}
-{{- $factors := dict "" 1 "k" 1000 "Ki" 1024 "M" 1000000 "Mi" 1048576 "G" 1000000000 "Gi" 1073741824 -}}
-{{- if and (regexMatch "^[0-9.]+(e[+]?[0-9]+)?([kMG]i?|Ki)?$" $limit) (lt (mulf (trimSuffix $unit $limit | float64) (get $factors $unit)) 234881024.0) -}}
+{{- $bytes := include "insi.bytes" $limit -}}
+{{- if and $bytes (lt (int64 $bytes) 234881024) -}}
 {{- fail (printf "resources.limits.memory=%s is too low: under load, the nodes would run out of memory and restart. Set it to at least 224Mi." $limit) -}}
 {{- end -}}
 {{- end -}}
@@ -48,6 +50,14 @@
 {{- $name := include "insi.fullname" . -}}
 {{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) -}}
 {{- fail (printf "the release name %q cannot be used: the names of services must start with a letter and contain only a-z, 0-9 and -." .Release.Name) -}}
+{{- end -}}
+{{- if and .Release.IsUpgrade (not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) -}}
+{{- $selector := include "insi.selector" (list . "server") | fromYaml -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
+{{- if deepEqual .spec.selector.matchLabels $selector -}}
+{{- fail (printf "this upgrade would rename the StatefulSet %s to %s, which would start with empty disks. Set fullnameOverride=%s." .metadata.name $name .metadata.name) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- $labels := dict "commonLabels" .Values.commonLabels "pod.labels" .Values.pod.labels "monitoring.labels" .Values.monitoring.labels "monitoring.dashboards.labels" .Values.monitoring.dashboards.labels -}}
 {{- range $value, $map := $labels -}}

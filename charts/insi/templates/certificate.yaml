@@ -32,6 +32,9 @@ spec:
     - {{ $service }}
     - {{ $service }}.svc
     - {{ $service }}.svc.{{ .Values.service.clusterDomain }}
+    {{- if .Values.redis.enabled }}
+    - {{ include "insi.internal" . }}.{{ .Release.Namespace }}.svc.{{ .Values.service.clusterDomain }}
+    {{- end }}
     - '*.{{ $headless }}.svc'
     - '*.{{ $headless }}.svc.{{ .Values.service.clusterDomain }}'
     {{- with .Values.tls.certManager.dnsNames }}

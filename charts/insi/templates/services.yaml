@@ -48,6 +48,28 @@ spec:
       port: 6379
       targetPort: redis
     {{- end }}
+{{- if .Values.redis.enabled }}
+---
+# Has the Redis port inside the cluster, whatever the type of the main service is.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "insi.internal" . }}
+  namespace: {{ .Release.Namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list . "server") | nindent 4 }}
+spec:
+  type: ClusterIP
+  selector:
+    {{- include "insi.selector" (list . "server") | nindent 4 }}
+  ports:
+    - name: public
+      port: {{ .Values.service.port }}
+      targetPort: public
+    - name: redis
+      port: 6379
+      targetPort: redis
+{{- end }}
 {{- end -}}
 
 {{- include "insi.patched" (list . "insi.objects.services") -}}

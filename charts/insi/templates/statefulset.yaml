@@ -6,6 +6,10 @@ metadata:
   namespace: {{ .Release.Namespace | toYaml }}
   labels:
     {{- include "insi.labels" (list . "server") | nindent 4 }}
+  {{- if include "insi.globalRegistry" . }}
+  annotations:
+    insi.io/registry: global
+  {{- end }}
 spec:
   replicas: {{ include "insi.replicas" . }}
   serviceName: {{ include "insi.headless" . }}
@@ -112,9 +116,9 @@ spec:
                   {{- if .Values.reconciler.enabled }}
                   - --reconciler=http://{{ include "insi.reconciler" . }}.{{ .Release.Namespace }}.svc.{{ .Values.service.clusterDomain }}.:9090
                   {{- end }}
-          {{- with .Values.resources }}
+          {{- if .Values.resources }}
           resources:
-            {{- toYaml . | nindent 12 }}
+            {{- include "insi.resources" . | nindent 12 }}
           {{- end }}
           volumeMounts:
             - name: data
@@ -178,10 +182,11 @@ spec:
       spec:
         accessModes:
           {{- toYaml .Values.persistence.accessModes | nindent 10 }}
-        {{- if eq .Values.persistence.storageClass "-" }}
+        {{- $class := include "insi.storageClass" . }}
+        {{- if eq $class "-" }}
         storageClassName: ''
-        {{- else if .Values.persistence.storageClass }}
-        storageClassName: {{ .Values.persistence.storageClass | toYaml }}
+        {{- else if $class }}
+        storageClassName: {{ $class | toYaml }}
         {{- end }}
         resources:
           requests:

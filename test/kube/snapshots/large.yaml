@@ -471,6 +471,36 @@ spec:
       port: 8080
       targetPort: public
 ---
+# Source: insi/templates/services.yaml
+# Has the Redis port inside the cluster, whatever the type of the main service is.
+apiVersion: v1
+kind: Service
+metadata:
+  name: insi-internal
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+  ports:
+    - name: public
+      port: 8080
+      targetPort: public
+    - name: redis
+      port: 6379
+      targetPort: redis
+---
 # Source: insi/templates/reconciler.yaml
 apiVersion: apps/v1
 kind: Deployment

@@ -216,6 +216,35 @@ spec:
       port: 6379
       targetPort: redis
 ---
+# Source: insi/templates/services.yaml
+# Has the Redis port inside the cluster, whatever the type of the main service is.
+apiVersion: v1
+kind: Service
+metadata:
+  name: insi-internal
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+  ports:
+    - name: public
+      port: 8080
+      targetPort: public
+    - name: redis
+      port: 6379
+      targetPort: redis
+---
 # Source: insi/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
@@ -366,10 +395,10 @@ spec:
                   - --linger-ms=5000
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
               cpu: 100m
-              memory: 256Mi
+              memory: 1Gi
           volumeMounts:
             - name: data
               mountPath: /data
