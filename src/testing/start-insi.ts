@@ -6,38 +6,17 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { systemRandom } from '../base/random.ts'
 import { requireKnown } from '../client/errors.ts'
-import { connect } from '../client/node-client.ts'
-import { rootKeyOf } from '../contract/root-key.ts'
+import { newSecret, testInsiAt } from './test-insi.ts'
+import type { Addresses, TestInsi } from './test-insi.ts'
+
+export type { TestInsi }
 
 export interface StartInsiOptions {
   /** More lines for its cluster.yaml, such as `entityDefaults: { disk: 1MiB }`. */
   readonly config?: string
 }
 
-export interface TestInsi extends AsyncDisposable {
-  /** The HTTP API. */
-  readonly url: string
-  /** Administration and the console. */
-  readonly privateUrl: string
-  /** For Redis clients, with the API key: the values, and the cache. */
-  readonly redisUrl: string
-  readonly cacheUrl: string
-  /** The key of an empty tenant. */
-  readonly apiKey: string
-  readonly rootKey: string
-  /** Ends the node and deletes its data. This also happens when the test process ends. */
-  readonly stop: () => Promise<void>
-}
-
-interface Addresses {
-  readonly publicUrl: string
-  readonly privateUrl: string
-  readonly redisAddress: string
-}
-
-const SECRET_BYTES = 32
 const OUTPUT_CHARS_MAX = 4_096
 const ANY_PORT = '127.0.0.1:0'
 const NODE = `{ publicBinding: ${ANY_PORT}, privateBinding: ${ANY_PORT}, raftBinding: ${ANY_PORT}, redisBinding: ${ANY_PORT} }`
@@ -45,7 +24,7 @@ const NODE = `{ publicBinding: ${ANY_PORT}, privateBinding: ${ANY_PORT}, raftBin
 /** Starts a node on free ports, and resolves when it accepts writes. */
 export async function startInsi(options: StartInsiOptions = {}): Promise<TestInsi> {
   requireKnown(options, ['config'])
-  const secret = Buffer.from(systemRandom.bytes(SECRET_BYTES)).toString('hex')
+  const secret = newSecret()
   const directory = await mkdtemp(path.join(tmpdir(), 'insi-testing-'))
   const config = `${options.config ?? ''}\ninstanceSecret: '${secret}'\ninsiHome: data\nnodes: { node0: ${NODE} }\n`
   await writeFile(path.join(directory, 'cluster.yaml'), config)
@@ -58,15 +37,9 @@ export async function startInsi(options: StartInsiOptions = {}): Promise<TestIns
     await rm(directory, { recursive: true, force: true })
   }
   try {
-    const { privateUrl, publicUrl: url, redisAddress } = await listening(child)
-    const rootKey = rootKeyOf(secret)
-    // The client repeats the request until the node has become the leader.
-    const root = connect({ publicUrl: url, privateUrl }, rootKey)
-    const { key: apiKey } = await root.entities.create('test').finally(() => root.close())
-    const redis = `redis://:${apiKey}@${redisAddress}`
+    const insi = await testInsiAt(await listening(child), secret, stop)
     keepAlive(child, 'unref')
-    const urls = { url, privateUrl, redisUrl: `${redis}/0`, cacheUrl: `${redis}/1` }
-    return { ...urls, apiKey, rootKey, stop, [Symbol.asyncDispose]: stop }
+    return insi
   } catch (error) {
     await stop()
     throw error

@@ -1,4 +1,5 @@
 // Kills, pauses, disconnects and stops nodes of a three-node cluster under load. No acknowledged write may be lost.
+import { connect } from '../../src/client/node-client.ts'
 import { AcknowledgedWriter, type AcknowledgedReport } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
 import { ContainerCluster, docker, requireImage } from './insi-container.ts'
@@ -48,6 +49,13 @@ async function writesGoOn(writer: AcknowledgedWriter): Promise<void> {
 
 beforeAll(() => cluster.start(), TEST_TIMEOUT_MS)
 afterAll(() => cluster.destroy(), TEST_TIMEOUT_MS)
+
+test('all nodes are voters from the start', async () => {
+  const { url, privateUrl, rootKey } = cluster.insi
+  const root = connect({ publicUrl: url, privateUrl }, rootKey)
+  const members = await root.cluster.members().finally(() => root.close())
+  expect(members.map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
+})
 
 test('a value written through one node can be read through every node', async () => {
   expect((await cluster.call('node1', '/db/api/v1/set', { key: 'user', value: 'Alice' })).status).toBe(200)

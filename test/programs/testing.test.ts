@@ -1,5 +1,5 @@
 // insi/testing, with real processes.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -29,6 +29,15 @@ test('nodes are separate, and work with both protocols until they are stopped', 
 test('a wrong option is explained', async () => {
   await expect(startInsi({ config: 'entityDefault: {}' })).rejects.toThrow(/did not start.*entityDefaults/s)
   await expect(startInsi({ port: 1 } as object)).rejects.toThrow('unknown option port')
+})
+
+test('it works without the optional package testcontainers', () => {
+  const program = `import { registerHooks } from 'node:module'
+    registerHooks({ resolve: (name, context, next) => next(name === 'testcontainers' ? 'not-installed' : name, context) })
+    console.log(Object.keys(await import('./src/testing/start-insi.ts')).join())
+    await import('./src/testing/start-insi-container.ts').catch(({ code }) => console.log(code))`
+  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: ROOT })
+  expect(output.toString()).toBe('startInsi\nERR_MODULE_NOT_FOUND\n')
 })
 
 test.each([

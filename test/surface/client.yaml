@@ -2614,9 +2614,41 @@ insi/testing:
     argument 1: as StartInsiOptions
     returns:
       Promise of: as TestInsi
+  TestInsi:
+    url: string
+    privateUrl: string
+    redisUrl: string
+    cacheUrl: string
+    apiKey: string
+    rootKey: string
+    stop:
+      required arguments: '0'
+      returns: Promise<void>
   StartInsiOptions:
     config?: string
-  TestInsi:
+insi/testing/container:
+  startInsiContainer:
+    required arguments: '1'
+    argument 1: string
+    argument 2: as StartInsiContainerOptions
+    returns:
+      Promise of: as TestInsiContainer
+  StartInsiContainerOptions:
+    config?: string
+    nodes?: 1 | 3
+    customize?:
+      required arguments: '2'
+      argument 1: GenericContainer
+      argument 2: string
+      returns: unknown
+  TestNode:
+    id: string
+    url: string
+    container: StartedTestContainer
+  TestInsiContainer:
+    nodes:
+      ReadonlyArray of: as TestNode
+    network: StartedNetwork
     url: string
     privateUrl: string
     redisUrl: string
