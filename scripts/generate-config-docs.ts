@@ -3,7 +3,14 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { z } from 'zod'
-import { CLUSTER_OPTIONS, NODE_OPTIONS, NODES_DESCRIPTION, optionsOf } from '../src/config/options.ts'
+import {
+  CLUSTER_OPTIONS,
+  ENTITIES_DESCRIPTION,
+  ENTITY_OPTIONS,
+  NODE_OPTIONS,
+  NODES_DESCRIPTION,
+  optionsOf,
+} from '../src/config/options.ts'
 import type { Option } from '../src/config/options.ts'
 import { clusterSchema } from '../src/config/schema.ts'
 import { snakeCase, spellingsOf } from '../src/config/spelling.ts'
@@ -39,7 +46,9 @@ function withSpellings(schema: JsonSchema, pointer: string): JsonSchema {
   const cleaned = withoutNoise(schema)
   if (typeof cleaned['additionalProperties'] === 'object') {
     const inner = withSpellings(cleaned['additionalProperties'] as JsonSchema, `${pointer}/additionalProperties`)
-    return { ...cleaned, minProperties: 1, additionalProperties: inner }
+    if (pointer.endsWith('/nodes')) return { ...cleaned, minProperties: 1, additionalProperties: inner }
+    // An entity needs no options.
+    return { ...cleaned, additionalProperties: { ...inner, type: ['object', 'null'] } }
   }
   const properties = cleaned['properties'] as Record<string, JsonSchema> | undefined
   if (properties === undefined) return cleaned
@@ -81,6 +90,15 @@ function optionTables(): string {
   return [
     `### Top-level options\n\n${tableOf(top)}`,
     `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE_OPTIONS))}`,
+    `### entities\n\n${ENTITIES_DESCRIPTION} Options of each entity, under \`entities.<name>\`:\n\n${table(
+      ['Option', 'snake_case', 'Unit', 'Meaning'],
+      optionsOf(ENTITY_OPTIONS).map(({ description, name, path, unit }) => [
+        code(name),
+        code(path.map(snakeCase).join('.')),
+        unit,
+        description,
+      ]),
+    )}`,
     ...sections.map((section) => `### ${section.name}\n\n${section.description}\n\n${tableOf(optionsOf(section))}`),
   ].join('\n\n')
 }

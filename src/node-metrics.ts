@@ -149,6 +149,7 @@ function storeReadings({ services, state }: NodeParts): Readings {
   const { checkedBytes, completedAtMs, lostValueCount } = services.scrubber.status
   const scrub: Readings = {
     insi_state_lost_values: lostValueCount,
+    insi_declarations_refused: services.declared.refusedCount,
     insi_blobs_missing: services.blobs.missingCount,
     insi_scrub_completed_timestamp_seconds: completedAtMs === null ? null : completedAtMs / MS_PER_SECOND,
     insi_scrub_bytes_total: by('part', checkedBytes),

@@ -237,6 +237,16 @@ groups:
           summary: The clock of {{ $labels.peer }} is {{ $value }} seconds off.
           description: Data does not expire early, and clients can keep using the node. Correct the machine's clock.
           runbook: docs/runbooks/InsiClockSkew.md
+      - alert: InsiDeclarationRefused
+        expr: max(insi_declarations_refused{namespace="insi",pod!=""}) > 0
+        for: 15m
+        labels:
+          severity: warning
+          namespace: insi
+        annotations:
+          summary: The declarations of {{ $value }} entities cannot be applied.
+          description: The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.
+          runbook: docs/runbooks/InsiDeclarationRefused.md
       - alert: InsiVersionSkew
         expr: count(count by (version) (insi_build_info{namespace="insi",pod!=""})) > 1
         for: 1h

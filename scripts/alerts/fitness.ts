@@ -293,6 +293,29 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiDeclarationRefused',
+    severity: 'warning',
+    for: '15m',
+    expression: `max(${ours('insi_declarations_refused')}) > 0`,
+    summary: 'The declarations of {{ $value }} entities cannot be applied.',
+    advice: CURES.InsiDeclarationRefused,
+    cases: [
+      {
+        when: 'a declaration stays refused',
+        series: [onPod('insi_declarations_refused', 'RELEASE-0', lasting(2, 40))],
+        pendingAtMinute: 5,
+        atMinute: 20,
+        fires: [{ labels: {}, summary: 'The declarations of 2 entities cannot be applied.' }],
+      },
+      {
+        when: 'the nodes have different files during a rolling restart',
+        series: [onPod('insi_declarations_refused', 'RELEASE-0', '1 1 1 1 0x30')],
+        atMinute: 20,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiVersionSkew',
     severity: 'warning',
     for: '1h',

@@ -103,6 +103,8 @@ export const SERVICE_REQUESTS = {
   'cache-fetch': struct({ term: uint }),
   /** Tells the leader which entries were read on a member, so that others are evicted first. */
   'cache-used': struct({ keys: list(bytes) }),
+  /** Asks a member which entities its configuration declares. */
+  declarations: struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -139,6 +141,8 @@ export const SERVICE_RESPONSES = {
   'cache-copy': struct({ isAccepted: boolean }),
   'cache-fetch': struct({ isDone: boolean }),
   'cache-used': struct({}),
+  /** A hash of each declaration. */
+  declarations: struct({ fingerprints: list(string) }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -197,7 +197,7 @@ export class Connector {
 
   async #apiKey(access: Access): Promise<string> {
     const written = this.#environment.INSI_API_KEY ?? ''
-    const apiKey = apiKeyIn(written) ?? written
+    const apiKey = apiKeyIn(written) ?? secretOf(written)
     const isRootInContext = this.hasContext && (await this.#instanceSecret()) === ''
     if (this.#globals.isRoot) return isRootInContext ? apiKey : this.rootKey()
     if (access === 'implied-root' && (apiKey === '' || (await this.#instanceSecret()) !== '')) return this.rootKey()

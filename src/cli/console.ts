@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import { systemClock } from '../base/clock.ts'
 import { visibleText } from '../base/visible-text.ts'
+import { isIssued } from '../contract/key-shapes.ts'
 
 /** `table` is for people. `json` prints one line of JSON. */
 export type Format = 'table' | 'json'
@@ -145,6 +146,8 @@ const ABBREVIATED_CHARS_MIN = 12
 
 /** Shortens an API key to its first eight and last four characters, so that it can be printed. */
 export function abbreviateKey(key: string): string {
+  // No part of a chosen key is public.
+  if (!isIssued(key)) return '...'
   return key.length <= ABBREVIATED_CHARS_MIN ? key : `${key.slice(0, 8)}...${key.slice(-4)}`
 }
 

@@ -3,7 +3,7 @@ import { mkdir, readFile, realpath, rename, stat, writeFile } from 'node:fs/prom
 import path from 'node:path'
 import { messageOf } from '../base/errors.ts'
 import type { Environment } from '../config/overrides.ts'
-import { apiKeyIn } from '../config/secret-text.ts'
+import { apiKeyIn, secretOf } from '../config/secret-text.ts'
 import type { GlobalOptions } from './command-line.ts'
 import { CommandFailure, argument, succeed } from './command.ts'
 import { textFlag } from './arguments.ts'
@@ -132,8 +132,8 @@ async function askForKey({ console, input }: CommandContext): Promise<string> {
   const ask = (): void => (input.isTerminal ? console.complain('API key (not shown):') : undefined)
   const text = input.isTerminal ? ((await input.readHiddenLine(ask)) ?? '') : await textWithKey(input.chunks())
   if (text.trim() === '') throw new CommandFailure(['Error: no API key. Type it, or write it to stdin.'])
-  const key = apiKeyIn(text)
-  if (key !== undefined) return key
+  const key = apiKeyIn(text) ?? secretOf(text)
+  if (!key.includes('\n')) return key
   throw new CommandFailure([
     'Error: this is not an API key. To create one, run: insic admin create-key NAME --key-only',
   ])

@@ -120,6 +120,13 @@ export async function showLimits(context: CommandContext): Promise<void> {
 }
 
 export async function setLimits(context: CommandContext): Promise<void> {
+  const limits = limitFlags(context)
+  await new LimitsClient(context.http()).set(argument(context, 0), limits)
+  succeed(context)
+}
+
+/** The limits that the flags set. */
+export function limitFlags(context: CommandContext): Partial<Record<keyof Limits, number>> {
   const limits: Partial<Record<keyof Limits, number>> = {}
   for (const [flag, member] of Object.entries(FLAG_MEMBERS)) {
     const value = context.flags[flag]
@@ -130,8 +137,7 @@ export async function setLimits(context: CommandContext): Promise<void> {
   if (negative !== undefined && context.console.isTerminal) {
     throw invalidArgument(`--${negative} must not be negative. 0 allows nothing, and -1 keeps the current limit`)
   }
-  await new LimitsClient(context.http()).set(argument(context, 0), limits)
-  succeed(context)
+  return limits
 }
 
 function limitLines(found: UsageAndLimits, key: string | undefined): Line[] {

@@ -1,19 +1,24 @@
 // Creates, lists and deletes API keys: those of entities (api), their aliases (alias), and keys with permissions (key).
+import { buffer } from 'node:stream/consumers'
 import { Keys } from '../client/keys.ts'
 import type { KeyInfo, KeyOptions, NewKey } from '../client/keys.ts'
+import { secretOf } from '../config/secret-text.ts'
 import { SPACES } from '../contract/grant.ts'
 import type { Permission, GrantSpace } from '../contract/grant.ts'
 import { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { Entities, LimitsClient, Aliases } from '../client/entities.ts'
 import { PING } from '../contract/entity-routes.ts'
+import { GENERATED_KEY } from '../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../contract/limits.ts'
-import { argument, succeed, CommandFailure } from './command.ts'
+import { argument, invalidArgument, succeed, CommandFailure } from './command.ts'
 import { durationFlag, integerFlag, textFlag } from './arguments.ts'
 import { fixedLines, singleLine, tableLines } from './columns.ts'
 import type { CommandContext } from './command.ts'
 import type { Line } from './console.ts'
 import { OK_LINE, abbreviateKey, orRemark } from './console.ts'
 import { errorText } from './error-text.ts'
+import { readChunks } from './file-input.ts'
+import { limitFlags } from './insight.ts'
 import { pingLines } from './session.ts'
 
 /** The columns of the list for scripts. */
@@ -74,7 +79,8 @@ function timeText(time: string | null): string {
 }
 
 function rightsText({ keyPrefixes, kind, name, permissions, requestsPerSecond, spaces, topics }: KeyInfo): string {
-  if (permissions === null) return kind === 'entity' ? 'everything' : 'alias: everything except managing keys'
+  if (permissions === null)
+    return kind === 'entity' ? `${name === '' ? '' : `${name}: `}everything` : 'alias: everything except managing keys'
   const data = spaces === null || spaces.length === SPACES.length ? '' : `, spaces ${spaces.join(' ') || '(none)'}`
   const keys = keyPrefixes === null ? '' : `, keys ${keyPrefixes.join(' ')}`
   const events = topics === null ? '' : `, topics ${topics.join(' ')}`
@@ -94,6 +100,29 @@ export async function addEntity(context: CommandContext): Promise<void> {
   context.result(lines, { name, key })
 }
 
+export async function ensureEntity(context: CommandContext): Promise<void> {
+  const declaration = { limits: limitFlags(context), id: textFlag(context, 'id'), apiKey: await chosenKey(context) }
+  const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
+  const { id, key, name, outcome } = ensured
+  const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
+  const lines = [
+    `API Key Name: ${name} (${outcome})`,
+    `Key UUID:     ${id}`,
+    ...(declaration.apiKey ? [] : [keyLine]),
+    OK_LINE,
+  ]
+  context.result(context.flags['key-only'] === true ? [key] : lines, { ...ensured })
+}
+
+/** It is never an argument, because other users could see it in the list of processes. */
+async function chosenKey(context: CommandContext): Promise<string | null | undefined> {
+  const file = textFlag(context, 'key-file')
+  const isRevoked = context.flags['revoke-key'] === true
+  if (file === undefined) return isRevoked ? null : undefined
+  if (isRevoked) throw invalidArgument('--key-file and --revoke-key cannot be combined')
+  return secretOf(String(await buffer(readChunks(context, file, 'the API key'))))
+}
+
 export async function deleteEntity(context: CommandContext): Promise<void> {
   const key = argument(context, 0)
   await new Entities(context.http()).delete(key)
@@ -105,7 +134,7 @@ export async function verifyKey(context: CommandContext): Promise<void> {
   const key = argument(context, 0)
   context.inform('Verifying API key', { key: abbreviateKey(key) })
   try {
-    if (key.length === KEY_ID_CHARS) {
+    if (key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)) {
       await new LimitsClient(await context.httpWithKey(await context.rootKey())).of(key)
       context.result([VERIFIED], { valid: true })
       return

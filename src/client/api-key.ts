@@ -2,12 +2,19 @@
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
+import { ROOT_KEY } from '../contract/key-shapes.ts'
+import { base64Of } from './bytes.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { TIMEOUT_MS_DEFAULT } from './options.ts'
 import type { ApiKey } from './options.ts'
 
-/** Printable ASCII, which headers allow. API keys contain nothing else. */
-const API_KEY_PATTERN = /^[\x21-\x7e]+$/
+/** Printable ASCII, which headers allow. Only chosen keys contain anything else. */
+const PRINTABLE = /^[\x21-\x7e]+$/
+
+/** The Authorization header for a key. The server takes `session:` for the beginning of a request of the console. */
+export function authorizationOf(apiKey: string): string {
+  return PRINTABLE.test(apiKey) && !/^session:(?!insi_)/.test(apiKey) ? apiKey : `Basic ${base64Of(`:${apiKey}`)}`
+}
 
 export class ApiKeySource {
   readonly #apiKey: ApiKey
@@ -20,7 +27,8 @@ export class ApiKeySource {
 
   constructor(apiKey: ApiKey, clock: Clock) {
     // JavaScript callers may pass undefined.
-    if (typeof apiKey !== 'function') requirePrintable(apiKey)
+    const isChosen = typeof apiKey === 'string' && !/^\s*($|insi_)/.test(apiKey) && !ROOT_KEY.test(apiKey.trim())
+    if (typeof apiKey !== 'function' && !isChosen) requirePrintable(apiKey)
     this.#apiKey = apiKey
     this.#clock = clock
   }
@@ -75,7 +83,7 @@ async function askFor(getToken: Exclude<ApiKey, string>): Promise<string> {
 
 function requirePrintable(apiKey: unknown): void {
   requireArgument(
-    typeof apiKey === 'string' && API_KEY_PATTERN.test(apiKey),
+    typeof apiKey === 'string' && PRINTABLE.test(apiKey),
     'the API key is missing, or contains spaces or control characters',
   )
 }

@@ -1,6 +1,7 @@
 // Blobs: files of any size. They are sent and received as streams.
 import { BLOBS } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
+import { SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { ClientError } from './errors.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import { newIdempotencyKey } from './idempotency-key.ts'
@@ -64,7 +65,7 @@ export class Blobs extends Resource {
     const { expiresIn } = options
     const { http } = this
     let token = await http.token()
-    if (!token.includes('.')) {
+    if (!SIGNED_TOKEN.test(token)) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
       return http.linkTo(BLOBS.get, { key }, await new Keys(http).createToken({ ...rights, ttlMs }))

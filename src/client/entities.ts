@@ -1,5 +1,5 @@
 // Creates and deletes entities and their aliases, and shows and changes their limits.
-import { KEYS, ALIASES, LIMIT_ROUTES } from '../contract/entity-routes.ts'
+import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES } from '../contract/entity-routes.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import type { UsageAndLimits } from '../contract/entity-routes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
@@ -9,12 +9,33 @@ import { Resource } from './http.ts'
 /** A new entity. */
 export type CreatedEntity = OutputOf<typeof KEYS.create>
 
+/** What a declared entity has. See `ensure`. */
+export type EntityDeclaration = Omit<InputOf<typeof ENTITY_ENSURE>, 'keyName'>
+export type EnsuredEntity = OutputOf<typeof ENTITY_ENSURE>
+
 /** Every call requires the root key. */
 export class Entities extends Resource {
   /** Creates an entity. Names do not have to be unique. INVALID_NAME. */
   async create(name: string, options: CallOptions = {}): Promise<CreatedEntity> {
     requireArgument(name !== '', 'keyName cannot be empty')
     return this.http.ask(KEYS.create, { keyName: name }, options)
+  }
+
+  /**
+   * Creates the entity if it is missing, changes what differs, and returns its key. `apiKey` is a key of your choice, and null revokes it.
+   * `id` takes over an entity that was created in another way. ENTITY_NOT_DECLARED, INVALID_CHOSEN_KEY, CHOSEN_KEY_IN_USE.
+   */
+  async ensure(name: string, declaration: EntityDeclaration = {}, options: CallOptions = {}): Promise<EnsuredEntity> {
+    const limits = declaration.limits ?? undefined
+    requireKnown(
+      limits ?? {},
+      LIMIT_NAMES.filter((one) => one !== 'events'),
+    )
+    return this.http.ask(
+      ENTITY_ENSURE,
+      { ...declaration, limits, id: declaration.id ?? undefined, keyName: name },
+      options,
+    )
   }
 
   /** Deletes an entity with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND. */

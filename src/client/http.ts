@@ -9,7 +9,7 @@ import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { EndpointList, endpointUrl } from './endpoints.ts'
 import type { ParsedEndpoint } from './endpoints.ts'
-import { ApiKeySource } from './api-key.ts'
+import { ApiKeySource, authorizationOf } from './api-key.ts'
 import { CallQueue, operationOf } from './call-queue.ts'
 import { ClientError, requireKnown } from './errors.ts'
 import { OUTCOME_STATUSES, ServerTime, asOneWrite } from './idempotency-key.ts'
@@ -315,7 +315,7 @@ export class HttpClient {
         method: asked.method,
         url: asked.url,
         headers: {
-          authorization: apiKey,
+          authorization: authorizationOf(apiKey),
           accept: options.accept ?? 'application/json',
           'content-type': options.contentType ?? 'application/json',
           ...(options.idempotencyKey === undefined ? {} : { 'idempotency-key': options.idempotencyKey }),

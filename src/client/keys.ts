@@ -1,5 +1,6 @@
 // An entity's API keys, each with its own permissions. Requires the entity's own key, or one with the permission `manage`.
 import { ENTITY_KEYS } from '../contract/key-routes.ts'
+import { GENERATED_KEY } from '../contract/key-shapes.ts'
 import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
@@ -34,7 +35,7 @@ export class Keys extends Resource {
 
   /**
    * Signs a token locally for one user, such as a visitor to a web page. It has at most the permissions of this client's key, and can never
-   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. The root key cannot sign tokens.
+   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. Chosen keys and the root key cannot sign tokens.
    */
   async createToken(options: TokenOptions): Promise<string> {
     requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
@@ -42,10 +43,10 @@ export class Keys extends Resource {
     const { keyPrefixes, permissions, spaces, topics } = restrictions
     const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
     const { apiKey, clock } = this.http
-    // A token contains the beginning of the key. Only in the key of an entity is that a public ID.
+    // A token contains the beginning of the key. Only in a generated key of an entity is that a public ID.
     requireArgument(
-      typeof apiKey === 'string' && apiKey.startsWith('insi_'),
-      'tokens need a client with an API key of an entity, not the root key or a token',
+      typeof apiKey === 'string' && GENERATED_KEY.test(apiKey),
+      'tokens need a generated API key of an entity, such as one from keys.create, not the root key, a chosen key or a token',
     )
     requireArgument(permissions !== undefined, 'permissions are missing')
     requireSet(restrictions)

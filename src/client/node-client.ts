@@ -7,6 +7,7 @@ import type { Limits as CurrentLimits } from '../contract/entity-routes.ts'
 import { ERRORS as CATALOG } from '../contract/errors.ts'
 import type { ErrorEntry } from '../contract/errors.ts'
 import type { EntityInsight as CurrentEntity } from '../contract/insight-routes.ts'
+import { ROOT_KEY } from '../contract/key-shapes.ts'
 import { AdminClient } from './admin-client.ts'
 import { Blobs, UPLOAD_OPTIONS } from './blobs.ts'
 import type { FileContent, UploadOptions } from './blobs.ts'
@@ -159,7 +160,7 @@ class Keys extends CurrentKeys {
 
   override async delete(key: string, options?: CallOptions): Promise<void> {
     const { apiKey } = this.http
-    const isRoot = typeof apiKey === 'string' && !apiKey.startsWith('insi_')
+    const isRoot = typeof apiKey === 'string' && ROOT_KEY.test(apiKey)
     await (isRoot ? new EntitiesByKey(this.http).delete(key, options) : super.delete(key, options))
   }
 }

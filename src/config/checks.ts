@@ -1,7 +1,9 @@
 // Checks that the options are consistent with each other. Each check only sees options that are valid on their own.
 import { isIP } from 'node:net'
 import { addressesCollide, dialedAddress, formatAddress, isLoopbackHost, isWildcardHost } from '../base/address.ts'
+import { BINDINGS } from './chosen-key.ts'
 import type { Draft } from './draft.ts'
+import type { DeclaredKey } from './entities.ts'
 import type { Fault } from './faults.ts'
 import { NODES } from './options.ts'
 import { GENERATED_SECRET, NOT_RANDOM, secretWeakness, wasAccepted } from './secret-strength.ts'
@@ -10,7 +12,6 @@ import { nearestName } from './spelling.ts'
 
 const UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i
 const RESERVED_PREFIXES: readonly string[] = ['internal', 'blob', '_']
-const BINDINGS = ['publicBinding', 'privateBinding', 'raftBinding', 'opsBinding', 'redisBinding'] as const
 
 /** How the nodes are started. */
 interface Start {
@@ -166,17 +167,20 @@ function checkRaftAddresses(draft: Draft, faults: Fault[]): void {
 }
 
 /**
- * If the secret is too weak for listeners on all interfaces, they only listen on this machine, so that samples work unchanged. This is only
+ * If the secret or an API key is too weak for listeners on all interfaces, they only listen on this machine, so that samples work unchanged. This is only
  * possible if all nodes are on this machine.
  */
-export function confineWeakNodes(draft: Draft, warnings: string[]): Draft {
+export function confineWeakNodes(draft: Draft, keys: readonly DeclaredKey[], warnings: string[]): Draft {
   const { instanceSecret = '' } = draft.values
   const isOpen = listenersOf(draft).some((listener) => isWildcardHost(listener.address.host))
-  const weakness = isOpen && instanceSecret !== '' ? secretWeakness(instanceSecret) : null
+  if (!isOpen) return draft
+  const weakness = instanceSecret === '' ? null : secretWeakness(instanceSecret)
   // The next start could not tell whether existing data was only used locally, so checkSecrets() rejects this on the first start.
-  if (weakness === null || weakness === NOT_RANDOM) return draft
+  if (weakness === NOT_RANDOM) return draft
+  const problem = weakness === null ? weakKeysIn(keys)[0]?.problem : `instanceSecret ${weakness}`
+  if (problem === undefined) return draft
   warnings.push(
-    `instanceSecret ${weakness}, so the nodes only accept connections from this machine. Replace it with the output of: openssl rand -base64 32`,
+    `${problem}, so the nodes only accept connections from this machine. Replace it with the output of: openssl rand -base64 32`,
   )
   const nodes = Object.entries(draft.nodes).map(([nodeId, node]) => {
     const bindings = BINDINGS.flatMap((name) => {
@@ -237,6 +241,31 @@ function checkSecrets(draft: Draft, { hasCluster, nodeId }: Start, faults: Fault
     const place = draft.placeOf('previousInstanceSecret')
     faults.push({ place, message: 'previousInstanceSecret must differ from instanceSecret' })
   }
+}
+
+/** Reports every chosen API key that is too weak if other machines can reach a listener. */
+export function checkKeyStrength(
+  draft: Draft,
+  keys: readonly DeclaredKey[],
+  faults: Fault[],
+  warnings: string[],
+): void {
+  const reachable = listenersOf(draft).find((listener) => !isLoopbackHost(listener.address.host))
+  if (reachable === undefined && (draft.values.trustedProxies ?? []).length === 0) return
+  for (const { option, problem } of weakKeysIn(keys)) {
+    if (reachable === undefined) warnings.push(`${problem}, and other machines can reach the nodes through a proxy`)
+    else {
+      const message = `${problem}, and other machines can reach ${reachable.name} ${formatAddress(reachable.address)}`
+      faults.push({ place: draft.placeOf(option), message, hint: 'Use the output of: openssl rand -hex 32' })
+    }
+  }
+}
+
+function weakKeysIn(keys: readonly DeclaredKey[]) {
+  return keys.flatMap(({ key, option }) => {
+    const weakness = secretWeakness(key)
+    return weakness === null ? [] : [{ option, problem: `the key in ${option} ${weakness}` }]
+  })
 }
 
 /** Warns about nodes that bind to all interfaces but have no address that other machines could use. */

@@ -3,6 +3,7 @@
 import { must } from '../base/assert.ts'
 import { bodyBytesMax } from '../contract/limits.ts'
 import { dialedAddress } from '../base/address.ts'
+import type { declaredEntitiesOf } from './entities.ts'
 import type { ClusterFile, NodeFile } from './schema.ts'
 
 /** cas has two values, more than any other request. */
@@ -18,7 +19,7 @@ export type Config = Frozen<ReturnType<typeof configOf>>
 export type NodeConfig = Config['nodes'][string]
 export type TlsFiles = NonNullable<Config['tls']>
 
-export function configOf(file: ClusterFile, pathOf: PathOf) {
+export function configOf(file: ClusterFile, entities: ReturnType<typeof declaredEntitiesOf>, pathOf: PathOf) {
   const nodes = Object.fromEntries(Object.entries(file.nodes).map(([id, node]) => [id, nodeOf(node)]))
   return deepFreeze({
     instanceSecret: file.instanceSecret,
@@ -52,6 +53,7 @@ export function configOf(file: ClusterFile, pathOf: PathOf) {
     logging: file.logging,
     metrics: file.metrics,
     entityDefaults: entityDefaultsOf(file.entityDefaults),
+    entities,
     limits: limitsOf(file.limits),
     raft: raftOf(file.raft),
     nodes,

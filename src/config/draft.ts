@@ -1,17 +1,18 @@
 // A configuration whose options are each valid, but have not been checked against each other yet. Invalid options are absent.
 import type { Fault, Place } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
-import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
+import { CLUSTER_OPTIONS, ENTITY_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
-import type { ClusterFile, NodeFile } from './schema.ts'
+import type { ClusterFile, EntityFile, NodeFile } from './schema.ts'
 
 type Partially<T> = { readonly [K in keyof T]?: T[K] extends Record<string, unknown> ? Partially<T[K]> : T[K] }
 
 type NodeDraft = Partially<NodeFile>
 
 export interface Draft {
-  readonly values: Partially<Omit<ClusterFile, 'nodes'>>
+  readonly values: Partially<Omit<ClusterFile, 'nodes' | 'entities'>>
   readonly nodes: Readonly<Record<string, NodeDraft>>
+  readonly entities: ReadonlyMap<string, Partially<EntityFile>>
   /** Location of an option by name. Use `nodes.<id>.<name>` for a node's option and `nodes.<id>` for the node itself. */
   placeOf(name: string): Place | null
 }
@@ -27,7 +28,13 @@ export function draftOf(raw: RawConfig, faults: Fault[]): Draft {
     reportMissingBindings(id, node.values, node.place, faults)
     nodes[id] = parseOptions(optionsOf(NODE_OPTIONS), prefix, node.values, faults, places)
   }
-  return { values, nodes, placeOf: (name) => places.get(name) ?? null }
+  const entities = new Map(
+    [...raw.entities].map(([name, written]) => [
+      name,
+      parseOptions(optionsOf(ENTITY_OPTIONS), `entities.${name}.`, written, faults, places),
+    ]),
+  )
+  return { values, nodes, entities, placeOf: (name) => places.get(name) ?? null }
 }
 
 function parseOptions(

@@ -1,10 +1,13 @@
 // Matches the parsed file against the known options. Alternative spellings are normalized, and unknown keys are reported.
+import { NAME_CHARS_MAX } from '../contract/limits.ts'
 import type { Fault, Place } from './faults.ts'
-import { CLUSTER_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
+import { CLUSTER_OPTIONS, ENTITIES, ENTITY_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
 import type { Section } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
 import type { SourceMap, SourceNode } from './source-file.ts'
 import { nearestName, snakeCase } from './spelling.ts'
+
+const DECLARED_ENTITIES_MAX = 1_000
 
 /** A value that has not been validated, and its location. */
 export interface RawValue {
@@ -21,20 +24,24 @@ export interface RawConfig {
   /** By option name. */
   readonly values: Map<string, RawValue>
   readonly nodes: Map<string, RawNode>
+  /** The options of each declared entity. */
+  readonly entities: Map<string, Map<string, RawValue>>
 }
 
 /** Reads the values from the file. Reports unknown keys, options that are set twice, and sections that are not maps. */
 export function readFileValues(root: SourceNode, faults: Fault[]): RawConfig {
-  const raw: RawConfig = { values: new Map(), nodes: new Map() }
+  const raw: RawConfig = { values: new Map(), nodes: new Map(), entities: new Map() }
   if (root.type === 'value') {
     if (root.value !== null) faults.push({ place: root.place, message: 'the file must be a map of options' })
     return raw
   }
   const nodesEntry = root.entries.find((entry) => entry.key === NODES)
-  const others = root.entries.filter((entry) => entry !== nodesEntry)
-  const sink = { where: '', otherKeys: [NODES], values: raw.values, faults }
+  const entitiesEntry = root.entries.find((entry) => entry.key === ENTITIES)
+  const others = root.entries.filter((entry) => entry !== nodesEntry && entry !== entitiesEntry)
+  const sink = { where: '', otherKeys: [NODES, ENTITIES], values: raw.values, faults }
   readSection({ ...root, entries: others }, CLUSTER_OPTIONS, sink)
   if (nodesEntry !== undefined) readNodes(nodesEntry.node, raw.nodes, faults)
+  if (entitiesEntry !== undefined) readEntities(entitiesEntry.node, raw.entities, faults)
   return raw
 }
 
@@ -94,6 +101,27 @@ function readNodes(nodes: SourceNode, found: Map<string, RawNode>, faults: Fault
     else if (node.value !== null)
       faults.push({ place: node.place, message: `${where} must contain the bindings of the node` })
     found.set(key, { place, values })
+  }
+}
+
+function readEntities(entities: SourceNode, found: RawConfig['entities'], faults: Fault[]): void {
+  const fail = (place: Place, message: string): void => void faults.push({ place, message })
+  if (entities.type === 'value') {
+    if (entities.value !== null) fail(entities.place, 'entities must be a map of names, such as entities: { shop: {} }')
+    return
+  }
+  if (entities.entries.length > DECLARED_ENTITIES_MAX) {
+    return fail(entities.place, `entities can have at most ${DECLARED_ENTITIES_MAX} entries`)
+  }
+  for (const { key, place, node } of entities.entries) {
+    const isName = key !== '' && key === key.trim() && key.isWellFormed() && !key.includes('\0')
+    const values = new Map<string, RawValue>()
+    const where = `${ENTITIES}.${key}`
+    if (!isName || Array.from(key).length > NAME_CHARS_MAX) {
+      fail(place, `the name of an entity must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
+    } else if (node.type === 'map') readSection(node, ENTITY_OPTIONS, { where, otherKeys: [], values, faults })
+    else if (node.value !== null) fail(node.place, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
+    found.set(key, values)
   }
 }
 

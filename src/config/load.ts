@@ -2,10 +2,11 @@
 import { readFile } from 'node:fs/promises'
 import { messageOf } from '../base/errors.ts'
 import { LOG_LEVELS } from '../base/log.ts'
-import { checkDraft, confineWeakNodes } from './checks.ts'
+import { checkDraft, checkKeyStrength, confineWeakNodes } from './checks.ts'
 import { configOf } from './config.ts'
 import type { Config } from './config.ts'
 import { draftOf } from './draft.ts'
+import { declaredEntitiesOf, declaredKeysOf } from './entities.ts'
 import { expandHome, fileTextOf, resolvePath } from './file-path.ts'
 import { hasCluster } from './existing-data.ts'
 import { ConfigError } from './faults.ts'
@@ -75,11 +76,17 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
     const identityMarkerFile = marker === undefined ? null : pathOf('identityMarkerFile', marker)
     return hasCluster({ insiHome: pathOf('insiHome', insiHome), identityMarkerFile, nodeIds: Object.keys(whole.nodes) })
   }
-  const draft = options.confineWeak === true ? confineWeakNodes(whole, warnings) : whole
+  const keys = declaredKeysOf(whole, pathOf, faults, warnings)
+  const draft = options.confineWeak === true ? confineWeakNodes(whole, keys, warnings) : whole
   const { nodeId, oneMachine = false } = options
   checkDraft(draft, { nodeId, oneMachine, hasCluster: isExisting }, faults, warnings)
+  checkKeyStrength(draft, keys, faults, warnings)
   if (faults.length > 0) throw new ConfigError(options.path, faults)
-  const config = configOf({ ...draft.values, nodes: draft.nodes } as ClusterFile, pathOf)
+  const config = configOf(
+    { ...draft.values, nodes: draft.nodes } as ClusterFile,
+    declaredEntitiesOf(draft, keys),
+    pathOf,
+  )
   for (const [name, limiter] of Object.entries(config.rateLimiters)) {
     if (limiter !== null || whole.placeOf(`rateLimiters.${name}.burst`) === null) continue
     warnings.push(

@@ -33,6 +33,10 @@ const UNUSED = { description: 'Not used. Accepted for compatibility with existin
 /** Node IDs are used as directory names. */
 export const NODE_ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
 
+/** A key UUID, or the ID of a key. Errors do not show other text, because it may be the key itself. */
+const ENTITY_ID_PATTERN = /^([\dA-Fa-f]{8}(-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}|insi_[\w-]{24})$/
+const SAME_LIMIT = { description: 'As in entityDefaults. Default: unchanged, or that default for a new entity.' }
+
 function limiter(name: string, routes: string, defaultLimit: number | 'unlimited') {
   return section(`Rate limit per client address for ${routes}.`, {
     limit: option(rate().prefault(defaultLimit), {
@@ -121,6 +125,29 @@ const entityDefaultsSchema = section('Default limits for new entities.', {
     description: 'Event requests, and events published by a `batch` or `txn`, across all nodes.',
   }),
 })
+
+/** An entry of `entities`. */
+export const entitySchema = z
+  .strictObject({
+    apiKey: option(string().optional(), {
+      description: 'An API key of your choice. Without one, the entity only has its generated key.',
+      secret: true,
+    }),
+    apiKeyFile: option(string().optional(), { description: 'File with that key. It is read when the node starts.' }),
+    id: option(string({ pattern: ENTITY_ID_PATTERN, expected: 'the key UUID of an entity' }).optional(), {
+      description: 'The key UUID of an existing entity, to take it over or to rename it.',
+      secret: true,
+    }),
+    limits: section('Limits that are left out keep their values. A new entity gets those of entityDefaults.', {
+      disk: option(sizeOrUnlimited().optional(), SAME_LIMIT),
+      memory: option(sizeOrUnlimited().optional(), SAME_LIMIT),
+      eventsPerDay: option(amount('events').optional(), SAME_LIMIT),
+      subscribers: option(amount('subscribers').optional(), SAME_LIMIT),
+      dataRequestsPerSecond: option(amount('requests/s').optional(), SAME_LIMIT),
+      eventRequestsPerSecond: option(amount('requests/s').optional(), SAME_LIMIT),
+    }),
+  })
+  .meta({ description: 'One entity.' })
 
 const limitsSchema = section('HTTP limits and timeouts of each node.', {
   valueSizeMax: option(size({ minBytes: 1, maxBytes: PEER_VALUE_SIZE_BYTES_MAX }).prefault(VALUE_BYTES_MAX_DEFAULT), {
@@ -222,6 +249,10 @@ export const clusterSchema = z.strictObject({
     description: 'The previous secret. Nodes still accept it from each other while you change the secret.',
     secret: true,
   }),
+  defaultApiKey: option(string().optional(), {
+    description: 'Declares the entity `default` with this API key. See [Declared entities](#declared-entities).',
+    secret: true,
+  }),
   rootPrefix: option(string().prefault('root'), {
     description: 'Name of the data scope that the root key uses. The topics of its events start with it.',
     missing: 'rootPrefix is missing in config',
@@ -317,6 +348,9 @@ export const clusterSchema = z.strictObject({
   entityDefaults: entityDefaultsSchema,
   limits: limitsSchema,
   raft: raftSchema,
+  entities: z.record(z.string(), entitySchema).optional().meta({
+    description: 'Entities that the cluster creates and keeps up to date, by name.',
+  }),
   nodes: z.record(z.string().regex(NODE_ID_PATTERN), nodeSchema).meta({
     description: 'The nodes by ID. The ID is also used as the name of the data directory.',
   }),
@@ -324,3 +358,4 @@ export const clusterSchema = z.strictObject({
 
 export type ClusterFile = z.output<typeof clusterSchema>
 export type NodeFile = z.output<typeof nodeSchema>
+export type EntityFile = z.output<typeof entitySchema>

@@ -1,4 +1,5 @@
 // Reads secrets and API keys. Every program has to use this, so that all of them get the same keys.
+import { isIssued } from '../contract/key-shapes.ts'
 
 /** What people save with a secret by mistake. Completes "the secret …". */
 const STRAY_TEXT: readonly (readonly [pattern: RegExp, description: string])[] = [
@@ -24,9 +25,10 @@ export function strayTextIn(secret: string): string | null {
 
 /**
  * The API key in `text`, without its name, quotes and space around it, as in `INSI_API_KEY="insi_…"` or in the output of
- * `insic admin create-key`. Undefined if there is no key.
+ * `insic admin create-key`. Undefined if there is no key that Insi has issued. All of the text may then be a chosen key.
  */
 export function apiKeyIn(text: string): string | undefined {
   const written = /^API Key: (.*)$/m.exec(text)?.[1] ?? text
-  return /^(?:(?:export +)?\w+=)?["'“”‘’]?([\w+/.-]+={0,2})["'“”‘’]?$/.exec(written.trim())?.[1]
+  const key = /^(?:(?:export +)?\w+=)?["'“”‘’]?([\w+/.-]+={0,2})["'“”‘’]?$/.exec(written.trim())?.[1]
+  return key !== undefined && isIssued(key) ? key : undefined
 }

@@ -7,6 +7,7 @@ import type { FunctionComponent } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
+import { isIssued } from '../contract/key-shapes.ts'
 import { linkTo, useView } from './address.ts'
 import { AuditLogPage } from './audit-page.tsx'
 import { ClusterPage } from './cluster-page.tsx'
@@ -197,7 +198,12 @@ function SignIn({ error, onDone }: { readonly error: unknown; readonly onDone: (
     <main class="sign-in">
       <h1>Insi</h1>
       <Problem error={error} />
-      <ActionForm label="Sign in" action={async (field) => onDone(await signIn(field('key').trim()))}>
+      <ActionForm
+        label="Sign in"
+        action={async (field) =>
+          onDone(await signIn(isIssued(field('key').trim()) ? field('key').trim() : field('key')))
+        }
+      >
         <label>
           API key
           <input name="key" type="password" autocomplete="current-password" spellcheck={false} required autofocus />

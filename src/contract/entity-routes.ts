@@ -176,6 +176,47 @@ export const KEYS = {
   }),
 } as const
 
+/** Separate from the others, like ENTITY_RESTORE. */
+export const ENTITY_ENSURE = route('write', ROOT, {
+  name: 'admin.api.ensure',
+  path: '/admin/api/ensure',
+  isExact: true,
+  audited: true,
+  fields: [
+    requiredField('key_name', 'name', 'The name of the entity: 1 to 128 characters after trimming.'),
+    {
+      name: 'limits',
+      type: 'limits',
+      shape: LIMIT_CHANGES,
+      required: false,
+      meaning: 'null removes a limit. Limits that are left out keep their values, or get the defaults in a new entity.',
+    },
+    optionalField(
+      'api_key',
+      'secret',
+      'A key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
+    ),
+    optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
+  ],
+  output: object({
+    name: named('key_name', string('myapp')),
+    key: TOKEN,
+    id: string('<uuid>'),
+    outcome: choice('created', 'updated', 'unchanged'),
+  }),
+  errors: [
+    'INVALID_NAME',
+    'INVALID_LIMITS',
+    'INVALID_CHOSEN_KEY',
+    'CHOSEN_KEY_IN_USE',
+    'ENTITY_NOT_DECLARED',
+    'ENTITY_NOT_FOUND',
+    'ENTITY_AMBIGUOUS',
+  ],
+  meaning:
+    'Makes sure that the entity exists with these limits, and returns its key: `api_key`, or else the generated one. Repeating the request changes nothing. See [Declared entities](CONFIG.md#declared-entities).',
+})
+
 /** Separate from the others, because applications do not need it. */
 export const ENTITY_RESTORE = route('write', ROOT, {
   name: 'admin.entity.restore',

@@ -140,6 +140,13 @@ export const ERRORS = {
     'Several entities have this name. Nothing was changed',
     'Specify the UUID of its key. See admin/insight/entities.',
   ),
+  ENTITY_NOT_DECLARED: entry(
+    409,
+    'An entity with this name was created in another way. Nothing was changed',
+    'To take it over, send its ID. Otherwise, use another name.',
+  ),
+  INVALID_CHOSEN_KEY: entry(400, 'This API key cannot be used', 'Use the output of: openssl rand -hex 32'),
+  CHOSEN_KEY_IN_USE: entry(409, 'Another entity has this API key. Nothing was changed', 'Choose another key.'),
   ENTITY_RESTORED: entry(
     503,
     "This entity's data was replaced with a backup while the request was in progress. Nothing was changed",

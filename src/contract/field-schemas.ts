@@ -29,6 +29,7 @@ export const FIELD_SCHEMAS = {
   count: { type: 'integer', minimum: 0, maximum: ITERATE_LIMIT_MAX },
   name: { type: 'string', minLength: 1, maxLength: NAME_CHARS_MAX },
   token: TEXT,
+  secret: { type: ['string', 'null'] },
   topic: TEXT,
   member: TEXT,
   address: TEXT,

@@ -87,7 +87,7 @@ const AUDIT_RECORD = object({
   /** What has changed: the name or ID of a key, a prefix, or a member. */
   target: nullable(string('web page')),
   details: mapOf(anything),
-  /** The key that made the request. Null for a command on the node's machine, such as `insid restore`, and for a node that joins by itself. */
+  /** The key that made the request. Null for a command on the node's machine, such as `insid restore`, for a node that joins by itself, and for a declaration in the configuration. */
   by: nullable(
     object({
       kind: choice('root', 'entity', 'alias', 'key'),

@@ -228,3 +228,6 @@ export const BLOB_SILENCE_MS_MAX = 60_000
 
 /** How long nodes keep content that does not belong to a blob yet. A command that needs it must be applied by then. */
 export const BLOB_COMMIT_MS_MAX = 60_000
+
+/** Longest API key that an operator can choose. */
+export const CHOSEN_KEY_BYTES_MAX = 512

@@ -8,6 +8,8 @@ interface ParsedValues {
   readonly value: Buffer
   readonly increment: bigint
   readonly floor: bigint | null
+  /** False if the request has null. */
+  readonly secret: string | false
   /** JSON text. */
   readonly json: Buffer
 }

@@ -3,7 +3,7 @@
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
 import { CACHE, VALUES } from './data-routes.ts'
-import { ALIASES, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from './entity-routes.ts'
+import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
 import { INSIGHT, AUDIT } from './insight-routes.ts'
 import { ENTITY_KEYS } from './key-routes.ts'
@@ -16,6 +16,7 @@ const ENTITY_ROUTES: readonly Route[] = [
   LIMIT_ROUTES.own,
   ...Object.values(ALIASES),
   ...Object.values(KEYS),
+  ENTITY_ENSURE,
   ENTITY_RESTORE,
   LIMIT_ROUTES.get,
   LIMIT_ROUTES.set,

@@ -24,7 +24,8 @@ export function useSession({ services }: HttpDeps, listener: Listener): Middlewa
         session === undefined || entityKey === undefined
           ? (session ?? null)
           : await forEntity(services.authenticator, session, entityKey)
-      if (ctx.state.session !== null) headers.authorization = ctx.state.session.apiKey
+      if (ctx.state.session !== null)
+        headers.authorization = `Basic ${Buffer.from(`:${ctx.state.session.apiKey}`).toString('base64')}`
     }
     return next()
   }

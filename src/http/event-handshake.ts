@@ -1,6 +1,7 @@
 // Validates requests for a WebSocket or an event stream, and finds the key if it is not in the Authorization header.
 import type { IncomingMessage } from 'node:http'
 import { insiError } from '../contract/errors.ts'
+import { ROOT_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { ROUTES } from '../contract/routes.ts'
 import { queryText } from './fields.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
@@ -20,7 +21,6 @@ const SOCKET_KEY = /^[+/0-9A-Za-z]{22}==$/
 /** RFC 9110 §5.6.2. */
 const PROTOCOL_TOKEN = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/
 const EVENT_STREAM = 'text/event-stream'
-const BASE64_QUANTUM = 4
 /** More than any client offers. The rest is ignored, because the header is read before the client is authenticated. */
 const PROTOCOLS_MAX = 16
 
@@ -71,7 +71,7 @@ export function streamToken(request: IncomingMessage): string | undefined {
 /** The signed token of a link. API keys are not accepted, because addresses appear in logs and in browser histories. */
 export function linkToken(request: IncomingMessage): string | undefined {
   const token = request.method === 'POST' ? undefined : queryText(request, 'token')
-  return token?.includes('.') === true ? token : undefined
+  return token !== undefined && SIGNED_TOKEN.test(token) ? token : undefined
 }
 
 /** Selects one of the offered subprotocols. Never returns the one that contains the key. */
@@ -84,9 +84,7 @@ function protocolsOf({ headers }: IncomingMessage): string[] {
   return header === undefined ? [] : header.split(',', PROTOCOLS_MAX).map((protocol) => protocol.trim())
 }
 
-/** The root key ends with `=`, which subprotocols cannot contain. The length shows how many were removed. Signed tokens contain dots. */
+/** The root key ends with `==`, which subprotocols cannot contain. */
 function padded(token: string): string {
-  return token.startsWith('insi_') || token.includes('.')
-    ? token
-    : token.padEnd(Math.ceil(token.length / BASE64_QUANTUM) * BASE64_QUANTUM, '=')
+  return ROOT_KEY.test(`${token}==`) ? `${token}==` : token
 }

@@ -340,6 +340,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, 'encoding' | 'varia
   offset: { parse: offsetField },
   count: { parse: countField },
   token: { parse: requiredText },
+  secret: { parse: (fields, name) => fields.get(name) !== null && requiredText(fields, name), mayBeEmpty: true },
   name: { parse: nameField, mayBeEmpty: true },
   level: { parse: levelField },
   permissions: { parse: permissionsField },

@@ -17,7 +17,8 @@ const NO_TTL = 'Blobs do not expire. Delete them when they are no longer needed'
 
 /** How to restrict what a request creates, if the request itself cannot do that. */
 const ADVICE: Readonly<Record<string, string>> = {
-  [KEYS.create.name]: 'Change limits with admin/limits/set, and create keys with permissions with keys/create',
+  [KEYS.create.name]:
+    'Change limits with admin/limits/set, choose a key with admin/api/ensure, and create keys with permissions with keys/create',
   [ALIASES.add.name]: 'An alias can do the same as its parent key. Create keys with permissions with keys/create',
   [VALUES.bump.name]: 'Set the TTL with expire',
   [EVENTS.purge.name]: ALL_SUBSCRIPTIONS,

@@ -199,6 +199,10 @@ export const STORAGE_SERIES = seriesTable({
     labels: ['direction'],
     help: 'Bytes `read` and `written` by LevelDB compactions, rounded to whole MiB per level.',
   },
+  insi_declarations_refused: {
+    unit: 'count',
+    help: "Entities in this node's configuration whose declaration cannot be applied. The log says why.",
+  },
   insi_state_lost_values: {
     unit: 'count',
     help: 'Values lost to disk damage. Writing or deleting their keys lowers the number.',

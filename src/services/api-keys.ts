@@ -6,6 +6,7 @@ import type { Grant } from '../contract/grant.ts'
 import type { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../contract/limits.ts'
 import type { Consistency, OutputOf } from '../contract/route.ts'
+import { isChosen } from '../state/entity-table.ts'
 import type { EntityRecord, KeyRecord, StateReader } from '../state/state-reader.ts'
 import type { Authenticator } from './authorization/authenticator.ts'
 import { mayGrant } from './authorization/grants.ts'
@@ -169,6 +170,7 @@ export function aliasTokens(
 function changeable(caller: Caller, key: KeyRecord): KeyRecord {
   if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
   if (!mayChange(caller, key)) throw insiError('PERMISSION_DENIED', 'A key cannot change one that has more access')
+  if (isChosen(key)) throw insiError('PERMISSION_DENIED', 'A chosen key can only be changed where it is declared')
   return key
 }
 

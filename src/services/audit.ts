@@ -37,11 +37,15 @@ export class AuditService implements ChangeListener {
     return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
   }
 
+  /** Describes the changes that this node makes without a request. */
+  ownTrail(address: string | null): AuditTrail {
+    const { nodeId } = this.#deps.replicator.status()
+    return requestTrail(this.#deps, ROOT_ENTITY_ID, { by: null, address, requestId: null, nodeId })
+  }
+
   /** Records that the leader has added or removed a member because a node asked to join. */
   onJoin({ memberId, raftAddress, type }: { type: 'add' | 'remove'; memberId: string; raftAddress: string }): void {
-    const { nodeId } = this.#deps.replicator.status()
-    const trail = requestTrail(this.#deps, ROOT_ENTITY_ID, { by: null, address: raftAddress, requestId: null, nodeId })
-    void trail.note({ action: `cluster.${type}`, entity: null, target: memberId, details: {} })
+    void this.ownTrail(raftAddress).note({ action: `cluster.${type}`, entity: null, target: memberId, details: {} })
   }
 
   /** One page, newest first. */
@@ -153,6 +157,11 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
   switch (command.type) {
     case 'entity.create':
       return { ...change, entity: command.name, details: { key_id: keyIdOf({ ...command, kind: 'entity' }) } }
+    case 'entity.declare': {
+      const { chosen, id, limits, name } = command
+      const details = { ...(LIMIT_CHANGES.toWire(limits) as AuditChange['details']), chosen_key: chosen.type }
+      return { ...change, entity: name, target: id, details }
+    }
     case 'entity.delete':
       return deletionOf(command.keyUuid, reader)
     case 'key.create': {

@@ -3,12 +3,15 @@ import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
 import type { UsageAndLimits } from '../contract/entity-routes.ts'
 import { insiError } from '../contract/errors.ts'
+import { isIssued } from '../contract/key-shapes.ts'
 import { UNLIMITED } from '../contract/limits.ts'
 import type { Consistency } from '../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../state/commands.ts'
 import type { EntityId, EntityLimits } from '../state/commands.ts'
+import { isChosen } from '../state/entity-table.ts'
 import type { ApiKeyParts } from './api-keys.ts'
 import { tokenDigest } from './authorization/tokens.ts'
+import type { TokenContent } from './authorization/tokens.ts'
 import type { Caller } from './caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from './idempotency.ts'
 import type { Requester } from './idempotency.ts'
@@ -26,6 +29,13 @@ export function createEntities(
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
     const scopeUuid = newUuid(requester, 'scope', random)
     return { token, timeMs: clock.nowMs(), keyUuid, scopeUuid, name, tokenDigest: tokenDigest(token) }
+  }
+
+  /** A chosen key stands for its entity. */
+  function ownKeyFor(token: string): TokenContent {
+    const found = authenticator.resolveIfKnown(token)
+    if (found === undefined || !isChosen(found.key)) return authenticator.identify(token)
+    return { kind: 'entity', keyUuid: found.entity.keyUuid }
   }
 
   return {
@@ -71,7 +81,9 @@ export function createEntities(
         throw insiError('INVALID_TARGET_KEY', 'Invalid target key: the root key cannot be deleted')
       await replicator.readBarrier()
       const timeMs = clock.nowMs()
-      const { kind, keyUuid } = authenticator.identify(token)
+      // A retry cannot identify a chosen key, because its entity is gone. Any key gets the remembered result.
+      const isGone = isRepeated(requester, reader) && !isIssued(token)
+      const { kind, keyUuid } = isGone ? ({ kind: 'entity', keyUuid: '' } as const) : ownKeyFor(token)
       const entityIdOf = (): EntityId =>
         isRepeated(requester, reader) ? requester.entityId : authenticator.resolve(token).entity.entityId
       const command =

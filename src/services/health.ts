@@ -22,10 +22,12 @@ interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
   readonly scrubber: Pick<Scrubber, 'status'>
   /** `isReady` is false while the node is getting its copy of the cache. */
   readonly cacheGroup: { readonly isReady: boolean }
+  readonly declared: { readonly refusedCount: number }
 }
 
 interface HealthCheck {
-  readonly name: 'serving' | 'intact' | 'disk' | 'clock' | 'certificate' | 'member' | 'leader' | 'caught-up'
+  readonly name:
+    'serving' | 'intact' | 'disk' | 'clock' | 'certificate' | 'entities' | 'member' | 'leader' | 'caught-up'
   readonly ok: boolean
   /** Why the check fails, or additional information if it passes. */
   readonly text: string
@@ -84,6 +86,7 @@ export class HealthService {
       this.#disk(status),
       clock(status),
       ...this.#certificate(),
+      ...declarations(this.#deps.declared.refusedCount),
       member(status),
       this.#leader(status),
       this.#caughtUp(status),
@@ -205,6 +208,12 @@ function clock({ clockSkewMs }: ReplicaStatus): HealthCheck {
   return { name: 'clock', ok: true, text, runbook: 'InsiClockSkew' }
 }
 
+/** The node is still ready, because all other entities can use it. The text has no names, because /readyz needs no key. */
+function declarations(count: number): HealthCheck[] {
+  const text = `${count} declared ${count === 1 ? 'entity is' : 'entities are'} not as in this node's configuration`
+  return count === 0 ? [] : [{ name: 'entities', ok: true, text, runbook: 'InsiDeclarationRefused' }]
+}
+
 function intact({ quarantined, repairing }: ReplicaStatus, scrub: ScrubStatus): HealthCheck {
   const reason = quarantined ?? repairing
   if (reason !== null) return { name: 'intact', ok: false, text: reason, runbook: 'InsiNodeQuarantined' }
@@ -245,6 +254,8 @@ export const CURES = {
   InsiWritesRejected:
     'Delete data or enlarge the disks. Reads and deletes still work. Writes resume once there is enough space.',
   InsiClockSkew: "Data does not expire early, and clients can keep using the node. Correct the machine's clock.",
+  InsiDeclarationRefused:
+    "The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.",
   InsiCertExpiresToday:
     'Once it has expired, all requests from clients that verify certificates fail. Renew it now. The nodes use the new one without a restart.',
 } as const

@@ -1,4 +1,5 @@
 // Creates all services of a node and connects them.
+import { isReachable } from '../config/chosen-key.ts'
 import type { Config } from '../config/config.ts'
 import type { Caller } from './caller.ts'
 import type { ChangeListener } from '../state/changes.ts'
@@ -19,6 +20,8 @@ import { createClientMemory } from './client-memory.ts'
 import type { ClusterHistory } from './cluster-history.ts'
 import { ClusterService } from './cluster.ts'
 import type { ClusterAdmin } from './cluster.ts'
+import { createDeclarations } from './declarations.ts'
+import { DeclaredEntities } from './declared-entities.ts'
 import { createEntities, createLimits } from './entities.ts'
 import { createInsight } from './insight.ts'
 import { EntityRestoreService } from './entity-restore.ts'
@@ -106,17 +109,21 @@ export function createServices(given: ServicesDeps) {
   const secret = new TokenSecret(shared, instanceSecrets)
   const apiKeyKeeper = new ApiKeyKeeper({ ...loggingAs('keys'), secret })
   const lease = new AuthorizationLease({ clock: localClock, replicator })
+  const revocations = new Revocations(loggingAs('revocations'))
+  const audit = new AuditService(loggingAs('audit'))
+  const declarations = createDeclarations({ ...shared, secret, revocations }, config)
+  const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
   const authenticator = new Authenticator(
-    { ...shared, lease, secret, onUse: (key) => apiKeyKeeper.noteUse(key) },
-    { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs },
+    { ...shared, declared, lease, secret, onUse: (key) => apiKeyKeeper.noteUse(key) },
+    { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs, isReachable: isReachable(config) },
   )
-  const forApiKeys = { ...shared, secret, authenticator, revocations: new Revocations(loggingAs('revocations')) }
+  const forApiKeys = { ...shared, secret, authenticator, revocations }
   const entities = createEntities(forApiKeys, config.entityDefaults)
 
   const operations = new OperationsService({ clock, channel })
   const backedUp = { openSnapshot: () => snapshots.openWholeSnapshot(given.cacheState.machine) }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
-  const health = new HealthService({ clock, replicator, scrubber, cacheGroup })
+  const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({ ...shared, health })
   const cluster = new ClusterService({ clock, admin, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
@@ -135,7 +142,6 @@ export function createServices(given: ServicesDeps) {
   const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
   const events = new EventService({ ...loggingAs('events'), ...eventLimits(config) })
-  const audit = new AuditService(loggingAs('audit'))
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
   return {
@@ -151,6 +157,8 @@ export function createServices(given: ServicesDeps) {
     transactions: new TransactionService(shared),
     authenticator,
     entities,
+    declarations,
+    declared,
     aliases: createAliases(forApiKeys),
     apiKeys: createApiKeys(forApiKeys),
     insight: createInsight(forApiKeys),
@@ -170,7 +178,7 @@ export function createServices(given: ServicesDeps) {
     usage,
     purgeDriver,
     /** The node starts and stops it. */
-    upkeep: together([purgeDriver, apiKeyKeeper, blobs]),
+    upkeep: together([purgeDriver, apiKeyKeeper, declared, blobs]),
     addresses,
     operations,
     watches: {

@@ -65,6 +65,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.copy': 2,
   guarded: 2,
   'cache.trim': 3,
+  'entity.declare': 4,
 }
 
 /** The newest version that this release supports. */

@@ -2,7 +2,7 @@
 // they have a faster codec (operation-codec.ts), and commands that contain others (command-codec.ts).
 import { assert } from '../base/assert.ts'
 import { MalformedBytes } from '../base/byte-codec.ts'
-import { choice, struct, tagged } from '../base/fields.ts'
+import { boolean, choice, nullable, struct, tagged } from '../base/fields.ts'
 import type { Field, FieldsOf, ValueOf } from '../base/fields.ts'
 import { blobContent, blobExpectation } from './blob-codec.ts'
 import { bytesOfSize, countedList, longBytes, pairOf, shortBytes, shortText, uint32, uint48 } from './fields.ts'
@@ -110,6 +110,22 @@ export const COMMAND_KINDS = {
     tokenDigest: shortBytes,
     /** From the configuration of the proposing node. */
     limits: allLimits,
+  }),
+  /** Creates or updates an entity by its name. See declarations.ts for the fields and the rejections. */
+  'entity.declare': growing(42, {
+    name: shortText,
+    id: nullable(shortText),
+    limits: partialLimits,
+    chosen: tagged({
+      keep: struct({}),
+      none: struct({}),
+      set: struct({ keyUuid: shortText, digest: shortBytes, isGuessable: boolean }),
+    }),
+    // Only for a new entity, as in entity.create.
+    keyUuid: shortText,
+    scopeUuid: shortText,
+    tokenDigest: shortBytes,
+    defaultLimits: allLimits,
   }),
   /** Marks an entity as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
   'entity.delete': steady(17, { keyUuid: shortText }),

@@ -248,6 +248,9 @@ export type RejectionCode =
   | 'EVENTS_LIMIT_EXCEEDED'
   | 'SUBSCRIBER_LIMIT_EXCEEDED'
   | 'ENTITY_NOT_FOUND'
+  | 'ENTITY_NOT_DECLARED'
+  | 'ENTITY_AMBIGUOUS'
+  | 'CHOSEN_KEY_IN_USE'
   | 'ENTITY_RESTORED'
   | 'RESTORE_UNDER_WAY'
   | 'API_KEY_NOT_FOUND'
@@ -278,7 +281,7 @@ export type CommandResult =
       readonly revision: number
       /** bump: the new number. get: the value, unless the key does not exist. */
       readonly value?: Buffer
-      /** entity.create, restore.begin: the ID of the new entity. */
+      /** entity.create, entity.declare, restore.begin: the ID of the entity. */
       readonly entityId?: EntityId
       /** entity.purge, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
       readonly removedCount?: number

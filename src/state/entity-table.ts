@@ -10,7 +10,7 @@ import { ROOT_ENTITY_ID } from './commands.ts'
 import type { EntityId } from './commands.ts'
 import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from './fields.ts'
 import { allLimits, grantOrNull } from './entity-codec.ts'
-import { SortedView, StagedMap } from './staged-map.ts'
+import { SortedView, StagedMap, TextIndex } from './staged-map.ts'
 import type { EntryWrites } from './pending-writes.ts'
 
 const entityFields = struct({
@@ -34,7 +34,7 @@ export interface EntityRecord extends ValueOf<typeof entityFields> {
 /** Unset times are 0. */
 const keyFields = struct({
   entityId: uint32,
-  /** `entity`: the entity's own key, or one that it has replaced. `alias`: may do the same, except manage keys. `key`: has a grant. */
+  /** `entity`: the entity's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
   kind: choice(['entity', 'alias', 'key']),
   tokenDigest: shortBytes,
   name: shortText,
@@ -54,6 +54,18 @@ export interface KeyRecord extends ValueOf<typeof keyFields> {
   readonly keyUuid: string
 }
 export type KeyKind = KeyRecord['kind']
+
+// Keys of the kind `entity` have no name, or one of these. They are stored, so they must not change.
+/** The own key of a declared entity. */
+export const DECLARED_KEY_NAME = 'declared'
+export const CHOSEN_KEY_NAME = 'chosen'
+/** A chosen key that only works while no other machine can connect. */
+export const GUESSABLE_KEY_NAME = 'chosen, guessable'
+
+/** Whether an operator has chosen the text of the key. Only its digest identifies it. */
+export function isChosen({ kind, name }: KeyRecord): boolean {
+  return kind === 'entity' && (name === CHOSEN_KEY_NAME || name === GUESSABLE_KEY_NAME)
+}
 
 /** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
 const ROOT: EntityRecord = {
@@ -80,6 +92,10 @@ export class EntityTable {
     includes: (key) => key.expiresAtMs !== 0,
     compare: (one, other) => one.expiresAtMs - other.expiresAtMs || compareTexts(one.keyUuid, other.keyUuid),
   })
+  readonly #byName = new TextIndex(this.#entities, ({ entityId, name, status }) =>
+    entityId !== ROOT_ENTITY_ID && status === 'active' ? name : undefined,
+  )
+  readonly #byDigest = new TextIndex(this.#keys, (key) => (isChosen(key) ? hexOf(key.tokenDigest) : undefined))
 
   constructor() {
     this.#entities.set(ROOT_ENTITY_ID, ROOT)
@@ -123,6 +139,16 @@ export class EntityTable {
     return this.#keys.get(keyUuid)
   }
 
+  /** The active entities with this name. */
+  entitiesNamed(name: string): EntityRecord[] {
+    return this.#byName.find(name)
+  }
+
+  /** An entity that is being deleted can still have the same one. */
+  chosenKey(digest: Uint8Array): KeyRecord | undefined {
+    return this.#byDigest.find(hexOf(digest)).find(({ entityId }) => this.activeEntity(entityId) !== undefined)
+  }
+
   putEntity(tx: EntryWrites, entity: EntityRecord): void {
     const key = entityKey(entity.entityId)
     tx.writes.put(key, encodeRecord(key, tx.index, 0, entityPayload.encode(entity)), tx.writes.get(key))
@@ -150,6 +176,8 @@ export class EntityTable {
   commit(): void {
     this.#byKeyUuid.update()
     this.#byExpiry.update()
+    this.#byName.update()
+    this.#byDigest.update()
     this.#entities.commit()
     this.#keys.commit()
   }
@@ -164,6 +192,19 @@ export class EntityTable {
     const key = this.#keys.getCommitted(keyUuid)
     if (key === undefined) return undefined
     return this.#entities.getCommitted(key.entityId)?.status === 'active' ? key : undefined
+  }
+
+  committedEntitiesNamed(name: string): EntityRecord[] {
+    return this.#byName.findCommitted(name)
+  }
+
+  committedChosenKey(digest: Uint8Array): KeyRecord | undefined {
+    return this.#byDigest.findCommitted(hexOf(digest)).find(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
+  }
+
+  /** As seen by readers. */
+  get hasChosenKeys(): boolean {
+    return !this.#byDigest.isEmpty
   }
 
   /** Committed keys that have expired at `nowMs`, except those of entities that are being deleted. */
@@ -183,4 +224,8 @@ export class EntityTable {
 
 function compareTexts(one: string, other: string): number {
   return one === other ? 0 : one < other ? -1 : 1
+}
+
+function hexOf(digest: Uint8Array): string {
+  return Buffer.from(digest).toString('hex')
 }

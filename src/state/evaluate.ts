@@ -8,6 +8,7 @@ import { applyBlobDelete, applyBlobPut } from './blobs.ts'
 import { COMMAND_VERSION, OUTDATED_COMMAND_VERSION, decodeCommand } from './command-codec.ts'
 import { directOf, rejected } from './commands.ts'
 import type { Command, CommandOf, CommandResult, DirectCommand, KeyActCommand, OperationCommand } from './commands.ts'
+import { applyEntityDeclare } from './declarations.ts'
 import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet } from './entities.ts'
 import {
   applyKeyCreate,
@@ -113,6 +114,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'subscription.report': applySubscriptionReport,
   'subscription.shake': applySubscriptionShake,
   'entity.create': applyEntityCreate,
+  'entity.declare': applyEntityDeclare,
   'entity.delete': applyEntityDelete,
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,

@@ -117,3 +117,43 @@ export class SortedView<Key, Value> {
     return low
   }
 }
+
+/** Finds the values of a StagedMap by a text that several of them can have. */
+export class TextIndex<Key, Value extends object> {
+  readonly #map: StagedMap<Key, Value>
+  readonly #textOf: (value: Value) => string | undefined
+  readonly #committed = new Map<string, Set<Key>>()
+
+  /** `textOf` returns undefined for values that are not searched for. */
+  constructor(map: StagedMap<Key, Value>, textOf: (value: Value) => string | undefined) {
+    this.#map = map
+    this.#textOf = textOf
+  }
+
+  /** As seen by readers. */
+  get isEmpty(): boolean {
+    return this.#committed.size === 0
+  }
+
+  /** As seen by the transaction. The order differs between replicas. */
+  find(text: string): Value[] {
+    const keys = new Set([...(this.#committed.get(text) ?? []), ...this.#map.staged().keys()])
+    return [...keys].flatMap((key) => this.#map.get(key) ?? []).filter((value) => this.#textOf(value) === text)
+  }
+
+  /** As seen by readers. */
+  findCommitted(text: string): Value[] {
+    return [...(this.#committed.get(text) ?? [])].flatMap((key) => this.#map.getCommitted(key) ?? [])
+  }
+
+  /** Call this just before the map's changes are committed. */
+  update(): void {
+    for (const [key, staged] of this.#map.staged()) {
+      const [before, after] = [this.#map.getCommitted(key), staged].map((value) => value && this.#textOf(value))
+      if (before === after) continue
+      const keys = this.#committed.get(before ?? '')
+      if (before !== undefined && keys?.delete(key) === true && keys.size === 0) this.#committed.delete(before)
+      if (after !== undefined) this.#committed.set(after, (this.#committed.get(after) ?? new Set<Key>()).add(key))
+    }
+  }
+}

@@ -238,6 +238,20 @@ export class StateReader {
     return this.#current().tables.entities.committedKey(keyUuid)
   }
 
+  /** The active entities with this name. */
+  entitiesNamed(name: string): EntityRecord[] {
+    return this.#current().tables.entities.committedEntitiesNamed(name)
+  }
+
+  /** The key that an operator has chosen, by the digest of its text. */
+  chosenKey(digest: Uint8Array): KeyRecord | undefined {
+    return this.#current().tables.entities.committedChosenKey(digest)
+  }
+
+  get hasChosenKeys(): boolean {
+    return this.#current().tables.entities.hasChosenKeys
+  }
+
   /** Keys that have expired at `nowMs` but have not been deleted yet. */
   expiredKeys(nowMs: number): KeyRecord[] {
     return this.#current().tables.entities.expiredKeys(nowMs)

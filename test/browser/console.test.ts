@@ -53,6 +53,15 @@ async function signOut(page: Page): Promise<void> {
   await shows(page, 'Sign in')
 }
 
+test('a chosen key with any characters signs in', async () => {
+  const chosen = ' pä€ß: "word" '
+  await cluster.call('node0', '/db/api/v1/admin/api/ensure', {
+    private: true,
+    body: { key_name: 'chosen', api_key: chosen },
+  })
+  await shows(await signedIn(chosen), 'There are no values yet.')
+})
+
 test('a newcomer creates a value, sees it change from elsewhere, edits it, deletes it, and gets it back', async () => {
   const page = await signedIn()
   await shows(page, 'There are no values yet.')

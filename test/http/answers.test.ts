@@ -90,6 +90,7 @@ test('every route that returns JSON declares its schema and responds accordingly
   await call('admin.log.set', { level: 'info' })
   await call('admin.log.get', {})
   await call('admin.requests', {})
+  await call('admin.api.ensure', { key_name: 'declared' })
   await call('admin.api.delete', { key })
   await call('ops.version', {})
   for (const name of ['openapi.public', 'openapi.all']) await call(name, {})

@@ -109,10 +109,21 @@ test('each audited route leaves one record that says who changed what', async ()
   const [cleared] = await recordOf('value.deleteRange', key, { prefix: 'a' })
   expect(cleared).toMatchObject({ action: 'values.delete', target: 'a', details: { removed: 2 } })
 
+  const chosen = 'a chosen key'
+  const [declared] = await recordOf('admin.api.ensure', ROOT_KEY, {
+    key_name: 'blog',
+    api_key: chosen,
+    limits: { subscribers: 3 },
+  })
+  expect(declared).toMatchObject({
+    action: 'entity.declare',
+    entity: 'blog',
+    details: { subscribers: 3, chosen_key: 'set' },
+  })
   const [ended] = await recordOf('admin.api.delete', ROOT_KEY, { key })
   expect(ended).toMatchObject({ action: 'entity.delete', entity: 'shop' })
   const text = JSON.stringify(await page())
-  for (const secret of [key, managing, alias, ROOT_KEY]) expect(text).not.toContain(secret)
+  for (const secret of [key, managing, alias, chosen, ROOT_KEY]) expect(text).not.toContain(secret)
 })
 
 test('a key that was pasted in place of a name is not recorded, only its ID', async () => {

@@ -22,6 +22,8 @@ export interface ModelKey {
 export class ModelKeys {
   sealedSecret = Buffer.alloc(0)
   readonly #keys = new Map<string, ModelKey>()
+  /** Of the chosen keys, by their UUID. */
+  readonly #digests = new Map<string, string>()
 
   get(keyUuid: string): ModelKey | undefined {
     return this.#keys.get(keyUuid)
@@ -39,6 +41,27 @@ export class ModelKeys {
   addOwn(entityId: EntityId, keyUuid: string, createdAtMs: number): void {
     const times = { createdAtMs, expiresAtMs: 0, usedAtMs: 0, ttlMs: 0 }
     this.#keys.set(keyUuid, { entityId, kind: 'entity', name: '', grant: 'null', ...times })
+  }
+
+  markDeclared({ profile: { keyUuid } }: ModelEntity): void {
+    this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: 'declared' })
+  }
+
+  chosenOf({ profile }: ModelEntity) {
+    const keyUuid = profile.otherKeyUuids.find((one) => this.#digests.has(one))
+    return keyUuid === undefined ? undefined : { keyUuid, digest: this.#digests.get(keyUuid) }
+  }
+
+  addChosen(
+    entity: ModelEntity,
+    { timeMs }: ModelStep,
+    chosen: CommandOf<'entity.declare'>['chosen'] & { type: 'set' },
+  ): void {
+    const { digest, isGuessable, keyUuid } = chosen
+    this.addOwn(entity.entityId, keyUuid, timeMs)
+    this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: isGuessable ? 'chosen, guessable' : 'chosen' })
+    this.#digests.set(keyUuid, Buffer.from(digest).toString('hex'))
+    listKeys(entity, [...entity.profile.otherKeyUuids, keyUuid])
   }
 
   create(entity: ModelEntity, { index, timeMs }: ModelStep, command: CommandOf<'key.create'>): CommandResult {

@@ -5,6 +5,7 @@ import { decodeCommand } from '../../src/state/command-codec.ts'
 import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands.ts'
 import type { Command, CommandOf, CommandResult, DirectCommand, EntityId, Space } from '../../src/state/commands.ts'
 import { ModelAudit } from './model-audit.ts'
+import { declare } from './model-declarations.ts'
 import { ModelEntity, byText, isOver } from './model-entity.ts'
 import type { ModelProfile, ModelStep } from './model-entity.ts'
 import { ModelKeys } from './model-keys.ts'
@@ -153,6 +154,8 @@ export class StateModel {
         return applyRestore(this, step, command)
       case 'entity.create':
         return this.create(step, command)
+      case 'entity.declare':
+        return declare(this, step, command)
       case 'entity.delete': {
         const key = this.keys.get(command.keyUuid)
         if (key?.kind !== 'entity') return rejection('API_KEY_NOT_FOUND')
@@ -199,6 +202,7 @@ export class StateModel {
           | 'restore.write'
           | 'restore.end'
           | 'entity.create'
+          | 'entity.declare'
           | 'entity.delete'
           | 'entity.purge'
           | 'expiry.sweep'

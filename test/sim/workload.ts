@@ -5,6 +5,7 @@ import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands.ts'
 import type {
   AuditedCommand,
   Command,
+  CommandOf,
   CommandResult,
   DirectCommand,
   EntityId,
@@ -40,6 +41,7 @@ const TENANT_RATE = 0.4
 /** The fraction of writes that have an idempotency key. */
 const ONCE_RATE = 0.5
 /** The fraction of changes to tenants that are steps of a restore. */
+const DECLARATION_RATE = 0.25
 const RESTORE_RATE = 0.4
 /** Commands that leave a record in the audit log. */
 const AUDITED: ReadonlySet<string> = new Set([
@@ -213,6 +215,7 @@ export class Workload {
       return this.#createTenant(timeMs)
     }
     const { entityId, keyUuid } = tenant
+    if (this.#random.chance(DECLARATION_RATE)) return this.#declare(timeMs, keyUuid)
     const draw = this.#random.int(10)
     if (draw < 4) return this.#createKey({ timeMs, entityId })
     if (draw < 5) {
@@ -257,7 +260,23 @@ export class Workload {
     }
   }
 
-  #createTenant(timeMs: number): DirectCommand {
+  /** Takes over, renames or changes a tenant. With few names and keys, declarations often contradict each other. */
+  #declare(timeMs: number, keyUuid: string): DirectCommand {
+    const { limits: defaultLimits, ...created } = this.#createTenant(timeMs)
+    const digest = Buffer.from(this.#random.pick(['one', 'two', 'three']))
+    const key = { type: 'set', keyUuid: this.#random.uuid(), digest, isGuessable: this.#random.chance(0.2) } as const
+    return {
+      ...created,
+      type: 'entity.declare',
+      name: this.#random.pick(['tenant', 'shop', 'blog']),
+      id: this.#random.chance(0.5) ? keyUuid : null,
+      limits: this.#random.chance(0.5) ? {} : { diskBytes: this.#random.pick([200, 5_000]) },
+      chosen: this.#random.pick([key, key, { type: 'keep' }, { type: 'none' }] as const),
+      defaultLimits,
+    }
+  }
+
+  #createTenant(timeMs: number): CommandOf<'entity.create'> {
     const [keyUuid, scopeUuid] = [this.#random.uuid(), this.#random.uuid()]
     const limits = {
       diskBytes: this.#random.pick([null, 60, 3_000]),

@@ -226,6 +226,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     async ({ options, root }) => (await root.entities.create('other', options)).key.slice(0, 5),
     'insi_',
   ],
+  'Entities.ensure': [
+    async ({ key, options, root }) => (await root.entities.ensure(key, {}, options)).outcome,
+    'created',
+  ],
   'Entities.delete': [async (scene) => scene.root.entities.delete(await newEntity(scene), scene.options), null],
 }
 

@@ -13,6 +13,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   count: 10,
   name: 'a name',
   token: 'insi_ASIiIiIiIkIigiIiIiIiIiIBWHQIO4ZzNGDx7KPtylTXUQ',
+  secret: null,
   topic: 'a topic',
   member: 'node9',
   address: '127.0.0.1:1',

@@ -17,7 +17,7 @@ import type { ClusterAdmin } from '../../src/services/cluster.ts'
 import { openCacheState } from '../../src/state/cache-state.ts'
 import type { CacheState } from '../../src/state/cache-state.ts'
 import { createServices } from '../../src/services/services.ts'
-import type { Services } from '../../src/services/services.ts'
+import type { Services, ServicesDeps } from '../../src/services/services.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { BlobFiles } from '../../src/storage/blob-files.ts'
 import { ReplaceableMemoryStore } from './replaceable-memory-store.ts'
@@ -67,6 +67,7 @@ export interface CallOptions {
 
 export class HttpNode {
   readonly services: Services
+  readonly servicesDeps: ServicesDeps
   readonly metrics: Metrics
   readonly replicator: SingleNodeReplicator
   readonly state: StateMachine
@@ -102,12 +103,8 @@ export class HttpNode {
       blobFiles: blobs.files,
     }
     this.parts = deps
-    this.services = createServices({
-      ...unwatched(deps.clock),
-      ...deps,
-      version: '1.2.3',
-      rateObserver: this.metrics.rates,
-    })
+    this.servicesDeps = { ...unwatched(deps.clock), ...deps, version: '1.2.3', rateObserver: this.metrics.rates }
+    this.services = createServices(this.servicesDeps)
     state.setChangeListener(this.services.changes)
     this.services.subscriptions.start()
     this.listeners = createHttp({

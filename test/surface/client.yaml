@@ -241,6 +241,9 @@ insi-client:
       - UPLOAD_INCOMPLETE
       - LOCK_LOST
       - CACHE_FULL
+      - CHOSEN_KEY_IN_USE
+      - ENTITY_NOT_DECLARED
+      - INVALID_CHOSEN_KEY
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -369,6 +372,9 @@ insi-client:
     - WATCH_TOO_OLD
     - UPLOAD_INCOMPLETE
     - CACHE_FULL
+    - CHOSEN_KEY_IN_USE
+    - ENTITY_NOT_DECLARED
+    - INVALID_CHOSEN_KEY
   ApiKey:
     string: string
     function:
@@ -584,6 +590,26 @@ insi-client:
   CreatedEntity:
     name: string
     key: string
+  EnsuredEntity:
+    name: string
+    key: string
+    id: string
+    outcome:
+      - created
+      - unchanged
+      - updated
+  EntityDeclaration:
+    apiKey?: string | null
+    id?: string | null
+    limits?:
+      'null': 'null'
+      '':
+        diskBytes?: number | null
+        memoryBytes?: number | null
+        eventsPerDay?: number | null
+        subscribers?: number | null
+        dataRequestsPerSecond?: number | null
+        eventRequestsPerSecond?: number | null
   KeyInfo:
     permissions: readonly string[] | null
     spaces: readonly string[] | null
@@ -1433,6 +1459,13 @@ insi-client:
       argument 2: as CallOptions
       returns:
         Promise of: as CreatedEntity
+    ensure:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as EntityDeclaration
+      argument 3: as CallOptions
+      returns:
+        Promise of: as EnsuredEntity
     delete:
       required arguments: '1'
       argument 1: string
@@ -1563,6 +1596,8 @@ insi/client:
   SubscriptionEnd: as in insi-client
   Aliases: as in insi-client
   CreatedEntity: as in insi-client
+  EnsuredEntity: as in insi-client
+  EntityDeclaration: as in insi-client
   KeyInfo: as in insi-client
   KeyOptions: as in insi-client
   NewKey: as in insi-client

@@ -1279,6 +1279,43 @@ routes:
     errors:
       - INVALID_TARGET_KEY
       - API_KEY_NOT_FOUND
+  admin.api.ensure:
+    path: /db/api/v1/admin/api/ensure
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: key_name
+    fields:
+      key_name: string
+      limits:
+        bytes_on_disk?: integer or null
+        bytes_in_memory?: integer or null
+        events_emitted?: integer or null
+        subscribers?: integer or null
+        rate_per_second_data_limit?: integer or null
+        rate_per_second_event_limit?: integer or null
+      api_key: string or null
+      id: string
+    Idempotency-Key: accepted
+    status: '200'
+    response:
+      key_name: string
+      key: string
+      id: string
+      outcome:
+        - created
+        - updated
+        - unchanged
+    errors:
+      - INVALID_NAME
+      - INVALID_LIMITS
+      - INVALID_CHOSEN_KEY
+      - CHOSEN_KEY_IN_USE
+      - ENTITY_NOT_DECLARED
+      - ENTITY_NOT_FOUND
+      - ENTITY_AMBIGUOUS
   admin.entity.restore:
     path: /db/api/v1/admin/entity/restore
     methods:
@@ -2387,6 +2424,9 @@ errors:
   INVALID_TARGET_KEY: '400'
   ENTITY_NOT_FOUND: '404'
   ENTITY_AMBIGUOUS: '409'
+  ENTITY_NOT_DECLARED: '409'
+  INVALID_CHOSEN_KEY: '400'
+  CHOSEN_KEY_IN_USE: '409'
   ENTITY_RESTORED: 503, can be retried
   PERMISSION_DENIED: '403'
   ALIAS_NOT_FOUND: '404'

@@ -282,6 +282,9 @@ metrics:
     unit: bytes
     labels:
       direction: any
+  insi_declarations_refused:
+    type: gauge
+    unit: count
   insi_state_lost_values:
     type: gauge
     unit: count
@@ -525,6 +528,7 @@ alerts:
   InsiCertExpiresToday: critical
   InsiCertRefused: warning
   InsiClockSkew: warning
+  InsiDeclarationRefused: warning
   InsiVersionSkew: warning
   InsiOverloaded: warning
   InsiErrorBudgetFast: critical

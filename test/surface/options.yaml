@@ -11,6 +11,12 @@ cluster.yaml:
       - previousInstanceSecret
       - previous_instance_secret
     environment: INSI_PREVIOUS_INSTANCE_SECRET
+  defaultApiKey:
+    type: text
+    spellings:
+      - defaultApiKey
+      - default_api_key
+    environment: INSI_DEFAULT_API_KEY
   rootPrefix:
     type: text
     default: root
@@ -534,6 +540,25 @@ cluster.yaml, each node:
       - nodeSecret
       - node_secret
     environment: INSI_NODE_SECRET
+cluster.yaml, each entity:
+  apiKey:
+    type: text
+  apiKeyFile:
+    type: text
+  id:
+    type: text
+  limits.disk:
+    type: size
+  limits.memory:
+    type: size
+  limits.eventsPerDay:
+    type: integer
+  limits.subscribers:
+    type: integer
+  limits.dataRequestsPerSecond:
+    type: integer
+  limits.eventRequestsPerSecond:
+    type: integer
 other environment variables:
   - INSI_INSTANCE_SECRET_FILE
   - INSI_PREVIOUS_INSTANCE_SECRET_FILE
@@ -546,3 +571,4 @@ other environment variables:
   - INSI_SKIP_VERIFY
   - HTTP_PROXY
   - NO_COLOR
+  - INSI_DEFAULT_API_KEY_FILE

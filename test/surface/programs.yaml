@@ -294,6 +294,31 @@ insic:
       requires: <name>
       flags:
         --key-only: no value
+    admin ensure-key:
+      requires: <name>
+      flags:
+        --disk:
+          type: integer
+          default: '-1'
+        --mem:
+          type: integer
+          default: '-1'
+        --events:
+          type: integer
+          default: '-1'
+        --subs:
+          type: integer
+          default: '-1'
+        --rps-data:
+          type: integer
+          default: '-1'
+        --rps-event:
+          type: integer
+          default: '-1'
+        --key-file: text
+        --revoke-key: no value
+        --id: text
+        --key-only: no value
     admin ops:
       requires: --root
     admin insight entity:

@@ -19,10 +19,11 @@ export function levelOf(config: Config): LogLevel {
 export function openLogger(config: Config): Promise<AdjustableLog> {
   const instanceSecrets = [config.instanceSecret, config.previousInstanceSecret].filter((secret) => secret !== null)
   const nodeSecrets = Object.values(config.nodes).flatMap(({ nodeSecret }) => (nodeSecret === null ? [] : [nodeSecret]))
+  const chosenKeys = config.entities.flatMap(({ apiKey }) => apiKey ?? [])
   return createLog({
     level: levelOf(config),
     format: formatOf(config),
     color: mayColor(processEnvironment(), process.stderr),
-    secrets: [...instanceSecrets, ...instanceSecrets.map(rootKeyOf), ...nodeSecrets],
+    secrets: [...instanceSecrets, ...instanceSecrets.map(rootKeyOf), ...nodeSecrets, ...chosenKeys],
   })
 }

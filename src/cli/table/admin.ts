@@ -16,6 +16,15 @@ const limitFlag = (usage: string, meaning: string) =>
   // -1 keeps the current limit.
   flag(usage, meaning, { type: 'integer', defaultText: '-1' })
 
+const LIMIT_FLAGS = [
+  limitFlag('--disk <n>', 'Maximum bytes of keys, values and blobs.'),
+  limitFlag('--mem <n>', 'Maximum bytes of cache keys and values.'),
+  limitFlag('--events <n>', 'Maximum events per 24 hours.'),
+  limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
+  limitFlag('--rps-data <n>', 'Maximum requests per second for values and cache.'),
+  limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
+]
+
 export const KEY_COMMANDS = commandsOf('root', {
   'api add': {
     summary: 'Create a tenant (entity) and print its API key.',
@@ -54,14 +63,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     summary: 'Change the limits of a key. They take effect immediately.',
     details: 'Limits that you leave out, or set to -1, do not change.',
     args: [KEY],
-    flags: [
-      limitFlag('--disk <n>', 'Maximum bytes of keys, values and blobs.'),
-      limitFlag('--mem <n>', 'Maximum bytes of cache keys and values.'),
-      limitFlag('--events <n>', 'Maximum events per 24 hours.'),
-      limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
-      limitFlag('--rps-data <n>', 'Maximum requests per second for values and cache.'),
-      limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
-    ],
+    flags: LIMIT_FLAGS,
     failure: 'Setting limits failed',
     examples: { 'insic --root api set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same' },
     load: async () => (await import('../insight.ts')).setLimits,
@@ -192,6 +194,30 @@ export const ADMIN_COMMANDS = commandsOf('root', {
       'export INSI_API_KEY=$(insic admin create-key myapp --key-only)': 'use the new key in this shell',
     },
     load: async () => (await import('../keys.ts')).addEntity,
+  },
+  'admin ensure-key': {
+    summary: 'Make sure that a tenant (entity) exists with these limits, and print its API key.',
+    details:
+      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. Needs the root key, like admin create-key.',
+    args: [parameter('<name>', 'The name of the entity: 1 to 128 characters.')],
+    access: 'implied-root',
+    failure: 'Declaring the entity failed',
+    flags: [
+      ...LIMIT_FLAGS,
+      flag(
+        '--key-file <path>',
+        'File with an API key of your choice, or - for standard input. Revokes the previous one.',
+      ),
+      flag('--revoke-key', 'Revoke the key that was chosen.'),
+      flag('--id <uuid>', 'Key UUID of an existing entity, to take it over or to rename it.'),
+      KEY_ONLY,
+    ],
+    flagsAround: true,
+    examples: {
+      'export INSI_API_KEY=$(insic admin ensure-key myapp --key-only)': 'the same key every time',
+      'insic admin ensure-key shop --disk 2147483648 --key-file shop.key': 'with a limit and a key of your choice',
+    },
+    load: async () => (await import('../keys.ts')).ensureEntity,
   },
   'admin ops': {
     summary: 'Show operations per second.',

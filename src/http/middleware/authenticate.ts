@@ -1,5 +1,6 @@
-// Authenticates the caller by the token in the Authorization header, with or without `Bearer `. For streams, it can also be in the query or
-// a subprotocol. For blob links, it can be in the query.
+// Authenticates the caller by the token in the Authorization header: alone, after `Bearer `, or as the password of `Basic`. For streams, it
+// can also be in the query or a subprotocol. For blob links, it can be in the query.
+import { isUtf8 } from 'node:buffer'
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
@@ -10,6 +11,8 @@ import { memoryOfRequest } from './hold-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
 const BEARER = /^Bearer +/i
+const BASIC = /^Basic +([A-Za-z0-9+/]+={0,2})$/i
+const NOT_ASCII = /[\x80-\xff]/
 const PING = 'ping'
 const STREAM_TOKEN_INVALID = 'Invalid or missing token'
 /** Clients check for the beginning of this message. The rest helps developers who open a stream in a browser for the first time. */
@@ -66,11 +69,21 @@ export async function authenticateAgain(ctx: RequestContext, authenticator: Auth
 /** The token of a request. It has not been verified. */
 export function presentedToken(ctx: RequestContext): string | undefined {
   const header = ctx.req.headers.authorization
-  if (header !== undefined) return header.replace(BEARER, '')
+  if (header !== undefined) return tokenIn(header)
   const route = ctx.state.endpoint?.route
   if (route?.linkable === true) return linkToken(ctx.req)
   // Browsers cannot set headers for a WebSocket.
   return route?.stream === true ? streamToken(ctx.req) : undefined
+}
+
+function tokenIn(header: string): string {
+  const basic = BASIC.exec(header)?.[1]
+  const text = basic === undefined ? header.replace(BEARER, '') : Buffer.from(basic, 'base64').toString('latin1')
+  const token = basic === undefined ? text : text.slice(text.indexOf(':') + 1)
+  if (!NOT_ASCII.test(token)) return token
+  // curl sends UTF-8, and Python sends Latin-1.
+  const bytes = Buffer.from(token, 'latin1')
+  return isUtf8(bytes) ? bytes.toString('utf8') : token
 }
 
 function presentedNone(ctx: RequestContext): boolean {

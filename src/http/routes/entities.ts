@@ -1,5 +1,5 @@
 // The routes for entities: their keys and aliases, usage and limits, and restoring one from a backup.
-import { ALIASES, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
+import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import type { EntityLimits } from '../../state/commands.ts'
@@ -21,7 +21,7 @@ const LIMIT_WORDS: FieldWords = {
 }
 
 export function entityHandlers(deps: HttpDeps): Handlers {
-  const { aliases, audit, entities, apiKeys, insight, limits, operations, ping } = deps.services
+  const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
     ...routeHandler(ALIASES.add, async (_input, { caller }) => ({ alias: await aliases.create(caller) })),
@@ -34,6 +34,10 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       async ({ keyName }, { caller }) => ({ name: keyName, key: await entities.create(keyName.trim(), caller) }),
       KEY_WORDS,
     ),
+    ...routeHandler(ENTITY_ENSURE, ({ apiKey, id, keyName, limits: changes }, { caller }) => {
+      const wanted = { name: keyName.trim(), id: id?.trim() ?? null, limits: changes ?? {} }
+      return declarations.ensure({ ...wanted, apiKey: apiKey === false ? null : (apiKey ?? undefined) }, caller)
+    }),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
     ...routeHandler(ENTITY_KEYS.create, ({ name, ttlMs, ...grant }, { caller }) =>
       apiKeys.create(caller, name.trim(), grant, ttlMs),

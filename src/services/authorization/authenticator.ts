@@ -4,8 +4,10 @@ import type { Clock } from '../../base/clock.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
+import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands.ts'
+import { GUESSABLE_KEY_NAME, isChosen } from '../../state/entity-table.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import type { TokenSecret } from './token-secret.ts'
 import type { AuthorizationLease } from './revocations.ts'
@@ -13,6 +15,7 @@ import { expiredToken, isSignedToken, verifySignedToken } from './signed-tokens.
 import { parseKeyId, parseToken, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 import type { Caller } from '../caller.ts'
+import type { DeclaredEntities } from '../declared-entities.ts'
 import type { Parts } from '../parts.ts'
 import { RecentMap } from '../recent-map.ts'
 
@@ -26,6 +29,7 @@ const TOKEN_CHARS_PER_ENTRY = 400
 interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   /** This node's clock. */
   readonly localClock: Clock
+  readonly declared: Pick<DeclaredEntities, 'awaitKey' | 'declares'>
   readonly lease: AuthorizationLease
   readonly secret: TokenSecret
   /** Called with the key of each request. */
@@ -38,6 +42,8 @@ export interface AuthenticatorOptions {
   readonly rootPrefix: string
   /** How long a verified token is cached. */
   readonly rememberMs: number
+  /** Whether other machines can connect. */
+  readonly isReachable: boolean
 }
 
 /** A verified token's content. It is not verified again until `untilMs` (monotonic). */
@@ -46,6 +52,8 @@ interface CheckedToken {
   /** Only signed tokens have a grant and an expiration. */
   readonly signed: { readonly grant: Grant; readonly expiresAtMs: number } | null
   readonly untilMs: number
+  /** The same text is another key if it is revoked and chosen again. */
+  readonly isChosen: boolean
 }
 
 /** A key and its entity. */
@@ -61,13 +69,15 @@ export class Authenticator {
   readonly #rootKey: Buffer
   readonly #rootCaller: Caller
   readonly #rememberMs: number
+  readonly #isReachable: boolean
   readonly #checked = new RecentMap<string, CheckedToken>(TOKEN_CACHE_ENTRIES_MAX, ({ length }) =>
     Math.ceil(length / TOKEN_CHARS_PER_ENTRY),
   )
 
-  constructor(deps: AuthenticatorDeps, { instanceSecret, rootPrefix, rememberMs }: AuthenticatorOptions) {
+  constructor(deps: AuthenticatorDeps, { instanceSecret, isReachable, rootPrefix, rememberMs }: AuthenticatorOptions) {
     this.#deps = deps
     this.#rememberMs = rememberMs
+    this.#isReachable = isReachable
     this.#rootKey = Buffer.from(rootKeyOf(instanceSecret), 'utf8')
     this.#rootCaller = {
       kind: 'root',
@@ -100,15 +110,13 @@ export class Authenticator {
     if (this.isRootKey(token)) return this.#rootCaller
     const checked = this.#remembered(token) ?? this.#check(token)
     if (checked === undefined) {
+      if (this.#mayBecomeKnown(token)) return this.#authenticateUnknown(ownCopyOf(token))
       if (isSignedToken(token) && token.length <= SIGNED_TOKEN_CHARS_MAX)
         return this.#authenticateSigned(ownCopyOf(token))
-      // This node may not have received the cluster's first key yet.
-      if (parseToken(token) !== undefined && this.#deps.secret.codec === undefined)
-        return this.#authenticateUnknown(token)
       throw insiError('AUTHENTICATION_FAILED')
     }
     const caller = this.#deps.lease.isHeld() ? this.#callerOf(checked) : undefined
-    return caller ?? this.#authenticateBehindBarrier(checked)
+    return caller ?? (checked.isChosen ? this.#authenticateUnknown(token) : this.#authenticateBehindBarrier(checked))
   }
 
   /**
@@ -117,7 +125,7 @@ export class Authenticator {
    * token was never issued.
    */
   identify(tokenOrId: string): TokenContent {
-    const id = parseKeyId(tokenOrId)
+    const id = parseKeyId(tokenOrId) ?? this.#chosen(tokenOrId)
     if (id !== undefined) return id
     const content = parseToken(tokenOrId)
     if (content === undefined) throw insiError('INVALID_TARGET_KEY')
@@ -134,7 +142,7 @@ export class Authenticator {
 
   /** Like resolve(), but returns undefined instead of failing. */
   resolveIfKnown(tokenOrId: string): ResolvedApiKey | undefined {
-    const id = parseKeyId(tokenOrId)
+    const id = parseKeyId(tokenOrId) ?? this.#chosen(tokenOrId)
     if (id !== undefined) return this.#lookUp(id)
     const content = parseToken(tokenOrId)
     return content !== undefined && this.#isGenuine(tokenOrId, content) ? this.#lookUp(content) : undefined
@@ -161,11 +169,23 @@ export class Authenticator {
     return caller
   }
 
+  /** Whether this node may not have received the cluster's first key yet, or a chosen one. */
+  #mayBecomeKnown(token: string): boolean {
+    const { declared, lease, reader, secret } = this.#deps
+    if (parseToken(token) !== undefined) return secret.codec === undefined
+    if (token.length > CHOSEN_KEY_BYTES_MAX) return false
+    return (reader.hasChosenKeys && !lease.isHeld()) || declared.declares(tokenDigest(token))
+  }
+
   async #authenticateUnknown(token: string): Promise<Caller> {
-    await this.#deps.lease.take()
+    const { declared, lease } = this.#deps
+    await lease.take()
+    const digest = tokenDigest(token)
+    if (declared.declares(digest) && this.#chosen(token) === undefined) await declared.awaitKey(digest)
     const checked = this.#check(token)
-    if (checked === undefined) throw insiError('AUTHENTICATION_FAILED')
-    return this.#authenticateBehindBarrier(checked)
+    if (checked !== undefined) return this.#authenticateBehindBarrier(checked)
+    if (isSignedToken(token)) return this.#authenticateSigned(token)
+    throw insiError('AUTHENTICATION_FAILED')
   }
 
   async #authenticateSigned(token: string): Promise<Caller> {
@@ -224,12 +244,25 @@ export class Authenticator {
   #check(presented: string): CheckedToken | undefined {
     const token = ownCopyOf(presented)
     const content = parseToken(token)
-    if (content === undefined || !this.#isGenuine(token, content)) return undefined
-    return this.#remember(token, content, null)
+    if (content !== undefined) return this.#isGenuine(token, content) ? this.#remember(token, content, null) : undefined
+    const key = this.#chosen(token)
+    if (key?.name === GUESSABLE_KEY_NAME && this.#isReachable) {
+      const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
+      throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
+    }
+    return key && this.#remember(token, { kind: key.kind, keyUuid: key.keyUuid }, null)
+  }
+
+  #chosen(token: string): KeyRecord | undefined {
+    const { reader } = this.#deps
+    const isPossible = reader.hasChosenKeys && token.length <= CHOSEN_KEY_BYTES_MAX
+    return isPossible ? reader.chosenKey(tokenDigest(token)) : undefined
   }
 
   #remember(token: string, content: TokenContent, signed: CheckedToken['signed']): CheckedToken {
-    const checked = { content, signed, untilMs: this.#deps.clock.monotonicMs() + this.#rememberMs }
+    const key = this.#deps.reader.key(content.keyUuid)
+    const untilMs = this.#deps.clock.monotonicMs() + this.#rememberMs
+    const checked = { content, signed, untilMs, isChosen: key !== undefined && isChosen(key) }
     this.#checked.set(token, checked)
     return checked
   }

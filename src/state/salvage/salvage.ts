@@ -36,6 +36,7 @@ import { blobPayload } from '../blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands.ts'
 import type { EntityId } from '../commands.ts'
 import { entityKeyOf } from '../entities.ts'
+import { isChosen } from '../entity-table.ts'
 import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../entity-rows.ts'
 import type { EventWindowRow } from '../entity-rows.ts'
 import type { KeyRecord } from '../entity-table.ts'
@@ -379,7 +380,7 @@ function restoreEntity(
   report: SalvageReport,
 ): void {
   const name = entityId === ROOT_ENTITY_ID ? 'root' : `salvaged-${entityId}`
-  const keyUuid = keys.find(({ expiresAtMs, kind }) => kind === 'entity' && expiresAtMs === 0)?.keyUuid ?? ''
+  const keyUuid = keys.find((key) => key.kind === 'entity' && key.expiresAtMs === 0 && !isChosen(key))?.keyUuid ?? ''
   state.reserve(entityId)
   state.tables.entities.putEntity(state.tx, {
     entityId,

@@ -217,8 +217,8 @@ describe('it does not start with', () => {
   test('an invalid address, or a key that cannot be sent', async () => {
     const at = (address: string, key: string) => run(['--public', address, 'ping'], { INSI_API_KEY: key })
     expect((await at('http://', 'insi_k')).stderr).toContain(failed(DIRECT_FAILED, 'not an http or https URL: http://'))
-    expect((await at('localhost:1', 'two words')).stderr).toContain(`msg="${DIRECT_FAILED}"`)
-    expect((await at('localhost:1', 'two words')).stderr).not.toContain('two words')
+    expect((await at('localhost:1', 'insi_two words')).stderr).toContain(`msg="${DIRECT_FAILED}"`)
+    expect((await at('localhost:1', 'insi_two words')).stderr).not.toContain('insi_two words')
   })
 
   test('direct mode combined with a configuration', async () => {

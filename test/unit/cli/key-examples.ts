@@ -58,6 +58,13 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     json: { name: 'myapp', key: TENANT },
   },
   {
+    words: ['admin', 'ensure-key', 'myapp', '--disk', '5', '--revoke-key'],
+    answer: json({ key_name: 'myapp', key: TENANT, id: 'uuid', outcome: 'updated' }),
+    sent: ['admin/api/ensure', { key_name: 'myapp', limits: { bytes_on_disk: 5 }, api_key: null }],
+    stdout: `API Key Name: myapp (updated)\nKey UUID:     uuid\nAPI Key:      ${TENANT}\nOK\n`,
+    json: { name: 'myapp', key: TENANT, id: 'uuid', outcome: 'updated' },
+  },
+  {
     words: ['--root', 'api', 'delete', TENANT],
     answer: json({ success: 'true' }),
     sent: ['admin/api/delete', { key: TENANT }],

@@ -17,6 +17,7 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'key.create': 'key add',
   'alias.set': 'alias add',
   'admin.api.create': 'api add',
+  'admin.api.ensure': 'admin ensure-key',
   'admin.api.delete': 'api delete',
   'admin.entity.restore': 'entity restore',
   'admin.limits.get': 'api limits',

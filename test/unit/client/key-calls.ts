@@ -140,6 +140,17 @@ export const KEY_CALLS: readonly ClientCall[] = [
     result: { name: 'My App', key: 'insi_new' },
   },
   {
+    name: 'declare an entity',
+    call: (client) => client.entities.ensure('shop', { limits: { diskBytes: null }, apiKey: null }),
+    answer: json({ key_name: 'shop', key: 'insi_new', id: 'uuid', outcome: 'created' }),
+    sent: {
+      method: 'POST',
+      path: `${API}/admin/api/ensure`,
+      body: { key_name: 'shop', limits: { bytes_on_disk: null }, api_key: null },
+    },
+    result: { name: 'shop', key: 'insi_new', id: 'uuid', outcome: 'created' },
+  },
+  {
     name: 'delete an entity',
     call: (client) => client.entities.delete('insi_tenant'),
     answer: json({ success: 'true' }),

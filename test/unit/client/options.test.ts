@@ -20,7 +20,7 @@ test.each(['ftp://user:secret@node1', 'http://user:secret#@node1', 'user:secret@
   },
 )
 
-test.each(['', 'two words', 'line\nbreak', 'insi_\u00E4'])('the key %j is rejected', (key) => {
+test.each(['', ' ', 'insi_two words', 'insi_key\n', 'insi_\u00E4'])('the key %j is rejected', (key) => {
   expect(() => connect('http://localhost:1', key)).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }))
 })
 

@@ -457,6 +457,7 @@ describe('the command codec', () => {
       ['audit.note', 1, 39],
       ['audit.sweep', 1, 40],
       ['cache.trim', 3, 41],
+      ['entity.declare', 4, 42],
     ])
   })
 

@@ -37,6 +37,19 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     { keyUuid, scopeUuid, name, tokenDigest, limits: { ...UNLIMITED, diskBytes: 2 } },
     '000475756964000573636f706500046e616d6500066469676573743f3e0000000000000002',
   ],
+  'entity.declare': [
+    {
+      name,
+      id: 'id',
+      limits: { subscribers: 3 },
+      chosen: { type: 'set', keyUuid: 'new', digest: key, isGuessable: true },
+      keyUuid,
+      scopeUuid,
+      tokenDigest,
+      defaultLimits: { ...UNLIMITED, diskBytes: 2 },
+    },
+    '00046e616d650100026964080000000000000000030200036e657700036b657901000475756964000573636f706500066469676573743f3e0000000000000002',
+  ],
   'entity.delete': [{ keyUuid }, '000475756964'],
   'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],
   'limits.set': [

@@ -1,0 +1,12 @@
+// Tells by their text which kind of key a client has. A key that an operator has chosen can be any other text.
+
+/** A key that Insi has generated for an entity, or its ID. Clients show the beginning of such a key, and put it into tokens. */
+export const GENERATED_KEY = /^insi_/
+/** Hexadecimal digits in base64. */
+export const ROOT_KEY = /^(?:[M-OYZ]\w{3}){21}[M-OYZ]\w==$/
+export const SIGNED_TOKEN = /^[\w-]{40,}\.[\w-]*\.[\w-]*$/
+
+/** Whether the text looks like anything but a chosen key. */
+export function isIssued(text: string): boolean {
+  return [GENERATED_KEY, ROOT_KEY, SIGNED_TOKEN].some((shape) => shape.test(text))
+}

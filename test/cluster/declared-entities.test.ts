@@ -1,0 +1,88 @@
+// Declared entities on three nodes: the first start, nodes with different keys, and a restore with another instance secret.
+import path from 'node:path'
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/process-cluster.ts'
+
+const [OLD, NEW] = ['the old chosen key', 'the new chosen key']
+const TEST_TIMEOUT_MS = 90_000
+
+let cluster: ProcessCluster
+afterEach(() => cluster.destroy())
+
+const start = (nodeId: string, key: string) => cluster.start(nodeId, { INSI_DEFAULT_API_KEY: key })
+const statusAt = async (nodeId: string, token: string): Promise<number> =>
+  (await cluster.call(nodeId, '/db/api/v1/get?key=k', { token })).status
+const statuses = (token: string) => Promise.all(cluster.nodeIds.map((nodeId) => statusAt(nodeId, token)))
+const until = (what: string, holds: () => Promise<boolean>) =>
+  eventually(what, async () => (await holds()) || undefined, { timeoutMs: 30_000 })
+
+async function startWithValue(nodeCount: number): Promise<void> {
+  cluster = await ProcessCluster.create({ nodeCount, extraYaml: 'entities: { default: { limits: { disk: 1MiB } } }\n' })
+  for (const nodeId of cluster.nodeIds) start(nodeId, OLD)
+  await until('the key works', async () => {
+    const set = cluster.call(cluster.nodeIds.at(-1)!, '/db/api/v1/set', { token: OLD, body: { key: 'k', value: 'v' } })
+    const { status } = await set.catch(() => ({ status: 503 }))
+    if (status === 401) wrongRefusals += 1
+    return status === 200
+  })
+  await cluster.ready()
+}
+let wrongRefusals = 0
+
+async function restart(nodeId: string, key: string): Promise<void> {
+  await cluster.end(nodeId, 'SIGTERM')
+  start(nodeId, key)
+  await cluster.ready()
+}
+
+test(
+  'a key works from the first request, and changes once most nodes have the new one',
+  async () => {
+    await startWithValue(3)
+    expect(wrongRefusals).toBe(0)
+
+    await restart('node0', NEW)
+    await until('node0 reports it', async () => cluster.output('node0').includes('Most nodes do not have the same'))
+    expect([await statuses(OLD), await statuses(NEW)]).toEqual([
+      [200, 200, 200],
+      [401, 401, 401],
+    ])
+
+    await restart('node1', NEW)
+    await until('the new key works', async () => (await statuses(NEW)).every((status) => status === 200))
+    await restart('node2', OLD)
+    await until('node2 reports it', async () => cluster.output('node2').includes('Most nodes do not have the same'))
+    expect(await statuses(OLD)).toEqual([401, 401, 401])
+
+    const limits = { api_key: NEW, limits: { bytes_on_disk: 1 } }
+    await cluster.call('node2', '/db/api/v1/admin/limits/set', { private: true, body: limits })
+    await until('the limit is as declared', async () =>
+      (await cluster.call('node0', '/db/api/v1/limits', { token: NEW })).text.includes(`"bytes_on_disk":${2 ** 20}`),
+    )
+    const audit = await cluster.call('node0', '/db/api/v1/admin/audit?action=entity', { private: true })
+    expect((audit.json() as { records: unknown[] }).records).toHaveLength(3)
+    for (const text of [audit.text, ...cluster.nodeIds.map((nodeId) => cluster.output(nodeId))]) {
+      expect(text).not.toContain('chosen key')
+    }
+  },
+  TEST_TIMEOUT_MS,
+)
+
+test(
+  'a chosen key survives a restore to a cluster with another secret and without the declaration',
+  async () => {
+    await startWithValue(1)
+    const original = cluster
+    try {
+      const backup = path.join(original.layout.home, 'backup')
+      expect(await original.insic('--root', 'cluster', 'backup', backup)).toMatchObject({ code: 0 })
+      cluster = await ProcessCluster.create({ nodeCount: 1 })
+      expect(await cluster.insid('restore', '--as', 'node0', backup)).toMatchObject({ code: 0 })
+    } finally {
+      await original.destroy()
+    }
+    cluster.start('node0', { INSI_INSTANCE_SECRET: 'another-secret-8c2e71b90d4f5a63' })
+    await until('the value can be read', async () => (await statusAt('node0', OLD)) === 200)
+  },
+  TEST_TIMEOUT_MS,
+)

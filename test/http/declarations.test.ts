@@ -1,0 +1,179 @@
+// Declared entities and chosen keys on one node: admin/api/ensure, and every way to use such a key.
+import { connect } from '../../src/client/node-client.ts'
+import type { InsiClient } from '../../src/client/node-client.ts'
+import { parseConfig } from '../../src/config/load.ts'
+import { createServices } from '../../src/services/services.ts'
+import { ROOT_REQUESTER } from '../../src/services/idempotency.ts'
+import { ROOT_KEY, SECRET } from '../support/http-node.ts'
+import { RedisNode } from '../support/redis-node.ts'
+import { run } from '../unit/cli/run.ts'
+
+const STRONG = 'f3a91c0de47b58266c1d90ab34e7f5218bd06c4e9a7f13d2c85b60e4179fa3cd'
+
+let node: RedisNode
+let root: InsiClient
+const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.http.port(listener)}`
+async function start(config = ''): Promise<void> {
+  node = await RedisNode.start({ config })
+  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+}
+async function stop(): Promise<void> {
+  await root.close()
+  await node.stop()
+}
+beforeEach(() => start())
+afterEach(stop)
+
+/** The name of the key's entity, or the code of the error. */
+const entityOf = (key: string): Promise<unknown> =>
+  root
+    .withKey(key)
+    .keys.own()
+    .then(
+      ({ entity }) => entity,
+      (error: { code: string }) => error.code,
+    )
+const refusal = (code: string, text = '') => ({ code, message: expect.stringContaining(text) })
+
+test('repeating a declaration returns the same key, and writes nothing', async () => {
+  const declaration = { limits: { diskBytes: 5_000, subscribers: null } }
+  const first = await root.entities.ensure('shop', declaration)
+  const { appliedIndex } = node.http.state.reader
+  expect(first).toMatchObject({ name: 'shop', outcome: 'created' })
+  expect(await root.entities.ensure(' shop ', declaration)).toEqual({ ...first, outcome: 'unchanged' })
+  expect(node.http.state.reader.appliedIndex).toBe(appliedIndex)
+  expect(await root.entities.ensure('shop', { limits: { memoryBytes: 7 } })).toEqual({ ...first, outcome: 'updated' })
+  const { limits } = await root.limits.of(first.key)
+  expect(limits).toMatchObject({ diskBytes: 5_000, memoryBytes: 7, subscribers: null, eventsPerDay: 1_000_000 })
+})
+
+test('concurrent declarations create one entity', async () => {
+  const all = await Promise.all(Array.from({ length: 8 }, () => root.entities.ensure('shop')))
+  expect(new Set(all.map(({ key }) => key)).size).toBe(1)
+  expect(all.filter(({ outcome }) => outcome === 'created')).toHaveLength(1)
+})
+
+test('an entity that was created in another way is only taken over by its ID', async () => {
+  const { key } = await root.entities.create('shop')
+  const { keyUuid: id } = await root.insight.entity(key)
+  await expect(root.entities.ensure('shop')).rejects.toMatchObject(refusal('ENTITY_NOT_DECLARED', id))
+  const unknown = '00000000-0000-4000-8000-000000000000'
+  await expect(root.entities.ensure('shop', { id: unknown })).rejects.toMatchObject(refusal('ENTITY_NOT_FOUND'))
+  expect(await root.entities.ensure('shop', { id })).toEqual({ name: 'shop', key, id, outcome: 'updated' })
+  await root.entities.ensure('blog')
+  await expect(root.entities.ensure('blog', { id })).rejects.toMatchObject(refusal('ENTITY_AMBIGUOUS'))
+  await root.entities.ensure('store', { id })
+  expect(await entityOf(key)).toBe('store')
+})
+
+test('an entity stays declared when its own key is rotated, also with the former ID', async () => {
+  const { id, key } = await root.entities.ensure('shop', {})
+  const rotated = await root.withKey(key).keys.rotate(key, { overlapMs: 0 })
+  expect(await root.entities.ensure('shop', { id })).toMatchObject({ key: rotated.key, outcome: 'unchanged' })
+})
+
+test.each(['secret', 'a b.c.d', ' pä€😀:@/"\\ ', 'two\nlines', 'session:x', 'Bearer x', 'name=value', 'x'.repeat(512)])(
+  'the chosen key %j works with the client, Basic authentication, Redis, the console and insic',
+  async (apiKey) => {
+    expect(await root.entities.ensure('shop', { apiKey })).toMatchObject({ key: apiKey })
+    await root.withKey(apiKey).values.set('k', 'v')
+    expect(await (await node.connect(apiKey)).send('GET', 'k')).toBe('v')
+    const headers = { authorization: `Basic ${Buffer.from(`default:${apiKey}`).toString('base64')}` }
+    const signedIn = await node.http.call('private', '/db/api/v1/console/session', { method: 'POST', headers })
+    const [cookie = ''] = String(signedIn.headers['set-cookie']).split(';')
+    const read = await node.http.call('private', '/db/api/v1/get?key=k', {
+      headers: { authorization: 'session', cookie },
+    })
+    expect(read.json()).toEqual({ data: 'v' })
+    expect(await run(['--public', urlOf('public'), 'get', 'k'], { INSI_API_KEY: apiKey })).toMatchObject({
+      stdout: 'v\n',
+    })
+  },
+)
+
+test.each(['utf8', 'latin1'] as const)('a header can have the key in %s', async (encoding) => {
+  await root.entities.ensure('shop', { apiKey: 'grüne Äpfel' })
+  const token = Buffer.from('grüne Äpfel', encoding).toString('latin1')
+  expect((await node.http.call('public', '/db/api/v1/ping', { token })).status).toBe(200)
+})
+
+test('changing a chosen key revokes the old one, also on open connections, and it can be chosen again', async () => {
+  const { key: generated } = await root.entities.ensure('shop')
+  await root.entities.ensure('shop', { apiKey: 'one' })
+  const redis = await node.connect('one')
+  expect(await root.entities.ensure('shop')).toMatchObject({ key: generated, outcome: 'unchanged' })
+  await root.entities.ensure('shop', { apiKey: 'two' })
+  expect(await Promise.all(['one', 'two', generated].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'shop', 'shop'])
+  expect(await redis.send('GET', 'k')).toBeInstanceOf(Error)
+  await root.entities.ensure('shop', { apiKey: 'one' })
+  expect(await entityOf('one')).toBe('shop')
+  await root.entities.ensure('shop', { apiKey: null })
+  expect(await entityOf('one')).toBe('AUTHENTICATION_FAILED')
+})
+
+test('two entities cannot share a key, until one is deleted', async () => {
+  await root.entities.ensure('shop', { apiKey: 'one' })
+  const other = () => root.entities.ensure('blog', { apiKey: 'one' })
+  await expect(other()).rejects.toMatchObject(refusal('CHOSEN_KEY_IN_USE', 'shop'))
+  await root.entities.delete('one')
+  expect(await other()).toMatchObject({ outcome: 'created' })
+  expect(await entityOf('one')).toBe('blog')
+  expect(await root.entities.ensure('shop')).toMatchObject({ outcome: 'created' })
+})
+
+test.each([
+  ['', 'is empty'],
+  ['é'.repeat(257), 'longer than 512 bytes'],
+  ['insi_mine', 'begins with insi_'],
+  [SECRET, 'instance secret'],
+  [ROOT_KEY, 'root key'],
+  ['session', 'console'],
+  ['a\uFFFD', 'UTF-8'],
+])('%j cannot be chosen', async (apiKey, reason) => {
+  await expect(root.entities.ensure('shop', { apiKey })).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', reason))
+})
+
+test('a chosen key signs nothing, is in no link, and cannot be rotated or deleted by its entity', async () => {
+  const apiKey = 'with.two.dots'
+  await root.entities.ensure('shop', { apiKey })
+  const { blobs, keys } = root.withKey(apiKey)
+  const advice = refusal('INVALID_ARGUMENT', 'generated API key')
+  await expect(keys.createToken({ permissions: ['read'] })).rejects.toMatchObject(advice)
+  await expect(blobs.url('logo')).rejects.toMatchObject(advice)
+  expect((await node.http.call('public', `/db/api/v1/blob/get?key=logo&token=${apiKey}`)).status).toBe(401)
+  await expect(keys.rotate(apiKey)).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'declared'))
+  await expect(keys.delete(apiKey)).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'declared'))
+  expect((await keys.list()).map(({ name }) => name)).toEqual(['declared', 'chosen, guessable'])
+})
+
+test('a guessable key is neither accepted nor declared once other machines can connect', async () => {
+  await root.entities.ensure('shop', { apiKey: 'secret' })
+  await root.entities.ensure('blog', { apiKey: STRONG })
+  const bindings = '{ publicBinding: ":1", privateBinding: ":2", raftBinding: ":3" }'
+  const { config } = parseConfig(`instanceSecret: ${SECRET}\nnodes: { node0: ${bindings} }`, { path: 'cluster.yaml' })
+  const { authenticator, declarations } = createServices({ ...node.http.servicesDeps, config })
+  expect(await authenticator.authenticate(STRONG)).toMatchObject({ kind: 'entity' })
+  await expect(async () => authenticator.authenticate('secret')).rejects.toMatchObject({
+    code: 'AUTHENTICATION_FAILED',
+  })
+  const weak = declarations.ensure({ name: 'blog', id: null, limits: {}, apiKey: 'password' }, ROOT_REQUESTER)
+  await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
+})
+
+test('the first request with a key of the configuration waits for its entity', async () => {
+  await stop()
+  await start('defaultApiKey: mine')
+  expect(await (await node.connect('mine')).send('SET', 'k', 'v')).toBe('OK')
+  expect(await Promise.all(['mine', 'other'].map(entityOf))).toEqual(['default', 'AUTHENTICATION_FAILED'])
+})
+
+test('a refused declaration is a problem of the node, which stays ready', async () => {
+  await stop()
+  await start('entities: { shop: { apiKey: mine }, blog: }')
+  await root.entities.create('shop')
+  expect(await entityOf('mine')).toBe('AUTHENTICATION_FAILED')
+  const { health } = node.http.services
+  expect(health.problems()).toMatchObject([{ runbook: 'InsiDeclarationRefused', text: expect.stringMatching(/^1 /) }])
+  expect(health.readiness().ready).toBe(true)
+  expect(await root.entities.ensure('blog')).toMatchObject({ outcome: 'unchanged' })
+})
