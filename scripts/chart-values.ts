@@ -47,6 +47,8 @@ const PORT = { type: 'integer', minimum: 1, maximum: 65_535 }
 /** Options of cluster.yaml that the chart sets itself. */
 const SET_BY_CHART = [
   'defaultLeader',
+  'defaultApiKey',
+  'entities',
   'identityMarkerFile',
   'insiHome',
   'instanceSecret',

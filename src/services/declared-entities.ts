@@ -1,7 +1,7 @@
 // Applies the declarations of entities in the configuration, and undoes changes that contradict them. Nodes can have different files, so a
 // declaration counts only while a majority of the voters has it. During a rolling restart, it therefore changes once, whichever node leads.
 import { hash } from 'node:crypto'
-import { InsiError, messageOf } from '../base/errors.ts'
+import { InsiError } from '../base/errors.ts'
 import type { Config } from '../config/config.ts'
 import { insiError } from '../contract/errors.ts'
 import { SINCE } from '../state/command-codec.ts'
@@ -29,7 +29,7 @@ export class DeclaredEntities {
   readonly #namesByDigest = new Map<string, string>()
   readonly #work
   /** Why the last round could not apply a declaration, by name. */
-  readonly #failures = new Map<string, unknown>()
+  readonly #failures = new Map<string, Error>()
   #round: Promise<void> | undefined
 
   constructor(deps: DeclaredEntitiesDeps, entities: Config['entities']) {
@@ -95,7 +95,7 @@ export class DeclaredEntities {
         }
         this.#failures.delete(wanted.name)
       } catch (error) {
-        this.#fail(wanted.name, error)
+        this.#fail(wanted.name, error as Error)
       }
     }
   }
@@ -118,11 +118,11 @@ export class DeclaredEntities {
     throw insiError('AUTHENTICATION_FAILED', 'Most nodes do not have the same declaration. Give all of them one file')
   }
 
-  #fail(name: string, error: unknown): void {
+  #fail(name: string, error: Error): void {
     const earlier = this.#failures.get(name)
     this.#failures.set(name, error)
-    if (!isLasting(error) || (earlier !== undefined && messageOf(earlier) === messageOf(error))) return
-    this.#deps.log.warn({ entity: name, reason: messageOf(error) }, 'cannot apply the declaration of an entity')
+    if (!isLasting(error) || earlier?.message === error.message) return
+    this.#deps.log.warn({ entity: name, reason: error.message }, 'cannot apply the declaration of an entity')
   }
 }
 

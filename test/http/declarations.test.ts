@@ -18,7 +18,7 @@ async function start(config = ''): Promise<void> {
   root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
 }
 async function stop(): Promise<void> {
-  await root.close()
+  root.close()
   await node.stop()
 }
 beforeEach(() => start())

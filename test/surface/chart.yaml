@@ -35,7 +35,6 @@ secret:
     default: instanceSecret
 config:
   type:
-    defaultApiKey?: string
     rootPrefix?: string
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
@@ -90,8 +89,8 @@ config:
         - json
         - pretty
     metrics?:
-      entities?: boolean
       entitiesTop?: integer
+      entities?: boolean
     entityDefaults?:
       disk?: string or string or integer
       memory?: string or string or integer
@@ -127,23 +126,6 @@ config:
       peerQueueSizeMax?: string or integer
       retryMin?: string or integer
       retryMax?: string or integer
-    entities?:
-      any name:
-        apiKey?: string
-        api_key?: any JSON
-        apiKeyFile?: string
-        api_key_file?: any JSON
-        id?: string
-        limits?:
-          disk?: string or string or integer
-          memory?: string or string or integer
-          eventsPerDay?: integer or string
-          events_per_day?: any JSON
-          subscribers?: integer or string
-          dataRequestsPerSecond?: integer or string
-          data_requests_per_second?: any JSON
-          eventRequestsPerSecond?: integer or string
-          event_requests_per_second?: any JSON
   default: '{}'
 tls:
   enabled:
