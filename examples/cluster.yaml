@@ -1,4 +1,4 @@
-# Three nodes on three machines, or in the containers of compose.yaml. Use the same file everywhere, and keep it private.
+# Three nodes on three machines, or in the containers of compose.cluster.yaml. Use the same file everywhere, and keep it private.
 instanceSecret: '<output of: openssl rand -base64 32>'
 defaultLeader: node0
 insiHome: /var/lib/insi

@@ -1,58 +1,43 @@
-# Three Insi nodes, Prometheus with the alerts, and Grafana with the dashboards, all on this machine:
+# One Insi node and an application that counts its visits on http://localhost:8000. In this directory, run:
 #
-#   docker build -t insi .
-#   echo "INSI_INSTANCE_SECRET=$(openssl rand -base64 32)" > examples/.env
-#   docker compose --file examples/compose.yaml up --detach
-#   docker compose --file examples/compose.yaml exec node0 insic --config /etc/insi/cluster.yaml --root api add myapp
+#   docker compose up
 #
-# Applications use http://localhost:8080. The console is on http://localhost:8081, Prometheus on http://localhost:9090, and Grafana
-# on http://localhost:3000 (user and password: admin). Redis clients use port 6379. If another program uses that port, set REDIS_PORT to
-# another one in examples/.env. If this machine fails, all nodes fail, so see docs/MACHINES.md for production.
-
-x-node: &node
-  image: ${INSI_IMAGE:-insi}
-  restart: unless-stopped
-  environment:
-    INSI_INSTANCE_SECRET: ${INSI_INSTANCE_SECRET:?Create examples/.env as described at the top of examples/compose.yaml}
-  read_only: true
-  tmpfs: [/tmp]
-  cap_drop: [ALL]
-  security_opt: ['no-new-privileges:true']
-  mem_limit: 1g
-  stop_grace_period: 30s
+# The data and the API key are kept until you run `docker compose down --volumes`. To print the key, for example to sign in to the console
+# on http://localhost:8081, run `docker compose exec insi cat /secrets/api-key`.
+#
+# For three nodes with Prometheus and Grafana, use compose.cluster.yaml. If you have started those with an earlier version of this file,
+# add `--file compose.cluster.yaml` to your commands. It uses the same .env and the same volumes.
 
 services:
-  node0:
-    <<: *node
-    command: [--as, node0]
-    healthcheck: { test: [CMD, insid, healthcheck, --as, node0, --config, /etc/insi/cluster.yaml] }
+  insi:
+    build: ..
+    restart: unless-stopped
+    environment:
+      INSI_DEFAULT_API_KEY_FILE: /secrets/api-key
+    # HTTP, the console, and Redis clients. If another program uses port 6379, set REDIS_PORT.
     ports: ['127.0.0.1:8080:8080', '127.0.0.1:8081:8081', '127.0.0.1:${REDIS_PORT:-6379}:6379']
-    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node0:/data']
-  node1:
-    <<: *node
-    command: [--as, node1]
-    healthcheck: { test: [CMD, insid, healthcheck, --as, node1, --config, /etc/insi/cluster.yaml] }
-    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node1:/data']
-  node2:
-    <<: *node
-    command: [--as, node2]
-    healthcheck: { test: [CMD, insid, healthcheck, --as, node2, --config, /etc/insi/cluster.yaml] }
-    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node2:/data']
+    volumes: ['data:/data', 'secrets:/secrets:ro']
+    depends_on: { create-key: { condition: service_completed_successfully } }
 
-  prometheus:
-    image: prom/prometheus:v3.5.0
+  app:
+    image: node:26-bookworm-slim
+    command: [node, /app/server.mjs]
     restart: unless-stopped
-    ports: ['127.0.0.1:9090:9090']
-    volumes: ['./prometheus:/etc/prometheus:ro', 'prometheus:/prometheus']
+    init: true
+    user: node
+    environment:
+      INSI_URL: http://insi:8080
+      INSI_API_KEY_FILE: /secrets/api-key
+    ports: ['127.0.0.1:8000:8000']
+    volumes: ['./counter:/app:ro', 'secrets:/secrets:ro']
+    depends_on: { insi: { condition: service_healthy } }
 
-  grafana:
-    image: grafana/grafana:12.0.0
-    restart: unless-stopped
-    ports: ['127.0.0.1:3000:3000']
-    volumes:
-      - ./grafana/datasources.yaml:/etc/grafana/provisioning/datasources/insi.yaml:ro
-      - ./grafana/dashboards.yaml:/etc/grafana/provisioning/dashboards/insi.yaml:ro
-      - ../charts/insi/dashboards:/dashboards:ro
-      - grafana:/var/lib/grafana
+  # Creates a random API key on the first start. To use your own instead, remove this service and the variables that end in _FILE, and
+  # set INSI_DEFAULT_API_KEY for insi and INSI_API_KEY for app to the output of `openssl rand -hex 32`.
+  create-key:
+    image: node:26-bookworm-slim
+    command:
+      [sh, -c, 'test -s /secrets/api-key || node -p "crypto.randomBytes(32).toString(''hex'')" > /secrets/api-key']
+    volumes: ['secrets:/secrets']
 
-volumes: { node0: {}, node1: {}, node2: {}, prometheus: {}, grafana: {} }
+volumes: { data: {}, secrets: {} }

@@ -1,0 +1,58 @@
+# Three Insi nodes, Prometheus with the alerts, and Grafana with the dashboards, all on this machine:
+#
+#   docker build -t insi .
+#   echo "INSI_INSTANCE_SECRET=$(openssl rand -base64 32)" > examples/.env
+#   docker compose --file examples/compose.cluster.yaml up --detach
+#   docker compose --file examples/compose.cluster.yaml exec node0 insic --config /etc/insi/cluster.yaml --root api add myapp
+#
+# Applications use http://localhost:8080. The console is on http://localhost:8081, Prometheus on http://localhost:9090, and Grafana
+# on http://localhost:3000 (user and password: admin). Redis clients use port 6379. If another program uses that port, set REDIS_PORT to
+# another one in examples/.env. If this machine fails, all nodes fail, so see docs/MACHINES.md for production.
+
+x-node: &node
+  image: ${INSI_IMAGE:-insi}
+  restart: unless-stopped
+  environment:
+    INSI_INSTANCE_SECRET: ${INSI_INSTANCE_SECRET:?Create examples/.env as described at the top of examples/compose.cluster.yaml}
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ['no-new-privileges:true']
+  mem_limit: 1g
+  stop_grace_period: 30s
+
+services:
+  node0:
+    <<: *node
+    command: [--as, node0]
+    healthcheck: { test: [CMD, insid, healthcheck, --as, node0, --config, /etc/insi/cluster.yaml] }
+    ports: ['127.0.0.1:8080:8080', '127.0.0.1:8081:8081', '127.0.0.1:${REDIS_PORT:-6379}:6379']
+    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node0:/data']
+  node1:
+    <<: *node
+    command: [--as, node1]
+    healthcheck: { test: [CMD, insid, healthcheck, --as, node1, --config, /etc/insi/cluster.yaml] }
+    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node1:/data']
+  node2:
+    <<: *node
+    command: [--as, node2]
+    healthcheck: { test: [CMD, insid, healthcheck, --as, node2, --config, /etc/insi/cluster.yaml] }
+    volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node2:/data']
+
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    restart: unless-stopped
+    ports: ['127.0.0.1:9090:9090']
+    volumes: ['./prometheus:/etc/prometheus:ro', 'prometheus:/prometheus']
+
+  grafana:
+    image: grafana/grafana:12.0.0
+    restart: unless-stopped
+    ports: ['127.0.0.1:3000:3000']
+    volumes:
+      - ./grafana/datasources.yaml:/etc/grafana/provisioning/datasources/insi.yaml:ro
+      - ./grafana/dashboards.yaml:/etc/grafana/provisioning/dashboards/insi.yaml:ro
+      - ../charts/insi/dashboards:/dashboards:ro
+      - grafana:/var/lib/grafana
+
+volumes: { node0: {}, node1: {}, node2: {}, prometheus: {}, grafana: {} }

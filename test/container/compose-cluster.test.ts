@@ -1,0 +1,82 @@
+// Starts examples/compose.cluster.yaml with a Prometheus that is built here. Grafana is not started, because its image can only be pulled
+// from a registry.
+import { randomBytes } from 'node:crypto'
+import { eventually } from '../support/eventually.ts'
+import { PrometheusApi } from '../support/prometheus-api.ts'
+import { composeProject } from './compose-project.ts'
+import type { ComposeProject } from './compose-project.ts'
+import { IMAGE, docker, requireImage } from './insi-container.ts'
+import { PROMETHEUS_IMAGE, buildPrometheus } from './prometheus.ts'
+
+requireImage()
+
+const START_TIMEOUT_MS = 300_000
+const SETTLED_TIMEOUT_MS = 90_000
+const SECRET = randomBytes(32).toString('base64')
+const CONFIG = ['--config', '/etc/insi/cluster.yaml']
+
+const PROMETHEUS = {
+  image: PROMETHEUS_IMAGE,
+  command: ['prometheus', '--config.file=/etc/prometheus/prometheus.yml', '--storage.tsdb.path=/tmp/prometheus'],
+}
+
+let project: ComposeProject
+const compose = (...words: string[]): Promise<string> => project.compose(...words)
+
+beforeAll(async () => {
+  const failure = buildPrometheus()
+  if (failure !== null) throw new Error(`the image of Prometheus cannot be built: ${failure}`)
+  const variables = { INSI_IMAGE: IMAGE, INSI_INSTANCE_SECRET: SECRET }
+  project = await composeProject('compose.cluster.yaml', { prometheus: PROMETHEUS }, variables)
+  await compose('up', '--detach', 'node0', 'node1', 'node2', 'prometheus')
+}, START_TIMEOUT_MS)
+
+afterAll(() => project.remove(), START_TIMEOUT_MS)
+
+test(
+  'three nodes form a cluster and are healthy, and an application can use a new key',
+  async () => {
+    const insic = (...words: string[]): Promise<string> =>
+      compose('exec', '-T', 'node0', 'insic', ...CONFIG, '--root', ...words)
+    const status = await eventually(
+      'all nodes are voters',
+      async () => {
+        const text = await insic('cluster', 'status')
+        return text.includes('failures tolerated: 1') ? text : undefined
+      },
+      { timeoutMs: SETTLED_TIMEOUT_MS },
+    )
+    expect(status).toContain('State:   ok')
+    const key = /insi_\S+/.exec(await insic('api', 'add', 'myapp'))?.[0] ?? ''
+    const address = await compose('port', 'node0', '8080')
+    const answer = await fetch(`http://${address}/db/api/v1/set`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ key: 'user', value: 'Alice' }),
+    })
+    expect(answer.status).toBe(200)
+    for (const node of ['node0', 'node1', 'node2']) {
+      const id = await compose('ps', '--quiet', node)
+      await eventually(
+        `${node} is healthy`,
+        async () => (await docker('inspect', '--format', '{{.State.Health.Status}}', id)) === 'healthy' || undefined,
+        { timeoutMs: SETTLED_TIMEOUT_MS },
+      )
+    }
+  },
+  START_TIMEOUT_MS,
+)
+
+test(
+  'Prometheus scrapes all nodes and evaluates the alerts',
+  async () => {
+    const api = new PrometheusApi(`http://${await compose('port', 'prometheus', '9090')}`)
+    const areScraped = async (): Promise<true | undefined> =>
+      (await api.value('count(insi_build_info{namespace="insi",pod=~"node[0-2]"})')) === 3 || undefined
+    await eventually('each node was scraped', areScraped, { timeoutMs: SETTLED_TIMEOUT_MS })
+    const rules = await api.rules()
+    expect(rules.length).toBeGreaterThan(30)
+    expect(rules.filter(({ state }) => state === 'firing').map(({ name }) => name)).toEqual([])
+  },
+  START_TIMEOUT_MS,
+)
