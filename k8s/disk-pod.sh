@@ -10,8 +10,12 @@ names() { kube get "$1" --selector "$ours" "${@:2}" --output 'jsonpath={.items[*
 stop() { printf '%s\n' "$@" >&2; exit 1; }
 
 ours=app.kubernetes.io/instance=${release:?},app.kubernetes.io/component=server
+# With a parent chart, other dependencies can have the same labels. The name of ours is that of its chart, or an alias.
+named=$(kube get statefulset --selector "$ours,app.kubernetes.io/part-of=insi" --output 'jsonpath={.items[*].metadata.labels.app\.kubernetes\.io/name}')
+[[ -n $named && $named != *' '* ]] || stop "the namespace $namespace has no release $release"
+ours+=,app.kubernetes.io/name=$named
 set=$(names statefulset)
-[[ -n $set && $set != *' '* ]] || stop "the namespace $namespace has no release $release"
+[ -n "$set" ] || stop "the namespace $namespace has no release $release"
 
 # Sets pod_fields, container_fields, mounts and volumes to the JSON of these parts of the StatefulSet.
 read_template() {

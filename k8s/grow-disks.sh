@@ -8,22 +8,24 @@ usage="k8s/grow-disks.sh [options] SIZE: enlarge the disks of a release without 
   -n, --namespace NAME   (default insi)
   --release NAME         (default insi)
   --chart CHART          the installed chart (default charts/insi)
+  --dependency NAME      if that is a parent chart: the name or alias of Insi in it
   --timeout SECONDS      time limit for all claims together (default 600)
 Needs kubectl, helm, and a storage class with allowVolumeExpansion.
 Examples:
   k8s/grow-disks.sh 20Gi
   k8s/grow-disks.sh --namespace prod --release kv --chart oci://registry.example.org/charts/insi 1Ti"
-namespace=insi release=insi chart=charts/insi timeout=600 size=
+namespace=insi release=insi chart=charts/insi dependency='' timeout=600 size=
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
 
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) echo "$usage"; exit 0 ;;
-    -n | --namespace | --release | --chart | --timeout)
+    -n | --namespace | --release | --chart | --dependency | --timeout)
       [ $# -ge 2 ] || refuse "$1 takes a value"
       case $1 in
         --release) release=$2 ;;
         --chart) chart=$2 ;;
+        --dependency) dependency=$2 ;;
         --timeout) timeout=$2 ;;
         *) namespace=$2 ;;
       esac
@@ -36,7 +38,7 @@ done
 [[ $timeout =~ ^[0-9]+$ ]] || refuse "--timeout must be a number of seconds"
 
 kube() { kubectl --namespace "$namespace" "$@"; }
-ours=app.kubernetes.io/instance=$release,app.kubernetes.io/component=server
+ours=app.kubernetes.io/instance=$release,app.kubernetes.io/component=server,app.kubernetes.io/name=${dependency:-insi}
 claims=$(kube get pvc --selector "$ours" --output name)
 [ -n "$claims" ] || { echo "the release $release has no claims in the namespace $namespace" >&2; exit 1; }
 capacity() { kube get "$1" --output 'jsonpath={.status.capacity.storage}'; }
@@ -97,5 +99,5 @@ if ! kube delete statefulset --selector "$ours" --cascade=orphan || ! kube creat
 fi
 rm "$file"
 # Tells Helm about the new size.
-helm upgrade "$release" "$chart" --namespace "$namespace" --reset-then-reuse-values --set "persistence.size=$size" >/dev/null
+helm upgrade "$release" "$chart" --namespace "$namespace" --reset-then-reuse-values --set "${dependency:+$dependency.}persistence.size=$size" >/dev/null
 kube rollout status statefulset --selector "$ours" --timeout=120s

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { parseAllDocuments } from 'yaml'
-import { helm, kubectl, render, requireCluster, run } from './cluster-tools.ts'
+import { CHART, helm, kubectl, render, requireCluster, run } from './cluster-tools.ts'
 import { createParentChart } from './parent-chart.ts'
 
 requireCluster()
@@ -47,6 +47,14 @@ function valuesOf(field: string, manifests: readonly Manifest[]): unknown[] {
 const placesOf = (manifests: readonly Manifest[]): unknown[] =>
   ['image', 'storageClassName'].flatMap((field) => valuesOf(field, manifests))
 
+/** Creates the StatefulSet of a release with the values `before`, without pods. Returns a function that renders an upgrade of it. */
+async function installed(...before: string[]): Promise<(...values: string[]) => Promise<Manifest[]>> {
+  const set = (await objects([...before, 'insi.replicaCount=0'])).find(({ kind }) => kind === 'StatefulSet')
+  await kubectl('-n', namespace, 'delete', 'statefulsets', '--all')
+  await run('kubectl', ['create', '--filename', '-'], JSON.stringify(set))
+  return (...values) => objects([...values, 'insi.replicaCount=3'], '--is-upgrade', '--dry-run=server')
+}
+
 describe('a new release', () => {
   test('has no objects if its condition is false, and fails if there is no such condition', async () => {
     expect(await objects(['insi.enabled=false'])).toEqual([])
@@ -76,14 +84,6 @@ describe('a new release', () => {
 })
 
 describe('an upgrade', () => {
-  /** Creates the StatefulSet of a release with the values `before`, without pods. Returns a function that renders an upgrade of it. */
-  async function installed(...before: string[]): Promise<(...values: string[]) => Promise<Manifest[]>> {
-    const set = (await objects([...before, 'insi.replicaCount=0'])).find(({ kind }) => kind === 'StatefulSet')
-    await kubectl('-n', namespace, 'delete', 'statefulsets', '--all')
-    await run('kubectl', ['create', '--filename', '-'], JSON.stringify(set))
-    return (...values) => objects([...values, 'insi.replicaCount=3'], '--is-upgrade', '--dry-run=server')
-  }
-
   test('keeps the registry and the storage class of a release that did not use the global ones', async () => {
     const upgrade = await installed(...GLOBAL, 'insi.ignoreGlobal=true')
     expect(await upgrade(...GLOBAL)).toEqual(await upgrade())
@@ -105,4 +105,21 @@ describe('an upgrade', () => {
     await expect(upgrade(`insi.fullnameOverride=${after}`)).rejects.toThrow(advice)
     expect(await upgrade(`insi.fullnameOverride=${before}`)).not.toEqual([])
   })
+})
+
+test('the scripts in k8s do not take the disk of another dependency for that of a node', async () => {
+  await installed()
+  for (const name of ['insi', 'prometheus']) {
+    const labels = { name, instance: 'shop', component: 'server' }
+    const prefixed = Object.entries(labels).map(([label, value]) => [`app.kubernetes.io/${label}`, value])
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } }
+    const metadata = { name, namespace, labels: Object.fromEntries(prefixed) }
+    await run(
+      'kubectl',
+      ['create', '--filename', '-'],
+      JSON.stringify({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec }),
+    )
+  }
+  const script = `namespace=${namespace} release=shop; . "${CHART}/../../k8s/disk-pod.sh"; names pvc`
+  expect(await run('bash', ['-euc', script])).toBe('insi')
 })

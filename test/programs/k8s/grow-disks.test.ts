@@ -1,6 +1,6 @@
 // k8s/grow-disks.sh with a kubectl that fails or is slow.
 import { readFileSync, rmSync } from 'node:fs'
-import { withEveryFault } from './faulty-kubectl.ts'
+import { runScript, withEveryFault } from './faulty-kubectl.ts'
 import type { World } from './faulty-kubectl.ts'
 
 const CLAIMS = ['pvc/a', 'pvc/b']
@@ -38,4 +38,10 @@ test('the StatefulSet is deleted only after all claims have grown, and can alway
     },
   )
   expect(undisturbed.code).toBe(0)
+})
+
+test('with --dependency, it selects only the claims of that chart, and sets its value in the parent chart', async () => {
+  const { calls } = await runScript(new GrowingRelease(), 'grow-disks.sh --dependency cache 2Gi')
+  expect(calls[0]).toContain('app.kubernetes.io/name=cache')
+  expect(calls).toContainEqual(expect.stringContaining('--set cache.persistence.size=2Gi'))
 })
