@@ -4,7 +4,8 @@
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# The image is insi:0.1.0. If yours has another name, replace it first.
+# The image is insi:0.1.0. If yours has another name, replace it first. Applications find the address and an API key in the Secret
+# insi-default.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -179,6 +180,20 @@ metadata:
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
+# The address and the API key for an application. The reconciler writes its content.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: insi-default
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: insi
+type: Opaque
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -216,6 +231,25 @@ data:
         publicBinding: :8080
         raftBinding: :7000
         raftAdvertise: insi-2.insi-headless.insi.svc.cluster.local:7000
+  # Only the reconciler reads this.
+  tenants.json: |
+    {
+      "address": {
+        "host": "insi.insi.svc.cluster.local",
+        "port": 6379,
+        "redisScheme": "redis",
+        "url": "http://insi.insi.svc.cluster.local:8080"
+      },
+      "tenants": [
+        {
+          "name": "default",
+          "secret": {
+            "name": "insi-default",
+            "namespace": "insi"
+          }
+        }
+      ]
+    }
 ---
 # For `kubectl wait configmap/insi-status --for=jsonpath='{.data.Available}'=True`. The reconciler writes its content.
 apiVersion: v1
@@ -246,8 +280,8 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
 ---
-# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot read Secrets or delete anything, and can
-# create only Events and its Lease.
+# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot delete anything, and can create only
+# Events and its Lease. Separate Roles name the Secrets of tenants.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -302,6 +336,24 @@ rules:
     resources: [secrets]
     verbs: [create]
 ---
+# The reconciler cannot create Secrets, because it could then get a token for any service account in the namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: insi
+rules:
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [insi-default]
+    verbs: [get, patch]
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -340,6 +392,26 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: insi-secret
+    namespace: insi
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: insi
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: insi-tenants.insi
+subjects:
+  - kind: ServiceAccount
+    name: insi-reconciler
     namespace: insi
 ---
 # Tells a pod that is stopping whether the StatefulSet still needs it.

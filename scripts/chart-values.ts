@@ -44,6 +44,44 @@ const SCHEDULE = String.raw`^\s*((CRON_)?TZ=\S+\s+)?(@.+|\S+(\s+\S+){4})\s*$`
 
 const PORT = { type: 'integer', minimum: 1, maximum: 65_535 }
 
+const only = (properties: JsonSchema): JsonSchema => ({
+  type: 'object',
+  additionalProperties: false,
+  propertyNames: { enum: Object.keys(properties) },
+  properties,
+})
+const amount = (text: string): JsonSchema => ({
+  type: ['integer', 'string', 'null'],
+  minimum: 0,
+  pattern: `^(unlimited|${text})$`,
+})
+const SIZE = amount(String.raw`[0-9]+(\.[0-9]+)?([kMGTP]|[KMGTP]i)?`)
+const COUNT = amount('[0-9]+')
+const OBJECT_NAME = { type: 'string', pattern: '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$' }
+const SECRET_NAME = { namespace: OBJECT_NAME, name: OBJECT_NAME }
+
+/** In Helm, null removes a value. */
+const TENANT = {
+  ...only({
+    limits: only({
+      disk: SIZE,
+      memory: SIZE,
+      eventsPerDay: COUNT,
+      subscribers: COUNT,
+      dataRequestsPerSecond: COUNT,
+      eventRequestsPerSecond: COUNT,
+    }),
+    secret: { ...only(SECRET_NAME), type: ['object', 'null'] },
+    existingSecret: {
+      ...only({ ...SECRET_NAME, key: { type: 'string', pattern: '^[-._a-zA-Z0-9]+$' } }),
+      type: ['string', 'object', 'null'],
+      required: ['name'],
+    },
+    id: { type: ['string', 'null'] },
+  }),
+  type: ['object', 'null'],
+}
+
 /** Options of cluster.yaml that the chart sets itself. */
 const SET_BY_CHART = [
   'defaultLeader',
@@ -59,11 +97,11 @@ const SET_BY_CHART = [
 ]
 
 /** The schema of cluster.yaml without these options. Each option has one spelling. Errors name the mistake and list the options. */
-function configSchema(schema: JsonSchema): JsonSchema {
+function configSchema(schema: JsonSchema, leftOut: readonly string[] = SET_BY_CHART): JsonSchema {
   if (schema['properties'] === undefined) return schema
   const all = Object.entries(schema['properties'] as Record<string, JsonSchema>)
-  const kept = all.filter(([name, { doNotSuggest }]) => doNotSuggest !== true && !SET_BY_CHART.includes(name))
-  const properties = Object.fromEntries(kept.map(([name, option]) => [name, configSchema(option)]))
+  const kept = all.filter(([name, { doNotSuggest }]) => doNotSuggest !== true && !leftOut.includes(name))
+  const properties = Object.fromEntries(kept.map(([name, option]) => [name, configSchema(option, [])]))
   return { ...schema, properties, propertyNames: { enum: Object.keys(properties) } }
 }
 
@@ -93,8 +131,11 @@ export const PATCHED_OBJECTS = [
   'PrometheusRule',
   'Role-reconciler',
   'Role-secret',
+  'Role-tenants',
   'RoleBinding-reconciler',
   'RoleBinding-secret',
+  'RoleBinding-tenants',
+  'Secret-tenants',
   'Service',
   'Service-headless',
   'Service-internal',
@@ -146,6 +187,19 @@ export const CHART_VALUES: ValueTree = {
       ),
       key: string('instanceSecret', 'Key in that Secret.', { minLength: 1 }),
     },
+  ),
+  tenants: field(
+    {
+      type: 'object',
+      propertyNames: { pattern: '^[a-zA-Z0-9]+([-_][a-zA-Z0-9]+)*$', maxLength: 128 },
+      additionalProperties: TENANT,
+    },
+    {},
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. Removing a tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.',
+  ),
+  defaultTenant: boolean(
+    true,
+    'If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.',
   ),
   config: field(
     configSchema({ type: 'object', additionalProperties: false, properties: jsonSchema()['properties'] }),
@@ -245,23 +299,26 @@ export const CHART_VALUES: ValueTree = {
       'How many seconds a node gets to shut down. When you scale down, it waits to be removed from the cluster, at most until 15 s before this time is up.',
     ),
   }),
-  reconciler: group('Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down.', {
-    enabled: boolean(
-      true,
-      'Run the reconciler. The cluster works without it, but then nodes are not removed when you scale down.',
-    ),
-    replicas: integer(
-      1,
-      1,
-      'Number of pods. Only one is active, and another takes over immediately when it stops. They are spread over machines and zones if possible.',
-    ),
-    settleSeconds: integer(30, 1, 'How long a pod must be gone before its node is removed from the cluster.'),
-    logLevel: field({ type: 'string', enum: ['debug', 'info', 'warn', 'error'] }, 'info', 'Log level.'),
-    resources: object(
-      { requests: { cpu: '100m', memory: '96Mi' }, limits: { cpu: '1', memory: '256Mi' } },
-      'Resource requests and limits.',
-    ),
-  }),
+  reconciler: group(
+    'Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down. Also creates the tenants.',
+    {
+      enabled: boolean(
+        true,
+        'Run the reconciler. The cluster works without it, but then nodes are not removed when you scale down, and no tenants are created.',
+      ),
+      replicas: integer(
+        1,
+        1,
+        'Number of pods. Only one is active, and another takes over immediately when it stops. They are spread over machines and zones if possible.',
+      ),
+      settleSeconds: integer(30, 1, 'How long a pod must be gone before its node is removed from the cluster.'),
+      logLevel: field({ type: 'string', enum: ['debug', 'info', 'warn', 'error'] }, 'info', 'Log level.'),
+      resources: object(
+        { requests: { cpu: '100m', memory: '96Mi' }, limits: { cpu: '1', memory: '256Mi' } },
+        'Resource requests and limits.',
+      ),
+    },
+  ),
   backup: group('Backups with a CronJob, RELEASE-backup (see docs/BACKUP.md).', {
     enabled: boolean(false, 'Create the CronJob.'),
     schedule: string(

@@ -39,7 +39,8 @@ helm test insi --namespace insi   # writes, reads and sends events through each 
 
 To install it from a checkout, with your own image, run \`helm install insi charts/insi\` with the same flags.
 
-- [KUBERNETES.md](../../docs/KUBERNETES.md): API keys, TLS, scaling, upgrades, disks, backups, failures and recovery
+- [KUBERNETES.md](../../docs/KUBERNETES.md): tenants, TLS, scaling, upgrades, disks, backups, failures and recovery
+- [REPLACE-REDIS-CHART.md](../../docs/REPLACE-REDIS-CHART.md): the chart as a dependency of your own
 - [CONFIG.md](../../docs/CONFIG.md): the options for \`config\`
 - [ALERTS.md](../../docs/ALERTS.md), [METRICS.md](../../docs/METRICS.md) and [OBSERVABILITY.md](../../docs/OBSERVABILITY.md): the alerts, metrics and dashboards that \`monitoring\` installs
 
@@ -70,5 +71,8 @@ function typeOf({ type, enum: words, items, additionalProperties: entries, minim
 }
 
 function kindsOf({ type }: JsonSchema): string {
-  return (Array.isArray(type) ? (type as string[]) : [String(type)]).map((kind) => `${kind}s`).join(' or ')
+  return (Array.isArray(type) ? (type as string[]) : [String(type)])
+    .filter((kind) => kind !== 'null')
+    .map((kind) => `${kind}s`)
+    .join(' or ')
 }

@@ -32,6 +32,14 @@ secret:
   # Key in that Secret.
   key: instanceSecret
 
+# Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop,
+# name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. Removing a
+# tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.
+tenants: {}
+
+# If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.
+defaultTenant: true
+
 # Options for cluster.yaml (see docs/CONFIG.md), such as {logging: {level: debug}}. A change restarts the pods one at
 # a time. The chart itself sets the nodes, secrets, tls and the data directory.
 config: {}
@@ -155,9 +163,10 @@ pod:
   # until 15 s before this time is up.
   terminationGracePeriodSeconds: 90
 
-# Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down.
+# Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down. Also creates the tenants.
 reconciler:
-  # Run the reconciler. The cluster works without it, but then nodes are not removed when you scale down.
+  # Run the reconciler. The cluster works without it, but then nodes are not removed when you scale down, and no
+  # tenants are created.
   enabled: true
   # Number of pods. Only one is active, and another takes over immediately when it stops. They are spread over
   # machines and zones if possible.

@@ -11,7 +11,7 @@ const RECONCILER_LABELS = {
     result: ['done', 'nothing', 'failed'],
   },
   insi_reconciler_refusals_total: { guard: ['quorum', 'no_target', 'first_sight', 'files'] },
-  insi_reconciler_writes_total: { object: ['configmap', 'event'] },
+  insi_reconciler_writes_total: { object: ['configmap', 'event', 'secret'] },
 } as const
 
 export const RECONCILER_SERIES = seriesTable({

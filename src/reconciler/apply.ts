@@ -86,6 +86,11 @@ export class Applier {
     await kube.applyHeartbeat(names.status, { checkedAt: new Date(clock.nowMs()).toISOString() })
   }
 
+  /** Writes an Event, unless the same one was written recently. Never rejects. */
+  tell(note: EventNote): Promise<void> {
+    return this.#tell(this.#set, note)
+  }
+
   async #tellDenials(): Promise<void> {
     const denied = this.#deps.denials.requests
     if (denied.length === 0) return

@@ -30,6 +30,10 @@ export interface ReconcilerDeps {
   readonly denials: Denials
   /** Null if there is no backup job. */
   readonly backupCronJob: string | null
+  /** The certificates that applications need to trust the nodes, if there are any. */
+  readonly readCa: () => Promise<string | undefined>
+  /** Reads a key from the field of a Secret like the server reads one from a file. */
+  readonly secretOf: (text: string) => string
   readonly names: Names
   readonly addressing: Addressing
   readonly clock: Clock

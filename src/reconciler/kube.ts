@@ -49,6 +49,11 @@ export class KubeFailure extends Error {
 
 export type ConfigMapData = Readonly<Record<string, string>>
 
+export interface SecretName {
+  readonly namespace: string
+  readonly name: string
+}
+
 /** The fields of a Lease that the election needs. An update fails if the object no longer has this `version`. */
 export interface LeaseView {
   readonly version: string
@@ -143,6 +148,41 @@ export class Kube {
   /** Like applyConfigMap(), but leaves its keys alone. Like a renewal of the Lease, this does not count as a write. */
   applyHeartbeat(name: string, data: ConfigMapData): Promise<void> {
     return this.#applyData(name, data, `${FIELD_MANAGER}-heartbeat`)
+  }
+
+  /** Like applyConfigMap(), but leaves its keys alone. Removes the keys of earlier calls that are not in `data`. */
+  async applyTenantStatus(name: string, data: ConfigMapData): Promise<void> {
+    await this.#applyData(name, data, `${FIELD_MANAGER}-tenants`)
+    this.#hooks.onWrite('configmap')
+  }
+
+  /** The fields as text. Null if it does not exist. Secrets do not reach `onAnswer`, because a failure is reported for its tenant. */
+  async readSecret({ name, namespace }: SecretName): Promise<Readonly<Record<string, string>> | null> {
+    try {
+      const { data = {} } = await this.#core.readNamespacedSecret({ name, namespace })
+      return Object.fromEntries(
+        Object.entries(data).map(([key, text]) => [key, Buffer.from(text, 'base64').toString()]),
+      )
+    } catch (error) {
+      const failure = failureOf(`get secrets/${name}`, error)
+      if (failure.status === 404) return null
+      throw failure
+    }
+  }
+
+  /** Like applyConfigMap(). Removes the fields of earlier calls that are now undefined. */
+  async applySecret(
+    { name, namespace }: SecretName,
+    fields: Readonly<Record<string, string | undefined>>,
+  ): Promise<void> {
+    const encoded = Object.entries(fields).map(([key, text]) => [key, text && Buffer.from(text).toString('base64')])
+    const body = { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace }, data: Object.fromEntries(encoded) }
+    try {
+      await this.#core.patchNamespacedSecret({ name, namespace, body, fieldManager: FIELD_MANAGER, force: true })
+    } catch (error) {
+      throw failureOf(`patch secrets/${name}`, error)
+    }
+    this.#hooks.onWrite('secret')
   }
 
   async #applyData(name: string, data: ConfigMapData, fieldManager: string): Promise<void> {

@@ -1,9 +1,11 @@
-// Reads the leader's view of the cluster and makes membership changes, using the same private routes as insic.
+// Reads the leader's view of the cluster, makes membership changes and declares tenants, using the same private routes as insic.
 import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { Cluster } from '../client/cluster.ts'
 import type { ClusterStep } from '../client/cluster.ts'
 import type { ClusterStatus, StepOutcome } from '../contract/cluster-view.ts'
+import { Entities } from '../client/entities.ts'
+import type { EnsuredEntity, EntityDeclaration } from '../client/entities.ts'
 import { HttpClient } from '../client/http.ts'
 import { NodeTransport } from '../client/node-transport.ts'
 import type { EndpointOptions } from '../client/options.ts'
@@ -50,7 +52,7 @@ export class RaftAccess {
   /** Null if none of the running nodes has a leader. Never rejects. */
   async view(pods: readonly PodView[]): Promise<RaftView | null> {
     try {
-      const status = await this.#ask(pods, (cluster) => cluster.status({ timeoutMs: STATUS_TIMEOUT_MS }))
+      const status = await this.#ask(pods, (http) => new Cluster(http).status({ timeoutMs: STATUS_TIMEOUT_MS }))
       const view = status === null ? null : raftViewOf(status)
       const unknown = status === null ? 'no pod is running' : 'none of the nodes has a leader'
       this.obstacle = view === null ? unknown : null
@@ -65,7 +67,8 @@ export class RaftAccess {
   async perform(action: Action, pods: readonly PodView[]): Promise<StepOutcome | null> {
     const step = this.#stepOf(action)
     const options = { timeoutMs: STEP_TIMEOUT_MS }
-    return this.#ask(pods, async (cluster) => {
+    return this.#ask(pods, async (http) => {
+      const cluster = new Cluster(http)
       try {
         return await cluster.step(step, options)
       } catch (error) {
@@ -77,6 +80,17 @@ export class RaftAccess {
     })
   }
 
+  /** Uses a separate connection, so that it can run during the other calls. Rejects if the entity was not declared. */
+  async ensure(name: string, declaration: EntityDeclaration, pods: readonly PodView[]): Promise<EnsuredEntity> {
+    const own = new RaftAccess(this.#options)
+    const options = { timeoutMs: STEP_TIMEOUT_MS }
+    const entity = await own
+      .#ask(pods, (http) => new Entities(http).ensure(name, declaration, options))
+      .finally(() => own.close())
+    if (entity === null) throw new Error('no pod is running')
+    return entity
+  }
+
   close(): void {
     this.#http?.close()
     this.#http = null
@@ -84,13 +98,13 @@ export class RaftAccess {
   }
 
   /** Resolves with null if no pod is running. If a node rejects the key, tries the other ones. */
-  async #ask<T>(pods: readonly PodView[], request: (cluster: Cluster) => Promise<T>): Promise<T | null> {
+  async #ask<T>(pods: readonly PodView[], request: (http: HttpClient) => Promise<T>): Promise<T | null> {
     const { apiKeys } = this.#options.credentials()
     for (let triesLeft = apiKeys.length; ;) {
       const http = this.#connect(pods)
       if (http === null) return null
       try {
-        return await request(new Cluster(http))
+        return await request(http)
       } catch (error) {
         const isRejected = error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED'
         triesLeft -= 1

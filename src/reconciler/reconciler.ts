@@ -12,6 +12,7 @@ import type { Observation } from './observe.ts'
 import type { MembershipPlan, PlanOptions } from './plan.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { freezeOf, isWanted, ordinalOf } from './snapshot.ts'
+import { Tenants } from './tenants.ts'
 
 /** Changes within this time are handled together. */
 const COALESCE_MS = 100
@@ -40,6 +41,7 @@ export class Reconciler {
   readonly #options: PlanOptions
   readonly #applier: Applier
   readonly #election: Election
+  readonly #tenants: Tenants
   #evidence = Evidence.none
   #lastSuccessMs = Number.NEGATIVE_INFINITY
   #lastState = ''
@@ -53,6 +55,7 @@ export class Reconciler {
     this.#deps = deps
     this.#options = options
     this.#applier = new Applier(deps)
+    this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
     deps.denials.setListener(() => this.poke())
     this.#failing = new RepeatedFailure(deps, 'a pass failed')
     this.#leaderless = new RepeatedFailure(deps, 'there is no leader')
@@ -67,7 +70,7 @@ export class Reconciler {
     await Promise.all([
       this.#election.run(finished.signal, () => this.poke()),
       this.#watch(signal),
-      this.#loop(signal).finally(() => finished.abort()),
+      Promise.all([this.#loop(signal), this.#tenants.run(signal)]).finally(() => finished.abort()),
       this.#followBackups(signal),
     ])
     this.#deps.raft.close()
@@ -127,6 +130,7 @@ export class Reconciler {
       this.#deps.metrics.set('insi_reconciler_is_lease_holder', this.#election.isHolder ? 1 : 0)
       await this.#sleep(pauseMs, signal)
     }
+    this.#tenants.follow(null)
     if (this.#election.isHolder) await this.#reportUnchecked('the reconciler has stopped')
   }
 
@@ -138,6 +142,7 @@ export class Reconciler {
   /** Another process has the lease, or access to the lease is denied. Resolves with the time until the next attempt. */
   async #standBy(): Promise<number> {
     const { denials, names } = this.#deps
+    this.#tenants.follow(null)
     // All reconcilers have the same Role, so none of them has the lease.
     const isDenied = denials.requests.some((request) => request.endsWith(` leases/${names.lease}`))
     if (isDenied) await this.#reportUnchecked('the reconciler is not allowed to use its lease')
@@ -150,9 +155,11 @@ export class Reconciler {
     const startedAtMs = clock.monotonicMs()
     try {
       const { observed, plan: intended } = await this.look().catch(async (error: unknown) => {
+        this.#tenants.follow(null)
         await this.#reportUnchecked('the reconciler cannot read from Kubernetes. Its log says why')
         throw error
       })
+      this.#tenants.follow(['frozen', 'blind', 'foreign'].includes(intended.state) ? null : observed)
       const planned = await this.#applier.apply(observed, intended)
       await this.#applier.reportChecked(observed)
       this.#failures = 0

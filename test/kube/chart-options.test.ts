@@ -44,7 +44,8 @@ describe('the secret, which a Job creates', () => {
   test('is not in any manifest, and two renders are identical', async () => {
     const first = await render(values)
     expect(await render(values)).toBe(first)
-    expect((await objects(values)).map(({ kind }) => kind)).not.toContain('Secret')
+    const secrets = (await objects(values)).filter(({ kind }) => kind === 'Secret')
+    expect(secrets.map(({ data, metadata }) => [metadata.name, data])).toEqual([['insi-default', undefined]])
   })
 
   test('needs only the permission to create Secrets, which the server pods do not have', async () => {

@@ -48,6 +48,7 @@ const nameOf = ({ kind, metadata }: Manifest): string =>
   metadata.name
     .replace(/^insi/, '')
     .replace(/^-tls$/, '')
+    .replace(/^-(default|tenants\.insi)$/, '-tenants')
     .replace(/(-secret)-[0-9a-f]{8}$/, '$1')
 const mark = { metadata: { annotations: { patched: 'yes' } } }
 const marks = Object.fromEntries(PATCHED_OBJECTS.map((name) => [name, mark]))

@@ -40,7 +40,9 @@ describe('the rendered chart', () => {
   test('is reproducible with an existing secret, and contains no secrets', async () => {
     const first = await render([EXISTING])
     expect(await render([EXISTING])).toBe(first)
-    expect(await kinds([])).not.toContain('Secret')
+    const secrets = objects(first).filter(({ kind }) => kind === 'Secret')
+    expect(secrets.map(Object.keys)).toEqual([['apiVersion', 'kind', 'metadata', 'type']])
+    expect(await kinds(['defaultTenant=false'])).not.toContain('Secret')
     expect(first).not.toMatch(/instanceSecret: (?!.*instanceSecret)/)
   })
 

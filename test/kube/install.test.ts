@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { openSocket } from '../support/event-client.ts'
 import { eventually } from '../support/eventually.ts'
-import { PortForward, helm, requireCluster } from './cluster-tools.ts'
+import { PortForward, helm, requireCluster, run } from './cluster-tools.ts'
 import { Release, pods, report } from './release.ts'
 
 requireCluster()
@@ -49,12 +49,23 @@ async function readsThroughEach(names: readonly string[]): Promise<void> {
 }
 
 test('helm install creates three ready nodes in a namespace that enforces the restricted pod security', async () => {
-  expect(notes).toContain(`kubectl -n ${release.namespace} exec insi-0 -- insic`)
   expect(await release.field('statefulset/insi', '.status.readyReplicas')).toBe('3')
 })
 
 test(
-  'the quick start in the notes works: curl sets a value through a port-forward to the service',
+  'the commands in the notes write and read a value without kubectl exec',
+  () =>
+    throughService(async (url) => {
+      expect(notes).not.toContain(' exec ')
+      const commands = notes.match(/^ +(kubectl .*tenant-default|export|curl|-H) ?.*$/gm) ?? []
+      const said = await run('bash', ['-euc', commands.join('\n').replaceAll('http://localhost:8080', url)])
+      expect(said).toContain('{"data":"Alice"}')
+    }),
+  TEST_TIMEOUT_MS,
+)
+
+test(
+  'curl sets a value through a port-forward to the service',
   () =>
     throughService((url) => {
       post(`${url}/db/api/v1/set`, { key: 'user', value: 'Alice' })

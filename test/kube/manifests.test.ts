@@ -31,6 +31,7 @@ test(
       kubectl('-n', 'insi', 'exec', pod, '--', 'insic', '--config', '/etc/insi/cluster.yaml', '--root', ...words)
     await insic('insi-0', 'set', 'user', 'Alice')
     const before = await secret()
+    await kubectl('-n', 'insi', 'wait', 'secret/insi-default', '--for=jsonpath={.data.password}', '--timeout=120s')
     await apply()
     await kubectl('-n', 'insi', 'delete', 'pod', 'insi-1')
     await kubectl('-n', 'insi', 'rollout', 'status', 'statefulset/insi', '--timeout=120s')

@@ -21,15 +21,15 @@ test(
   async () => {
     const [install = '', prepare = '', use = ''] = documented('Install')
     await bash(install.replaceAll(/^docker .*$/gm, ''))
-    const [createKey = '', forward = ''] = prepare.split('\n')
-    const key = /insi_\S+/.exec(await bash(createKey))?.[0] ?? ''
+    const [wait = '', forward = ''] = prepare.split('\n')
+    await bash(wait)
     // A person needs longer to type the next command than the port-forward needs to start.
     const forwarded = `until curl --silent --output /dev/null localhost:${PORT}; do sleep 0.2; done`
     const said = await bash(
       [
         `${forward.replace('8080:8080', `${PORT}:8080`)} >/dev/null & trap "kill $!" EXIT`,
         forwarded,
-        use.replace('insi_...', key).replaceAll('localhost:8080', `localhost:${PORT}`),
+        use.replaceAll('localhost:8080', `localhost:${PORT}`),
       ].join('\n'),
     )
     expect(said).toContain('{"data":"Alice"}')

@@ -33,6 +33,28 @@ secret:
   key:
     type: string
     default: instanceSecret
+tenants:
+  type:
+    any name:
+      limits?:
+        disk?: integer or string or null
+        memory?: integer or string or null
+        eventsPerDay?: integer or string or null
+        subscribers?: integer or string or null
+        dataRequestsPerSecond?: integer or string or null
+        eventRequestsPerSecond?: integer or string or null
+      secret?:
+        namespace?: string
+        name?: string
+      existingSecret?:
+        namespace?: string
+        name: string
+        key?: string
+      id?: string or null
+  default: '{}'
+defaultTenant:
+  type: boolean
+  default: 'true'
 config:
   type:
     rootPrefix?: string
@@ -89,8 +111,8 @@ config:
         - json
         - pretty
     metrics?:
-      entitiesTop?: integer
       entities?: boolean
+      entitiesTop?: integer
     entityDefaults?:
       disk?: string or string or integer
       memory?: string or string or integer
@@ -429,8 +451,11 @@ objectPatches:
     PrometheusRule?: object
     Role-reconciler?: object
     Role-secret?: object
+    Role-tenants?: object
     RoleBinding-reconciler?: object
     RoleBinding-secret?: object
+    RoleBinding-tenants?: object
+    Secret-tenants?: object
     Service?: object
     Service-headless?: object
     Service-internal?: object

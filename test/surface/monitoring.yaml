@@ -419,6 +419,7 @@ metrics:
       object:
         - configmap
         - event
+        - secret
   insi_reconciler_api_requests_total:
     type: counter
     unit: count

@@ -55,6 +55,10 @@
 {{- default (printf "%s-tls" (include "insi.fullname" .)) .Values.tls.existingSecret -}}
 {{- end -}}
 
+{{- define "insi.usesTls" -}}
+{{- or .Values.tls.enabled (get .Values.config "serverMustUseTLS") -}}
+{{- end -}}
+
 {{- define "insi.image" -}}
 {{- $name := .Values.image.repository -}}
 {{- with .Values.image.registry | default (include "insi.globalRegistry" .) }}{{ $name = printf "%s/%s" . $name }}{{ end -}}

@@ -29,6 +29,8 @@
 {{- $suffix := trimPrefix (include "insi.fullname" $root) $object.metadata.name -}}
 {{- if eq $object.kind "Job" -}}
 {{- $suffix = "-secret" -}}
+{{- else if eq (get $object.metadata.labels "app.kubernetes.io/component") "tenant" -}}
+{{- $suffix = "-tenants" -}}
 {{- end -}}
 {{- $object.kind }}{{ $suffix -}}
 {{- end -}}
@@ -44,6 +46,7 @@
   "StatefulSet" (list "spec.replicas" "spec.serviceName" "spec.podManagementPolicy" "spec.ordinals" "spec.volumeClaimTemplates")
   "Service" (list "spec.clusterIP")
   "NetworkPolicy" (list "spec.podSelector")
+  "Secret" (list "data" "stringData" "immutable" "type")
   "ConfigMap" (list "data" "binaryData" "immutable")
 -}}
 {{- range $path := concat $guarded (default list (get $ofKind $before.kind)) -}}

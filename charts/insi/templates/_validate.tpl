@@ -7,6 +7,7 @@
 {{- include "insi.validateNames" . -}}
 {{- include "insi.validateTls" . -}}
 {{- include "insi.validateMemory" . -}}
+{{- include "insi.validateTenants" . -}}
 {{- $count := include "insi.replicas" . | int -}}
 {{- if and (not .Values.persistence.enabled) (gt $count 1) -}}
 {{- fail "persistence.enabled=false with more than one node is unsafe: a pod that restarts without its data could vote twice. Use replicaCount=1, or enable persistence." -}}

@@ -29,6 +29,11 @@ data:
         raftAdvertise: {{ $node }}.{{ $domain }}:7000
       {{- end }}
   {{- end }}
+  {{- if include "insi.tenants" . | fromJsonArray }}
+  # Only the reconciler reads this.
+  tenants.json: |
+    {{- include "insi.tenantList" . | nindent 4 }}
+  {{- end }}
 {{- end -}}
 
 {{- include "insi.patched" (list . "insi.objects.configmap") -}}

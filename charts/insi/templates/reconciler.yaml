@@ -11,8 +11,8 @@ metadata:
     {{- include "insi.labels" (list . "reconciler") | nindent 4 }}
 automountServiceAccountToken: false
 ---
-# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot read Secrets or delete anything, and can
-# create only Events and its Lease.
+# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot delete anything, and can create only
+# Events and its Lease. Separate Roles name the Secrets of tenants.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -192,12 +192,17 @@ spec:
         {{- include "insi.secretVolume" . | nindent 8 }}
         {{- if .Values.tls.enabled }}
         - name: tls
-          secret:
-            secretName: {{ include "insi.tlsSecret" . | toYaml }}
+          projected:
             defaultMode: 0440
-            items:
-              - key: tls.crt
-                path: tls.crt
+            sources:
+              - secret:
+                  name: {{ include "insi.tlsSecret" . | toYaml }}
+                  items: [{ key: tls.crt, path: tls.crt }]
+              # For the Secrets of tenants. Not every certificate comes with it.
+              - secret:
+                  name: {{ include "insi.tlsSecret" . | toYaml }}
+                  items: [{ key: ca.crt, path: ca.crt }]
+                  optional: true
         {{- end }}
 {{- if gt (int .Values.reconciler.replicas) 1 }}
 ---

@@ -1,6 +1,7 @@
 // The keys and certificates that the reconciler uses to connect to nodes. Reloads the mounted files, because secrets and certificates
 // can be replaced while it is running.
 import { readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { rootCertificates } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { processEnvironment } from '../../config/environment.ts'
@@ -64,6 +65,13 @@ export class Credentials {
       if (!this.confidential.includes(secret)) this.confidential.push(secret, rootKeyOf(secret))
     }
   }
+}
+
+/** Returns what applications must trust: ca.crt from the directory of `caFile` if it exists, or else `caFile` itself. */
+export async function readCa(caFile: string | undefined): Promise<string | undefined> {
+  if (caFile === undefined) return undefined
+  const issuer = await readFile(join(dirname(caFile), 'ca.crt'), 'utf8').catch(() => '')
+  return issuer === '' ? readFile(caFile, 'utf8') : issuer
 }
 
 export const CHECK_INTERVAL_MS = 10_000

@@ -6,6 +6,7 @@ import { systemRandom } from '../../base/random.ts'
 import type { EndpointOptions } from '../../client/options.ts'
 import { parseAddress } from '../../base/address.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
+import { secretOf } from '../../config/secret-text.ts'
 import { createLog } from '../../logging/pino-log.ts'
 import { ReconcilerMetrics } from '../../metrics/reconciler-metrics.ts'
 import { Denials } from '../../reconciler/denials.ts'
@@ -19,7 +20,7 @@ import { hostOf } from '../../reconciler/render.ts'
 import type { Addressing } from '../../reconciler/render.ts'
 import { insiVersion } from '../insid/version.ts'
 import { stopRequested } from '../program.ts'
-import { Credentials } from './credentials.ts'
+import { Credentials, readCa } from './credentials.ts'
 import { describePass } from './describe-pass.ts'
 import type { Flags } from './flags.ts'
 
@@ -62,6 +63,8 @@ export async function run(flags: Flags): Promise<number> {
       raft,
       denials,
       backupCronJob: flags.backupCronJob ?? null,
+      readCa: () => readCa(flags.caFile),
+      secretOf,
       names: namesOf(flags.statefulset),
       addressing,
       clock: systemClock,

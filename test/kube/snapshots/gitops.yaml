@@ -204,6 +204,23 @@ metadata:
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
+# Source: insi/templates/tenants.yaml
+# The address and the API key for an application. The reconciler writes its content.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: insi-default
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+type: Opaque
+---
 # Source: insi/templates/configmap.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -244,6 +261,25 @@ data:
         publicBinding: :8080
         raftBinding: :7000
         raftAdvertise: insi-2.insi-headless.insi.svc.cluster.local:7000
+  # Only the reconciler reads this.
+  tenants.json: |
+    {
+      "address": {
+        "host": "insi.insi.svc.cluster.local",
+        "port": 6379,
+        "redisScheme": "rediss",
+        "url": "https://insi.insi.svc.cluster.local:8080"
+      },
+      "tenants": [
+        {
+          "name": "default",
+          "secret": {
+            "name": "insi-default",
+            "namespace": "insi"
+          }
+        }
+      ]
+    }
 ---
 # Source: insi/templates/reconciler.yaml
 # For `kubectl wait configmap/insi-status --for=jsonpath='{.data.Available}'=True`. The reconciler writes its content.
@@ -281,8 +317,8 @@ metadata:
     helm.sh/resource-policy: keep
 ---
 # Source: insi/templates/reconciler.yaml
-# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot read Secrets or delete anything, and can
-# create only Events and its Lease.
+# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot delete anything, and can create only
+# Events and its Lease. Separate Roles name the Secrets of tenants.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -346,6 +382,27 @@ rules:
     resources: [secrets]
     verbs: [create]
 ---
+# Source: insi/templates/tenants.yaml
+# The reconciler cannot create Secrets, because it could then get a token for any service account in the namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+rules:
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [insi-default]
+    verbs: [get, patch]
+---
 # Source: insi/templates/reconciler.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -390,6 +447,29 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: insi-secret
+    namespace: insi
+---
+# Source: insi/templates/tenants.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: insi-tenants.insi
+subjects:
+  - kind: ServiceAccount
+    name: insi-reconciler
     namespace: insi
 ---
 # Source: insi/templates/reconciler.yaml
@@ -631,12 +711,17 @@ spec:
               - key: instanceSecret
                 path: instanceSecret
         - name: tls
-          secret:
-            secretName: insi-tls
+          projected:
             defaultMode: 0440
-            items:
-              - key: tls.crt
-                path: tls.crt
+            sources:
+              - secret:
+                  name: insi-tls
+                  items: [{ key: tls.crt, path: tls.crt }]
+              # For the Secrets of tenants. Not every certificate comes with it.
+              - secret:
+                  name: insi-tls
+                  items: [{ key: ca.crt, path: ca.crt }]
+                  optional: true
 ---
 # Source: insi/templates/statefulset.yaml
 apiVersion: apps/v1

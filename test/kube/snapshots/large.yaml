@@ -208,6 +208,24 @@ metadata:
     team: blue
 automountServiceAccountToken: false
 ---
+# Source: insi/templates/tenants.yaml
+# The address and the API key for an application. The reconciler writes its content.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: insi-default
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+type: Opaque
+---
 # Source: insi/templates/configmap.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -263,6 +281,25 @@ data:
         publicBinding: :8080
         raftBinding: :7000
         raftAdvertise: insi-4.insi-headless.insi.svc.cluster.local:7000
+  # Only the reconciler reads this.
+  tenants.json: |
+    {
+      "address": {
+        "host": "insi-internal.insi.svc.cluster.local",
+        "port": 6379,
+        "redisScheme": "redis",
+        "url": "http://insi.insi.svc.cluster.local:8080"
+      },
+      "tenants": [
+        {
+          "name": "default",
+          "secret": {
+            "name": "insi-default",
+            "namespace": "insi"
+          }
+        }
+      ]
+    }
 ---
 # Source: insi/templates/extra-objects.yaml
 apiVersion: v1
@@ -308,8 +345,8 @@ metadata:
     helm.sh/resource-policy: keep
 ---
 # Source: insi/templates/reconciler.yaml
-# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot read Secrets or delete anything, and can
-# create only Events and its Lease.
+# Permissions are limited to object names where Kubernetes supports it. The reconciler cannot delete anything, and can create only
+# Events and its Lease. Separate Roles name the Secrets of tenants.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -354,6 +391,28 @@ rules:
     resources: [events]
     verbs: [create]
 ---
+# Source: insi/templates/tenants.yaml
+# The reconciler cannot create Secrets, because it could then get a token for any service account in the namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+rules:
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [insi-default]
+    verbs: [get, patch]
+---
 # Source: insi/templates/reconciler.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -373,6 +432,30 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: insi-reconciler
+subjects:
+  - kind: ServiceAccount
+    name: insi-reconciler
+    namespace: insi
+---
+# Source: insi/templates/tenants.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: insi-tenants.insi
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: tenant
+    helm.sh/chart: insi-0.1.0
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: insi-tenants.insi
 subjects:
   - kind: ServiceAccount
     name: insi-reconciler

@@ -10,12 +10,14 @@ import { silentLog } from '../../../src/base/log.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { secretOf } from '../../../src/config/secret-text.ts'
 import { planStep } from '../../../src/replication/membership/cluster-plan.ts'
 import { quorumOf } from '../../../src/replication/membership/cluster-view.ts'
 import { ReconcilerMetrics } from '../../../src/metrics/reconciler-metrics.ts'
 import { Denials } from '../../../src/reconciler/denials.ts'
 import { Kube } from '../../../src/reconciler/kube.ts'
 import { namesOf } from '../../../src/reconciler/deps.ts'
+import type { ReconcilerDeps } from '../../../src/reconciler/deps.ts'
 import type { Action } from '../../../src/reconciler/plan.ts'
 import { RaftAccess } from '../../../src/reconciler/raft-access.ts'
 import { Reconciler } from '../../../src/reconciler/reconciler.ts'
@@ -38,6 +40,7 @@ export interface Instance {
   readonly metrics: ReconcilerMetrics
   readonly denials: Denials
   readonly kube: Kube
+  readonly deps: ReconcilerDeps
   close(): void
 }
 
@@ -51,6 +54,9 @@ export class ReconciledRelease {
   readonly copying = new Set<string>()
   /** The nodes whose container keeps crashing. Their pods are running all the same. */
   readonly crashing = new Set<string>()
+  /** Answers a request that declares an entity. */
+  ensure: (fields: Fields) => Promise<{ status: number; body: unknown }> = () =>
+    Promise.resolve({ status: 404, body: {} })
   /** All actions in order: writes to Kubernetes and membership changes. */
   readonly effects: string[] = []
   /** The number of actions left until the reconciler is cut off. It does not learn the result of the last one. */
@@ -105,9 +111,11 @@ export class ReconciledRelease {
       random: systemRandom,
       self: systemRandom.uuid(),
       backupCronJob: null,
+      readCa: () => Promise.resolve(undefined),
+      secretOf,
     }
     const deps = { kube, raft, denials, names, clock, log, metrics, ...rest }
-    return { reconciler: new Reconciler(deps, OPTIONS), metrics, denials, kube, close: () => raft.close() }
+    return { reconciler: new Reconciler(deps, OPTIONS), metrics, denials, kube, deps, close: () => raft.close() }
   }
 
   /** Cuts off the next reconciler after this number of actions. */
@@ -186,6 +194,11 @@ export class ReconciledRelease {
       response.writeHead(401, { 'content-type': 'application/json' }).end(JSON.stringify(refusal))
       return
     }
+    if (request.url?.endsWith('/admin/api/ensure') === true) {
+      const { status, body } = await this.ensure(fields)
+      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+      return
+    }
     const isCrashing = path === 'add' && this.crashing.has(String(fields['node_id']))
     const refusal = isCrashing ? refusalOf('MEMBER_NOT_READY', 'no node responds') : this.#refusalOf(path, fields)
     const { status, body } = refusal ?? this.#answer(nodeId, path, fields)
@@ -239,7 +252,7 @@ export class ReconciledRelease {
   }
 }
 
-function refusalOf(code: string | null, message: string) {
+export function refusalOf(code: string | null, message: string) {
   return { status: 409, body: { error_type: code, message, hint: '', request_id: '1' } }
 }
 

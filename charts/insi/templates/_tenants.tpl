@@ -1,0 +1,65 @@
+{{- /* The tenants as a JSON list, in the format that the reconciler reads (src/reconciler/tenant-list.ts). */ -}}
+{{- define "insi.tenants" -}}
+{{- $limitNames := dict "disk" "diskBytes" "memory" "memoryBytes" -}}
+{{- $tenants := list -}}
+{{- range $name, $values := .Values.tenants -}}
+{{- if kindIs "map" $values -}}
+{{- $limits := dict -}}
+{{- range $limit, $amount := $values.limits -}}
+{{- if not (kindIs "invalid" $amount) -}}
+{{- $_ := set $limits (get $limitNames $limit | default $limit) (ternary nil (include "insi.bytes" $amount | int64) (eq (toString $amount) "unlimited")) -}}
+{{- end -}}
+{{- end -}}
+{{- $tenant := dict "name" $name "limits" $limits "keyFrom" nil -}}
+{{- with $values.id }}{{ $_ := set $tenant "id" . }}{{ end -}}
+{{- with $values.existingSecret -}}
+{{- $_ := set $tenant "keyFrom" (merge dict (ternary . (dict "name" .) (kindIs "map" .)) (dict "namespace" $.Release.Namespace "key" "password")) -}}
+{{- end -}}
+{{- if or (kindIs "map" $values.secret) (not $values.existingSecret) -}}
+{{- $usual := printf "%s-%s" (include "insi.fullname" $) ($name | lower | replace "_" "-") -}}
+{{- $_ := set $tenant "secret" (merge dict ($values.secret | default dict) (dict "namespace" $.Release.Namespace "name" $usual)) -}}
+{{- end -}}
+{{- $tenants = append $tenants $tenant -}}
+{{- end -}}
+{{- end -}}
+{{- if and (not $tenants) .Values.defaultTenant .Values.reconciler.enabled -}}
+{{- $tenants = list (dict "name" "default" "secret" (dict "namespace" .Release.Namespace "name" (printf "%s-default" (include "insi.fullname" .)))) -}}
+{{- end -}}
+{{- toJson $tenants -}}
+{{- end -}}
+
+{{- /* The tenants, and the addresses for their Secrets. */ -}}
+{{- define "insi.tenantList" -}}
+{{- $s := ternary "s" "" (eq (include "insi.usesTls" .) "true") -}}
+{{- $host := include "insi.host" . -}}
+{{- $url := printf "http%s://%s.%s.svc.%s:%d" $s (include "insi.fullname" .) .Release.Namespace .Values.service.clusterDomain (int .Values.service.port) -}}
+{{- $address := dict "host" $host "port" .Values.service.port "url" $url -}}
+{{- if .Values.redis.enabled }}{{ $address = dict "host" $host "port" 6379 "url" $url "redisScheme" (printf "redis%s" $s) }}{{ end -}}
+{{- dict "address" $address "tenants" (include "insi.tenants" . | fromJsonArray) | toPrettyJson -}}
+{{- end -}}
+
+{{- define "insi.validateTenants" -}}
+{{- $tenants := include "insi.tenants" . | fromJsonArray -}}
+{{- if and $tenants (not .Values.reconciler.enabled) -}}
+{{- fail "tenants are created by the reconciler: set reconciler.enabled=true, or remove them from the values." -}}
+{{- end -}}
+{{- $uses := dict (printf "%s/%s" .Release.Namespace (include "insi.secret" .)) "the instance secret" -}}
+{{- if .Values.tls.enabled }}{{ $_ := set $uses (printf "%s/%s" .Release.Namespace (include "insi.tlsSecret" .)) "the certificate" }}{{ end -}}
+{{- /* Several tenants can have their keys in one Secret. */ -}}
+{{- $keys := dict -}}
+{{- range $tenant := $tenants -}}
+{{- with .keyFrom -}}
+{{- $secret := printf "%s/%s" .namespace .name -}}
+{{- with get $uses $secret }}{{ fail (printf "tenants.%s cannot use the Secret %s, which contains %s: set another existingSecret." $tenant.name $secret .) }}{{ end -}}
+{{- $_ := set $keys $secret (printf "the key of the tenant %s" $tenant.name) -}}
+{{- end -}}
+{{- end -}}
+{{- $uses = merge $uses $keys -}}
+{{- range $tenant := $tenants -}}
+{{- with .secret -}}
+{{- $secret := printf "%s/%s" .namespace .name -}}
+{{- with get $uses $secret }}{{ fail (printf "the Secret %s contains %s: set tenants.%s.secret.name to another name." $secret . $tenant.name) }}{{ end -}}
+{{- $_ := set $uses $secret (printf "the key of the tenant %s" $tenant.name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

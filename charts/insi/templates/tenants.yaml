@@ -1,0 +1,59 @@
+{{- define "insi.objects.tenants" -}}
+{{- $rules := dict }}
+{{- range include "insi.tenants" . | fromJsonArray }}
+{{- with .keyFrom }}
+{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get")) }}
+{{- end }}
+{{- with .secret }}
+{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get" "patch")) }}
+---
+# The address and the API key for an application. The reconciler writes its content.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .name | toYaml }}
+  namespace: {{ .namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
+type: Opaque
+{{- end }}
+{{- end }}
+{{- /* Releases with the same name in different namespaces can have tenants in the same one. */}}
+{{- $name := printf "%s-tenants.%s" (include "insi.fullname" .) .Release.Namespace }}
+{{- range $namespace, $secrets := $rules }}
+---
+# The reconciler cannot create Secrets, because it could then get a token for any service account in the namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ $namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
+rules:
+  {{- range uniq $secrets }}
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [{{ first . | toYaml }}]
+    verbs: [{{ rest . | join ", " }}]
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  namespace: {{ $namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "insi.reconciler" $ }}
+    namespace: {{ $.Release.Namespace | toYaml }}
+{{- end }}
+{{- end -}}
+
+{{- include "insi.patched" (list . "insi.objects.tenants") -}}

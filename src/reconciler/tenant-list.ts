@@ -1,0 +1,44 @@
+// The tenants that the chart lists, and the content of their Secrets. Has no side effects.
+import type { EntityDeclaration } from '../client/entities.ts'
+import type { SecretName } from './kube.ts'
+
+/** The key of the list in the ConfigMap that has cluster.yaml. Nodes do not read it. */
+export const TENANT_LIST_KEY = 'tenants.json'
+
+export interface Tenant extends Pick<EntityDeclaration, 'id' | 'limits'> {
+  readonly name: string
+  /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
+  readonly keyFrom?: (SecretName & { readonly key: string }) | null
+  /** The Secret to fill for the application. */
+  readonly secret?: SecretName
+}
+
+export interface TenantAddress {
+  readonly host: string
+  readonly port: number
+  readonly url: string
+  /** Absent if Redis clients cannot connect. */
+  readonly redisScheme?: string
+}
+
+export interface TenantList {
+  readonly address: TenantAddress
+  readonly tenants: readonly Tenant[]
+}
+
+/** Every field that a tenant's Secret can have. Those that it must not have now are undefined. */
+export function secretFields(address: TenantAddress, apiKey: string, ca: string | undefined) {
+  const { host, port, redisScheme, url } = address
+  const uri = (database: number): string | undefined =>
+    redisScheme && `${redisScheme}://:${encodeURIComponent(apiKey)}@${host}:${port}/${database}`
+  return {
+    host,
+    port: String(port),
+    password: apiKey,
+    'redis-password': apiKey,
+    uri: uri(0),
+    'cache-uri': uri(1),
+    url,
+    'ca.crt': ca,
+  }
+}

@@ -1,0 +1,85 @@
+// Tests how the chart renders tenants: the list for the reconciler, their Secrets, and the permissions for those.
+import { parseAllDocuments } from 'yaml'
+import type { TenantList } from '../../src/reconciler/tenant-list.ts'
+import { render, requireHelm } from './cluster-tools.ts'
+
+requireHelm()
+
+interface Manifest {
+  readonly kind: string
+  readonly metadata: { readonly name: string; readonly namespace: string }
+  readonly data?: Readonly<Record<string, string>>
+  readonly rules?: unknown
+}
+
+const SHOP = ['tenants.shop.secret.namespace=shop', 'tenants.shop.secret.name=shop-insi']
+const BLOG = 'tenants.blog.existingSecret=given'
+
+async function objects(kind: string, ...values: string[]): Promise<Manifest[]> {
+  return parseAllDocuments(await render(values))
+    .map((document) => document.toJS() as Manifest | null)
+    .filter((manifest): manifest is Manifest => manifest?.kind === kind)
+}
+
+async function listOf(...values: string[]): Promise<TenantList | null> {
+  const [nodes] = await objects('ConfigMap', ...values)
+  return JSON.parse(nodes?.data?.['tenants.json'] ?? 'null') as TenantList | null
+}
+
+test('a release without tenants gets one, unless that or the reconciler is turned off', async () => {
+  const tenants = [{ name: 'default', secret: { namespace: 'insi', name: 'insi-default' } }]
+  expect(await listOf()).toMatchObject({ tenants })
+  expect(await listOf('tenants.shop=null')).toMatchObject({ tenants })
+  for (const value of ['defaultTenant=false', 'reconciler.enabled=false']) {
+    expect([await listOf(value), await objects('Secret', value)]).toEqual([null, []])
+  }
+})
+
+test('limits are converted to bytes and numbers', async () => {
+  const limits = ['disk=1.5Gi', 'memory=500M', 'subscribers=unlimited', 'eventsPerDay=2000000']
+  expect((await listOf(...limits.map((limit) => `tenants.shop.limits.${limit}`)))?.tenants).toEqual([
+    {
+      name: 'shop',
+      keyFrom: null,
+      limits: { diskBytes: 1.5 * 2 ** 30, memoryBytes: 500e6, subscribers: null, eventsPerDay: 2e6 },
+      secret: { namespace: 'insi', name: 'insi-shop' },
+    },
+  ])
+})
+
+test('Secrets are empty, and the reconciler can only read and fill those that are named', async () => {
+  const secrets = await objects('Secret', ...SHOP, BLOG)
+  expect(secrets.map(({ data, metadata }) => [metadata.namespace, metadata.name, data])).toEqual([
+    ['shop', 'shop-insi', undefined],
+  ])
+  const roles = (await objects('Role', ...SHOP, BLOG)).filter(({ metadata }) => metadata.name === 'insi-tenants.insi')
+  const rule = { apiGroups: [''], resources: ['secrets'] }
+  expect(Object.fromEntries(roles.map(({ metadata, rules }) => [metadata.namespace, rules]))).toEqual({
+    insi: [{ ...rule, resourceNames: ['given'], verbs: ['get'] }],
+    shop: [{ ...rule, resourceNames: ['shop-insi'], verbs: ['get', 'patch'] }],
+  })
+})
+
+test('a change of tenants restarts no pod', async () => {
+  for (const kind of ['StatefulSet', 'Deployment']) expect(await objects(kind, ...SHOP)).toEqual(await objects(kind))
+})
+
+test.each([
+  ['service.type=LoadBalancer', { host: 'insi-internal.insi.svc.cluster.local', port: 6379 }],
+  ['config.serverMustUseTLS=true', { redisScheme: 'rediss', url: 'https://insi.insi.svc.cluster.local:8080' }],
+  ['redis.enabled=false', { host: 'insi.insi.svc.cluster.local', port: 8080 }],
+])('with %s, applications get the address %j', async (value, address) => {
+  expect(await listOf(value)).toMatchObject({ address })
+})
+
+test.each([
+  [[BLOG, 'reconciler.enabled=false'], 'tenants are created by the reconciler'],
+  [['tenants.shop.secret.name=insi'], 'the Secret insi/insi contains the instance secret'],
+  [['tenants.shop.existingSecret=insi'], 'cannot use the Secret insi/insi'],
+  [['tenants.shop.secret.name=given', BLOG], 'contains the key of the tenant blog'],
+  [['tenants.a.secret.name=one', 'tenants.b.secret.name=one'], 'set tenants.b.secret.name to another name'],
+  [['tenants.shop.limits.memory=64m'], 'does not match pattern'],
+  [['tenants.shop.limits.ram=64Mi'], "'disk', 'memory'"],
+])('%j fails with an explanation', async (values, sentence) => {
+  await expect(render(values)).rejects.toThrow(sentence)
+})
