@@ -1,4 +1,4 @@
-// The layers. Direction: bin -> node.ts -> http -> services -> {state, replication} -> {raft, storage} -> base.
+// The layers. Direction: bin -> node -> {http, redis} -> services -> cache -> {state, replication} -> {raft, storage} -> base.
 // test/tidy/tidy.test.ts runs these rules, so a wrong import fails `npm test` with the rule's comment.
 const only = (name, from, allowed, comment) => ({
   name,
@@ -53,7 +53,7 @@ module.exports = {
     only(
       'replication-layer',
       'replication',
-      ['base/', 'contract/', 'raft/', 'storage/'],
+      ['base/', 'contract/', 'peers/', 'raft/', 'storage/'],
       'replication/ can use the state only through the interfaces in replication/ports.ts.',
     ),
     {
@@ -87,8 +87,17 @@ module.exports = {
     only(
       'services-layer',
       'services',
-      ['base/', 'contract/', 'config/', 'state/', 'archive/compression.ts', 'archive/incoming-backup.ts'],
-      'services/ can use replication only through the interface in services/replicator.ts.',
+      [
+        'base/',
+        'contract/',
+        'config/',
+        'cache/',
+        'peers/',
+        'state/',
+        'archive/compression.ts',
+        'archive/incoming-backup.ts',
+      ],
+      'services/ can use replication only through the interface in peers/replicator.ts.',
     ),
     only(
       'metrics-layer',
@@ -100,9 +109,49 @@ module.exports = {
     only(
       'http-layer',
       'http',
-      ['base/', 'contract/', 'config/', 'services/', 'metrics/', 'state/state-reader.ts', 'state/commands.ts'],
+      [
+        'base/',
+        'contract/',
+        'config/',
+        'services/',
+        'metrics/',
+        'peers/',
+        'tls/',
+        'state/state-reader.ts',
+        'state/commands/commands.ts',
+      ],
       'http/ only parses requests and sends responses. Put the logic in services/.',
     ),
+    only(
+      'redis-layer',
+      'redis',
+      [
+        'base/',
+        'contract/',
+        'config/',
+        'services/',
+        'metrics/',
+        'peers/',
+        'tls/',
+        'state/state-reader.ts',
+        'state/commands/',
+        'state/apply/updated.ts',
+      ],
+      'redis/ only speaks the protocol. Put what HTTP needs as well in services/.',
+    ),
+    only(
+      'cache-layer',
+      'cache',
+      ['base/', 'contract/', 'peers/', 'raft/types.ts', 'state/', 'storage/'],
+      'cache/ is used by services/, and uses replication only through the interface in peers/replicator.ts.',
+    ),
+    only(
+      'peers-layer',
+      'peers',
+      ['base/', 'contract/'],
+      'peers/ only defines what replication offers, and what it carries.',
+    ),
+    only('tls-layer', 'tls', ['base/', 'config/'], 'tls/ only provides certificates. The listeners use them.'),
     only('client-layer', 'client', ['base/', 'contract/'], 'client/ ships to users, so it cannot import server code.'),
     only(
       'testing-layer',

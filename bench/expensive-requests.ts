@@ -5,7 +5,7 @@ import {
   TXN_OPERATIONS_MAX,
   VALUE_BYTES_MAX_DEFAULT,
 } from '../src/contract/limits.ts'
-import { JSON_VALUES_MAX } from '../src/http/fields.ts'
+import { JSON_VALUES_MAX } from '../src/http/request-fields.ts'
 
 export interface ExpensiveRequest {
   readonly path: string

@@ -3,7 +3,7 @@
 import { get } from 'node:http'
 import { AdminClient } from '../src/client/admin-client.ts'
 import type { InsiClient } from '../src/client/client.ts'
-import { NodeTransport } from '../src/client/node-transport.ts'
+import { NodeTransport } from '../src/client/transport/node-transport.ts'
 import { systemClock } from '../src/base/clock.ts'
 import { WritingAgent } from './memory.ts'
 import { startInsi, type Target } from './targets.ts'

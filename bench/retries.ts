@@ -2,7 +2,7 @@
 // does the same work for both.
 import { randomBytes } from 'node:crypto'
 import autocannon from 'autocannon'
-import { newIdempotencyKey } from '../src/client/idempotency-key.ts'
+import { newIdempotencyKey } from '../src/client/transport/idempotency-key.ts'
 import { startInsi } from './targets.ts'
 
 const CONNECTIONS = 64

@@ -5,7 +5,7 @@ import type { BuildResult, Plugin } from 'esbuild'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { CURES } from '../src/services/health.ts'
+import { CURES } from '../src/services/observe/health.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const CONSOLE = path.join(ROOT, 'src/console')
@@ -15,12 +15,12 @@ const TARGETS = ['src/http', 'dist/http']
   .filter((folder) => existsSync(folder))
 
 function writePage({ outputFiles = [] }: BuildResult): void {
-  const textOf = (extension: string): string =>
+  const builtFile = (extension: string): string =>
     outputFiles.find((file) => file.path.endsWith(extension))?.text.trim() ?? ''
   // A function, because the code contains patterns that replace() would expand.
   const page = readFileSync(path.join(CONSOLE, 'index.html'), 'utf8')
-    .replace('<style></style>', () => `<style>${textOf('.css')}</style>`)
-    .replace('<script></script>', () => `<script>${textOf('.js').replaceAll('</script', '<\\/script')}</script>`)
+    .replace('<style></style>', () => `<style>${builtFile('.css')}</style>`)
+    .replace('<script></script>', () => `<script>${builtFile('.js').replaceAll('</script', '<\\/script')}</script>`)
   for (const folder of TARGETS) writeFileSync(path.join(folder, 'console.html'), page)
   const [size, compressed] = [page, gzipSync(page)].map(({ length }) => `${Math.round(length / 1000)} KB`)
   console.log(`console.html: ${size}, compressed ${compressed}`)

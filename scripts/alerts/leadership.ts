@@ -1,5 +1,5 @@
 // Alerts about the leader and elections.
-import { CURES } from '../../src/services/health.ts'
+import { CURES } from '../../src/services/observe/health.ts'
 import { WANTED, lasting, onNodes, onPod, ours, wantedNodes } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 

@@ -1,5 +1,5 @@
 // Alerts about nodes that are not running, not scraped or isolated.
-import { CURES } from '../../src/services/health.ts'
+import { CURES } from '../../src/services/observe/health.ts'
 import { REPLICAS, lasting, onNodes, onPod, ours, wantedNodes } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 

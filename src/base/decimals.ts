@@ -15,7 +15,7 @@ export function addDecimals(one: string, other: string): string | undefined {
   const scale = Math.max(first.scale, second.scale)
   const sum = scaled(first, scale) + scaled(second, scale)
   const digits = scale > FRACTION_DIGITS ? rounded(sum, scale - FRACTION_DIGITS) : sum
-  const text = textOf(digits, Math.min(scale, FRACTION_DIGITS))
+  const text = formatDecimal(digits, Math.min(scale, FRACTION_DIGITS))
   // Otherwise, nothing could be added to the sum.
   return DECIMAL.test(text) ? text : undefined
 }
@@ -48,7 +48,7 @@ function rounded(digits: bigint, count: number): bigint {
   return (digits + half) / unit
 }
 
-function textOf(digits: bigint, scale: number): string {
+function formatDecimal(digits: bigint, scale: number): string {
   const sign = digits < 0n ? '-' : ''
   const text = (digits < 0n ? -digits : digits).toString().padStart(scale + 1, '0')
   const whole = text.slice(0, text.length - scale)

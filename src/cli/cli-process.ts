@@ -1,7 +1,7 @@
 // The interface between insic and its process.
 import type { Clock } from '../base/clock.ts'
 import type { Environment } from '../config/overrides.ts'
-import type { Sink } from './console.ts'
+import type { Sink } from './output.ts'
 
 /** The user's terminal. */
 export interface Terminal {

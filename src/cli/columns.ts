@@ -1,8 +1,8 @@
 // Prints tables, either for people or with fields separated by tabs for tools such as `cut`.
 import { visibleText } from '../base/visible-text.ts'
 import type { EncodedValue } from '../client/bytes.ts'
-import { cut } from './console.ts'
-import type { Line } from './console.ts'
+import { cut } from './output.ts'
+import type { Line } from './output.ts'
 
 const ESCAPES: Readonly<Record<string, string>> = { '\t': '\\t', '\n': '\\n', '\r': '\\r', '\\': '\\\\' }
 

@@ -4,9 +4,9 @@ import { nearestName } from '../config/spelling.ts'
 import { CONSISTENCY_MODES } from '../contract/route.ts'
 import { UsageFailure, nameOf } from './command.ts'
 import type { Argument, CliCommand } from './command.ts'
-import type { Format } from './console.ts'
 import { combined, defaultsOf, parseFlags, parseInterleaved, flag } from './flags.ts'
 import type { FlagSpec, FlagValues, ParsedFlags } from './flags.ts'
+import type { Format } from './output.ts'
 
 const FORMATS: readonly string[] = ['table', 'json'] satisfies Format[]
 

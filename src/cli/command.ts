@@ -1,9 +1,9 @@
 // What a command is made of: its definition in the table, the context in which it runs, and its failures.
-import type { HttpClient } from '../client/http.ts'
+import type { HttpClient } from '../client/transport/http.ts'
 import type { CliProcess } from './cli-process.ts'
-import { OK_LINE } from './console.ts'
-import type { Console, ConsoleFields, Format, Line } from './console.ts'
 import type { FlagSpec, FlagValues } from './flags.ts'
+import { OK_LINE } from './output.ts'
+import type { Output, OutputFields, Format, Line } from './output.ts'
 
 export interface Argument {
   /** `<name>`, `[name]` if it is optional, or `[name...]` if it takes all remaining words. */
@@ -92,14 +92,14 @@ export interface CommandContext extends Pick<CliProcess, 'input' | 'environment'
   /** The command's own flags. */
   readonly flags: FlagValues
   readonly format: Format
-  readonly console: Console
+  readonly output: Output
   readonly isRoot: boolean
   /** Help about a command or a group, or about everything if `words` is empty. Undefined if there is no such command. */
   help(words: readonly string[]): Promise<string | undefined>
   /** Prints the result: `lines` for people, or `json` on one line for scripts. */
   result(lines: readonly Line[], json: unknown): void
   /** Logs something that scripts with -o json do not need. */
-  inform(message: string, fields?: ConsoleFields): void
+  inform(message: string, fields?: OutputFields): void
   /** The client. Only for commands whose access is not `nothing` or `configuration`. */
   http(): HttpClient
   /** Creates a client for an API key that was passed as an argument. */

@@ -1,11 +1,11 @@
 // The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
 import type { CliCommand } from './command.ts'
 import { ADMIN_COMMANDS, ALIAS_COMMANDS, KEY_COMMANDS, OWN_KEY_COMMANDS } from './table/admin.ts'
-import { CACHE_COMMANDS, VALUE_COMMANDS, LOCK_COMMANDS, TRANSACTION_COMMANDS } from './table/data.ts'
 import { BLOB_COMMANDS } from './table/blobs.ts'
-import { EVENT_COMMANDS } from './table/events.ts'
-import { CONTEXT_COMMANDS, INSIC_COMMANDS } from './table/session.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
+import { EVENT_COMMANDS } from './table/events.ts'
+import { CACHE_COMMANDS, VALUE_COMMANDS, LOCK_COMMANDS, TRANSACTION_COMMANDS } from './table/key-values.ts'
+import { CONTEXT_COMMANDS, INSIC_COMMANDS } from './table/session.ts'
 
 export interface CommandGroup {
   readonly title: string

@@ -4,11 +4,11 @@ import path from 'node:path'
 import { messageOf } from '../base/errors.ts'
 import type { Environment } from '../config/overrides.ts'
 import { apiKeyIn, secretOf } from '../config/secret-text.ts'
-import type { GlobalOptions } from './command-line.ts'
-import { CommandFailure, argument, succeed } from './command.ts'
 import { textFlag } from './arguments.ts'
+import { CommandFailure, argument, succeed } from './command.ts'
 import type { CommandContext } from './command.ts'
-import { orRemark } from './console.ts'
+import type { GlobalOptions } from './command-line.ts'
+import { orRemark } from './output.ts'
 
 const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
@@ -128,8 +128,8 @@ export async function addContext(context: CommandContext): Promise<void> {
 }
 
 /** The key is never an argument, because other users could see it in the list of processes. */
-async function askForKey({ console, input }: CommandContext): Promise<string> {
-  const ask = (): void => (input.isTerminal ? console.complain('API key (not shown):') : undefined)
+async function askForKey({ output, input }: CommandContext): Promise<string> {
+  const ask = (): void => (input.isTerminal ? output.complain('API key (not shown):') : undefined)
   const text = input.isTerminal ? ((await input.readHiddenLine(ask)) ?? '') : await textWithKey(input.chunks())
   if (text.trim() === '') throw new CommandFailure(['Error: no API key. Type it, or write it to stdin.'])
   const key = apiKeyIn(text) ?? secretOf(text)
@@ -157,7 +157,7 @@ export async function useContext(context: CommandContext): Promise<void> {
   await writeContexts(context.environment, { ...all, current: name })
   succeed(context)
   const variable = overridingVariable(context.environment)
-  if (variable !== undefined) context.console.log('WARN', `The context is not used while ${variable} is set`)
+  if (variable !== undefined) context.output.log('WARN', `The context is not used while ${variable} is set`)
 }
 
 export async function removeContext(context: CommandContext): Promise<void> {

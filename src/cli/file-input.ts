@@ -9,8 +9,8 @@ import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { messageOf } from '../base/errors.ts'
 import { peek } from '../base/peek.ts'
 import type { Value } from '../client/bytes.ts'
-import { argument, invalidArgument } from './command.ts'
 import { textFlag } from './arguments.ts'
+import { argument, invalidArgument } from './command.ts'
 import type { CommandContext } from './command.ts'
 
 /** Means stdin, or stdout if the command writes a file. */
@@ -31,7 +31,7 @@ export async function* readChunks(
   decoded = (chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> => chunks,
 ): AsyncGenerator<Buffer, void> {
   if (path === STDIO && context.input.isTerminal) {
-    context.console.complain(`Reading ${what} from the terminal. Press Ctrl-D to finish.`)
+    context.output.complain(`Reading ${what} from the terminal. Press Ctrl-D to finish.`)
   }
   try {
     yield* decoded(path === STDIO ? context.input.chunks(interruption?.()) : await openFile(path, interruption))

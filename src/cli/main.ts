@@ -1,23 +1,23 @@
 // Runs an insic command. Loads only the code that the command needs, so that it takes barely longer than its request.
-import { systemClock } from '../base/clock.ts'
 import { must } from '../base/assert.ts'
+import { systemClock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import { ClientError } from '../client/errors.ts'
-import type { HttpClient } from '../client/http.ts'
+import type { HttpClient } from '../client/transport/http.ts'
 import { expandHome } from '../config/file-path.ts'
-import { HELP_WORDS, parseCommandWords, requireCount, GLOBAL_FLAGS, parseGlobalFlags } from './command-line.ts'
-import type { CommandWords, GlobalOptions } from './command-line.ts'
+import type { CliProcess } from './cli-process.ts'
 import { CommandFailure, StartFailure, UsageFailure, invalidArgument, nameOf, requireRoot, EXIT } from './command.ts'
 import type { CliCommand, CommandContext } from './command.ts'
-import type { Format } from './console.ts'
+import { HELP_WORDS, parseCommandWords, requireCount, GLOBAL_FLAGS, parseGlobalFlags } from './command-line.ts'
+import type { CommandWords, GlobalOptions } from './command-line.ts'
 import { COMMANDS, findCommand } from './commands.ts'
 import { OFFERS_COMMAND, offersFor } from './completion.ts'
-import type { CliProcess } from './cli-process.ts'
 import { Connector } from './connector.ts'
 import { applyContext } from './contexts.ts'
-import { Console } from './console.ts'
 import { errorJson, errorText } from './error-text.ts'
 import { FlagFailure } from './flags.ts'
+import { Output } from './output.ts'
+import type { Format } from './output.ts'
 
 const WRONG_SECRET_HINT = 'the instance secret belongs to another cluster'
 const CONTEXT_KEY_HINT = 'the API key of the context is not valid for its cluster'
@@ -26,7 +26,7 @@ const UNKNOWN_KEY_HINT = 'INSI_API_KEY is not a valid key of this cluster'
 /** Runs one command and returns the exit code. `words` does not include the name of the program. Rejects only if insic has a bug. */
 export async function runCli(words: readonly string[], process: CliProcess): Promise<number> {
   const { stdout, stderr, isColored, clock = systemClock } = process
-  const console = new Console({ stdout, stderr, isColored, clock })
+  const output = new Output({ stdout, stderr, isColored, clock })
   if (words[0] === OFFERS_COMMAND) {
     stdout.write(offersFor({ flags: GLOBAL_FLAGS, commands: COMMANDS }, words.slice(1)))
     return EXIT.success
@@ -37,15 +37,15 @@ export async function runCli(words: readonly string[], process: CliProcess): Pro
     globals = parseGlobalFlags(words)
   } catch (error) {
     if (!(error instanceof FlagFailure)) throw error
-    if (console.isTerminal) console.explain(error.message, 'For all flags, run insic --help')
+    if (output.isTerminal) output.explain(error.message, 'For all flags, run insic --help')
     else {
-      console.complain(error.message)
-      console.complain((await import('./usage.ts')).flagList('insic', GLOBAL_FLAGS))
+      output.complain(error.message)
+      output.complain((await import('./usage.ts')).flagList('insic', GLOBAL_FLAGS))
     }
     return EXIT.invalidFlag
   }
   if (globals.isHelp) {
-    console.print((await import('./usage.ts')).shortHelp())
+    output.print((await import('./usage.ts')).shortHelp())
     return EXIT.success
   }
   if (globals.rest.length === 0 && process.terminal !== undefined) {
@@ -54,20 +54,20 @@ export async function runCli(words: readonly string[], process: CliProcess): Pro
     return EXIT.success
   }
   if (globals.rest.length === 0) {
-    console.complain((await import('./usage.ts')).usageText())
+    output.complain((await import('./usage.ts')).usageText())
     return EXIT.failure
   }
   const found = findCommand(globals.rest)
   if (found.type === 'group' && HELP_WORDS.includes(globals.rest[found.path.length] ?? '')) {
-    console.print((await import('./usage.ts')).usageText(found.path))
+    output.print((await import('./usage.ts')).usageText(found.path))
     return EXIT.success
   }
   if (found.type !== 'command') {
     const { complainUnknown } = await import('./usage.ts')
-    complainUnknown(globals.rest, found, { console, format: globals.options.format })
+    complainUnknown(globals.rest, found, { output, format: globals.options.format })
     return EXIT.failure
   }
-  return new Call(found.command, globals.options, process, console).run(found.rest)
+  return new Call(found.command, globals.options, process, output).run(found.rest)
 }
 
 /** Expands `~`, which the shell does not do in `--file=~/a`, and which nothing else does in the interactive shell. */
@@ -98,17 +98,17 @@ class Call {
   readonly #command: CliCommand
   readonly #globals: GlobalOptions
   readonly #process: CliProcess
-  readonly #console: Console
+  readonly #output: Output
   readonly #clients: HttpClient[] = []
   #connector: Connector | undefined
   #format: Format
   #exitCode: number = EXIT.success
 
-  constructor(command: CliCommand, globals: GlobalOptions, process: CliProcess, console: Console) {
+  constructor(command: CliCommand, globals: GlobalOptions, process: CliProcess, output: Output) {
     this.#command = command
     this.#globals = globals
     this.#process = process
-    this.#console = console
+    this.#output = output
     this.#format = globals.format
   }
 
@@ -116,7 +116,7 @@ class Call {
     try {
       const parsed = parseCommandWords(this.#command, words)
       if (parsed.isHelp) {
-        this.#console.print((await import('./usage.ts')).commandHelp(this.#command))
+        this.#output.print((await import('./usage.ts')).commandHelp(this.#command))
         return EXIT.success
       }
       this.#format = parsed.format ?? this.#format
@@ -148,16 +148,16 @@ class Call {
       args,
       flags,
       format: this.#format,
-      console: this.#console,
+      output: this.#output,
       input: this.#process.input,
       environment: this.#process.environment,
       help,
       result: (lines, json) => {
-        if (this.#format === 'json') this.#console.print(JSON.stringify(json))
-        else for (const line of lines) this.#console.print(line)
+        if (this.#format === 'json') this.#output.print(JSON.stringify(json))
+        else for (const line of lines) this.#output.print(line)
       },
       inform: (message, fields) => {
-        if (this.#format === 'table') this.#console.log('INFO', message, fields)
+        if (this.#format === 'table') this.#output.log('INFO', message, fields)
       },
       isRoot: this.#globals.isRoot,
       http: () => must(http, `${nameOf(this.#command)} has no client`),
@@ -174,7 +174,7 @@ class Call {
 
   async #connect(): Promise<Connector> {
     const environment = await applyContext(this.#globals, this.#process.environment)
-    const showPhases = (serverTiming: string): void => this.#console.printPhases(phasesOf(serverTiming))
+    const showPhases = (serverTiming: string): void => this.#output.printPhases(phasesOf(serverTiming))
     return new Connector(this.#globals, environment, {
       isPatient: this.#command.isPatient === true,
       hasContext: environment !== this.#process.environment,
@@ -194,18 +194,18 @@ class Call {
   }
 
   async #complainWithUsage(error: FlagFailure | UsageFailure): Promise<void> {
-    const [console, command] = [this.#console, this.#command]
+    const [output, command] = [this.#output, this.#command]
     const { commandHelp, flagList, usageLine } = await import('./usage.ts')
-    if (console.isTerminal) {
+    if (output.isTerminal) {
       const more = `For details and examples, run insic ${nameOf(command)} --help`
-      console.explain(error.message, this.#hintFor(error), `Usage: ${usageLine(command)}`, more)
+      output.explain(error.message, this.#hintFor(error), `Usage: ${usageLine(command)}`, more)
       return
     }
-    if (error instanceof FlagFailure) console.complain(error.message)
-    else console.log('ERROR', error.message, error.fields)
+    if (error instanceof FlagFailure) output.complain(error.message)
+    else output.log('ERROR', error.message, error.fields)
     const hasFlagList =
       error instanceof FlagFailure || (command.flags !== undefined && command.flagsAround === undefined)
-    console.complain(hasFlagList ? flagList(nameOf(command), command.flags) : commandHelp(command))
+    output.complain(hasFlagList ? flagList(nameOf(command), command.flags) : commandHelp(command))
   }
 
   #complainInJson(error: unknown): void {
@@ -217,28 +217,28 @@ class Call {
     // The lines after the error say what to do.
     const advice = error instanceof CommandFailure ? error.lines.slice(1) : []
     const hint = advice.length > 0 ? advice.join(' ') : this.#hintFor(reported)
-    this.#console.complain(JSON.stringify(hint === undefined ? body : { ...body, hint }))
+    this.#output.complain(JSON.stringify(hint === undefined ? body : { ...body, hint }))
   }
 
   #complainInLines(error: unknown): void {
-    const console = this.#console
-    if (console.isTerminal && !(error instanceof CommandFailure)) {
-      if (error instanceof StartFailure) console.explain(`${error.message}: ${error.detail}`, error.hint)
-      else console.explain(errorText(error), this.#hintFor(error))
+    const output = this.#output
+    if (output.isTerminal && !(error instanceof CommandFailure)) {
+      if (error instanceof StartFailure) output.explain(`${error.message}: ${error.detail}`, error.hint)
+      else output.explain(errorText(error), this.#hintFor(error))
     } else if (error instanceof StartFailure) {
-      console.log('ERROR', error.message, { error: error.detail, hint: error.hint })
+      output.log('ERROR', error.message, { error: error.detail, hint: error.hint })
     } else if (error instanceof CommandFailure) {
       if (error.log !== undefined) {
         const cause = error.cause === undefined ? undefined : errorText(error.cause)
-        console.log(error.log.level, error.log.message, { error: cause, hint: this.#hintFor(error.cause) })
+        output.log(error.log.level, error.log.message, { error: cause, hint: this.#hintFor(error.cause) })
       }
-      for (const line of error.lines) console.complain({ text: line, color: 'red' })
-      for (const line of error.outputLines) console.print({ text: line, color: 'red' })
+      for (const line of error.lines) output.complain({ text: line, color: 'red' })
+      for (const line of error.outputLines) output.print({ text: line, color: 'red' })
     } else {
       const text = errorText(error)
       const requestId = error instanceof ClientError ? error.facts.requestId : undefined
-      console.log('ERROR', this.#command.failure, { error: text, hint: this.#hintFor(error), request_id: requestId })
-      console.complain({ text: `Error: ${text}`, color: 'red' })
+      output.log('ERROR', this.#command.failure, { error: text, hint: this.#hintFor(error), request_id: requestId })
+      output.complain({ text: `Error: ${text}`, color: 'red' })
     }
   }
 

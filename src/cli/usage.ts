@@ -1,13 +1,13 @@
 // Tells users how to use insic: generates usage and help from the command table, and suggests the right command for an unknown one.
 import { nearestName } from '../config/spelling.ts'
-import { argumentsText, GLOBAL_FLAGS } from './command-line.ts'
 import { nameOf } from './command.ts'
 import type { CliCommand } from './command.ts'
+import { argumentsText, GLOBAL_FLAGS } from './command-line.ts'
 import { GROUPS, COMMANDS, wordsAfter } from './commands.ts'
 import type { FoundCommand } from './commands.ts'
-import type { Console, Format } from './console.ts'
 import { describeFlags, flagUsage } from './flags.ts'
 import type { FlagSpec } from './flags.ts'
+import type { Output, Format } from './output.ts'
 
 export const MODES: Readonly<Record<string, string>> = {
   'Config mode':
@@ -182,27 +182,27 @@ function suggestionFor(path: readonly string[], word: string): string | undefine
 export function complainUnknown(
   words: readonly string[],
   found: Exclude<FoundCommand, { readonly type: 'command' }>,
-  { console, format }: { readonly console: Console; readonly format: Format },
+  { output, format }: { readonly output: Output; readonly format: Format },
 ): void {
   const path = found.type === 'group' ? found.path : []
   const given = words[path.length]
   const suggestion = given === undefined ? undefined : suggestionFor(path, given)
   const group = path.join(' ')
   const isType = path.at(-1) === 'iterate'
-  if (console.isTerminal || format === 'json') {
+  if (output.isTerminal || format === 'json') {
     const what =
       given === undefined ? `${group} is not a complete command` : `there is no command '${[...path, given].join(' ')}'`
     const meant = COMMANDS.find((command) => nameOf(command) === suggestion)
     const choice = path.length === 0 ? undefined : `Use ${group} with one of: ${wordsAfter(path).join(', ')}`
     const advice = meant === undefined ? choice : `Did you mean: ${usageLine(meant)}`
     if (format === 'json') {
-      console.complain(JSON.stringify({ error_type: 'INVALID_ARGUMENT', message: what, hint: advice }))
-    } else console.explain(`${what}.`, advice, `For all commands, run insic ${[...path, '--help'].join(' ')}`)
+      output.complain(JSON.stringify({ error_type: 'INVALID_ARGUMENT', message: what, hint: advice }))
+    } else output.explain(`${what}.`, advice, `For all commands, run insic ${[...path, '--help'].join(' ')}`)
     return
   }
   const hint = suggestion === undefined ? undefined : `did you mean ${suggestion}?`
-  if (found.type === 'unknown') console.log('ERROR', 'Unknown command', { command: given, hint })
-  else if (given === undefined) console.log('ERROR', `${group}: requires ${isType ? 'a type' : 'a sub-command'}`)
-  else console.log('ERROR', `${group}: ${isType ? 'unknown type' : 'unknown sub-command'}`, { given, hint })
-  console.complain(usageText(path))
+  if (found.type === 'unknown') output.log('ERROR', 'Unknown command', { command: given, hint })
+  else if (given === undefined) output.log('ERROR', `${group}: requires ${isType ? 'a type' : 'a sub-command'}`)
+  else output.log('ERROR', `${group}: ${isType ? 'unknown type' : 'unknown sub-command'}`, { given, hint })
+  output.complain(usageText(path))
 }

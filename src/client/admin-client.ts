@@ -1,9 +1,9 @@
 // The client for our own programs, which also administer the cluster. It is not part of the package for applications.
 import { InsiClient } from './client.ts'
 import { Cluster } from './cluster.ts'
-import { HttpClient } from './http.ts'
 import { Insight } from './insight.ts'
 import type { ClientOptions } from './options.ts'
+import { HttpClient } from './transport/http.ts'
 
 /** Everything that this class adds to InsiClient requires the root key. */
 export class AdminClient extends InsiClient {

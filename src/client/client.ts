@@ -1,17 +1,17 @@
 // The client for one API key. All its resources share the same connections.
-import { CACHE } from '../contract/data-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
+import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
-import { Aliases, Entities, LimitsClient } from './entities.ts'
 import { Blobs } from './blobs.ts'
+import { Aliases, Entities, LimitsClient } from './entities.ts'
 import { Events } from './events.ts'
-import { HttpClient } from './http.ts'
-import { KeyValueStore } from './key-value-store.ts'
+import { KeyValueStore } from './key-values.ts'
 import { Keys } from './keys.ts'
 import { acquireLock } from './lock.ts'
 import type { Lock, LockOptions } from './lock.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
 import { Transactions } from './transactions.ts'
+import { HttpClient } from './transport/http.ts'
 import { Values } from './values.ts'
 
 /**

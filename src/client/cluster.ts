@@ -9,8 +9,8 @@ import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireArgument } from './errors.ts'
 import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
-import { Resource } from './http.ts'
-import type { StreamBody } from './transport.ts'
+import { Resource } from './transport/http.ts'
+import type { StreamBody } from './transport/transport.ts'
 
 /** `safe`: the cluster can keep its quorum without the node. */
 export type LeaveOutcome = OutputOf<typeof CLUSTER.leave>

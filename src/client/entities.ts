@@ -1,10 +1,10 @@
 // Creates and deletes entities and their aliases, and shows and changes their limits.
 import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES } from '../contract/entity-routes.ts'
-import type { OutputOf, InputOf } from '../contract/route.ts'
 import type { UsageAndLimits } from '../contract/entity-routes.ts'
+import type { OutputOf, InputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
-import { Resource } from './http.ts'
+import { Resource } from './transport/http.ts'
 
 /** A new entity. */
 export type CreatedEntity = OutputOf<typeof KEYS.create>

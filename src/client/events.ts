@@ -3,12 +3,12 @@ import { EVENTS, EVENT_FRAME } from '../contract/event-routes.ts'
 import type { ValueOf } from '../contract/shape.ts'
 import type { StreamEnd } from '../contract/stream-ends.ts'
 import { requireArgument, requireFinite, requireKnown } from './errors.ts'
-import type { Reviver, StreamRequest } from './event-stream.ts'
 import type { CallOptions } from './options.ts'
-import { Resource } from './http.ts'
-import type { HttpClient } from './http.ts'
-import { ResumingStream, STREAM_OPTIONS } from './resuming-stream.ts'
-import type { ResumingOptions } from './resuming-stream.ts'
+import type { Reviver, StreamRequest } from './transport/event-stream.ts'
+import { Resource } from './transport/http.ts'
+import type { HttpClient } from './transport/http.ts'
+import { ResumingStream, STREAM_OPTIONS } from './transport/resuming-stream.ts'
+import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 export class Events extends Resource {
   /** Publishes `data`, which must be JSON, and returns the event's ID. EVENTS_LIMIT_EXCEEDED. */

@@ -5,7 +5,7 @@ import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireKnown } from './errors.ts'
 import { checked } from './options.ts'
 import type { PageOptions, ReadOptions } from './options.ts'
-import { Resource } from './http.ts'
+import { Resource } from './transport/http.ts'
 
 /** One page of entities. `nextOffset` is the offset of the next page, or null on the last one. */
 export type EntityPage = OutputOf<typeof INSIGHT.entities>

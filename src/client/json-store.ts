@@ -1,8 +1,8 @@
 // The values of a store as JSON, so that applications do not have to convert them. Others see the same keys, with the JSON as text.
 import type { LiveView } from './live.ts'
 import type { ReadOptions } from './options.ts'
-import type { ResumingOptions } from './resuming-stream.ts'
 import type { CasChange, EntriesOptions, StoredEntry, WriteOptions } from './stored-entry.ts'
+import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 /** The part of a KeyValueStore that is needed. */
 interface TextStore {

@@ -3,11 +3,11 @@ import { ENTITY_KEYS } from '../contract/key-routes.ts'
 import { GENERATED_KEY } from '../contract/key-shapes.ts'
 import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
+import { base64Of } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
-import { Resource } from './http.ts'
-import { base64Of } from './bytes.ts'
+import { Resource } from './transport/http.ts'
 
 /** What a new key may do, and for how long. */
 export type KeyOptions = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>

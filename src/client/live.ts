@@ -3,8 +3,8 @@ import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { checked } from './options.ts'
 import type { ReadOptions } from './options.ts'
-import type { ResumingOptions } from './resuming-stream.ts'
 import type { EntriesPage, StoredEntry } from './stored-entry.ts'
+import type { ResumingOptions } from './transport/resuming-stream.ts'
 import type { KeyChange, Watch, WatchOptions } from './watch.ts'
 
 /** Maximum number of entries in a live view. The client keeps them all in memory. */

@@ -4,13 +4,13 @@
 import { delay } from '../base/clock.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
-import { LOCK_RENEWAL } from './endpoints.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
-import type { HttpClient } from './http.ts'
-import { newIdempotencyKey } from './idempotency-key.ts'
 import type { CallOptions } from './options.ts'
-import { quickRandom } from './retry.ts'
 import type { Transactions } from './transactions.ts'
+import { LOCK_RENEWAL } from './transport/endpoints.ts'
+import type { HttpClient } from './transport/http.ts'
+import { newIdempotencyKey } from './transport/idempotency-key.ts'
+import { quickRandom } from './transport/retry.ts'
 import type { Values } from './values.ts'
 
 export interface LockOptions {

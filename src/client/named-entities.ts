@@ -3,10 +3,10 @@ import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
 import type { AdminClient } from './admin-client.ts'
 import type { InsiClient } from './client.ts'
-import { requireArgument } from './errors.ts'
 import type { LimitChanges } from './entities.ts'
+import { requireArgument } from './errors.ts'
+import type { KeyValueStore } from './key-values.ts'
 import type { CallOptions } from './options.ts'
-import type { KeyValueStore } from './key-value-store.ts'
 
 const RECORD_PREFIX = 'entity_record:'
 

@@ -2,8 +2,8 @@
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Consistency } from '../contract/route.ts'
-import type { Transport } from './transport.ts'
 import { requireArgument, requireKnown } from './errors.ts'
+import type { Transport } from './transport/transport.ts'
 
 /** One node. URLs are `http://host:port` or `https://host:port`, with or without the prefix `/db/api/v1`. */
 export interface EndpointOptions {

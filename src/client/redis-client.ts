@@ -4,7 +4,7 @@ import { unescape } from 'node:querystring'
 import { addAbortSignal } from 'node:stream'
 import tls from 'node:tls'
 import { ClientError } from './errors.ts'
-import { describeFailure } from './transport.ts'
+import { describeFailure } from './transport/transport.ts'
 
 const PORT_DEFAULT = '6379'
 /** How long to wait for a connection, and for the next part of a response. */

@@ -1,5 +1,5 @@
 // What the methods of a store take and return.
-import type { StoreRoutes } from '../contract/data-routes.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import type { Value } from './bytes.ts'
 import type { CallOptions, ReadOptions } from './options.ts'

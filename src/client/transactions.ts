@@ -1,11 +1,11 @@
 // Runs several operations in one request: independently (batch), or all or none (txn).
-import { TRANSACTIONS } from '../contract/operations.ts'
-import type { COMPARISONS, OPERATIONS, OPERATION_RESULT } from '../contract/operations.ts'
 import type { InputOfVariant, OutputOf } from '../contract/route.ts'
 import { wireNameOf } from '../contract/shape.ts'
 import type { ValueOf } from '../contract/shape.ts'
+import { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import type { COMPARISONS, OPERATIONS, OPERATION_RESULT } from '../contract/transaction-routes.ts'
 import type { CallOptions } from './options.ts'
-import { Resource } from './http.ts'
+import { Resource } from './transport/http.ts'
 
 /** One operation: `op`, and the parameters of the method with that name. See "Operations" in docs/API.md. */
 export type Operation = InputOfVariant<typeof OPERATIONS>

@@ -1,10 +1,10 @@
 // An entity's value store.
-import { VALUES } from '../contract/data-routes.ts'
+import { VALUES } from '../contract/key-value-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
-import type { HttpClient } from './http.ts'
-import { KeyValueStore, requireKey } from './key-value-store.ts'
+import { KeyValueStore, requireKey } from './key-values.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
+import type { HttpClient } from './transport/http.ts'
 
 type BumpOptions = CallOptions & { floor?: bigint | number | null }
 

@@ -1,12 +1,12 @@
 // Watches all keys with a prefix. If changes were missed while the connection was lost, the watch reports the gap.
-import { WATCH_FRAME } from '../contract/data-routes.ts'
-import type { StoreRoutes } from '../contract/data-routes.ts'
+import { WATCH_FRAME } from '../contract/key-value-routes.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { ValueOf } from '../contract/shape.ts'
 import { ClientError, requireKnown } from './errors.ts'
-import type { Connection, StreamRequest } from './event-stream.ts'
-import type { HttpClient } from './http.ts'
-import { ResumingStream, STREAM_OPTIONS } from './resuming-stream.ts'
-import type { ResumingOptions } from './resuming-stream.ts'
+import type { Connection, StreamRequest } from './transport/event-stream.ts'
+import type { HttpClient } from './transport/http.ts'
+import { ResumingStream, STREAM_OPTIONS } from './transport/resuming-stream.ts'
+import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 /** A changed key with its new value. `value` is null if the key was deleted, has expired or was evicted. */
 export type KeyChange = WatchFrame['changes'][number]

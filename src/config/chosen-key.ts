@@ -1,12 +1,14 @@
 // Which API keys an operator can choose, in the configuration and in a request.
 import { isLoopbackHost } from '../base/address.ts'
+import type { Address } from '../base/address.ts'
 import { GENERATED_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX } from '../contract/limits.ts'
 import { rootKeyOf } from '../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../contract/route.ts'
-import type { Config } from './config.ts'
 
 export const BINDINGS = ['publicBinding', 'privateBinding', 'raftBinding', 'opsBinding', 'redisBinding'] as const
+
+type Bindings = Readonly<Record<(typeof BINDINGS)[number], Address | null>>
 
 interface Secrets {
   readonly instanceSecret?: string | undefined
@@ -29,7 +31,7 @@ export function chosenKeyFault(key: string, { instanceSecret, previousInstanceSe
 }
 
 /** Whether other machines can connect to a node. Only if they cannot, a key may be easy to guess. */
-export function isReachable({ nodes }: Pick<Config, 'nodes'>): boolean {
+export function isReachable({ nodes }: { readonly nodes: Readonly<Record<string, Bindings>> }): boolean {
   const addresses = Object.values(nodes).flatMap((node) => BINDINGS.flatMap((name) => node[name] ?? []))
   return addresses.some(({ host }) => !isLoopbackHost(host))
 }

@@ -1,6 +1,6 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
 import { useState } from 'preact/hooks'
-import type { KeyValueStore } from '../client/key-value-store.ts'
+import type { KeyValueStore } from '../client/key-values.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
 import { number, ttlOf } from './format.ts'
 import { keysUnder } from './key-tree.ts'

@@ -4,7 +4,6 @@ import { ClientError } from '../client/errors.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { BLOBS } from '../contract/blob-routes.ts'
 import { linkTo, open, useView } from './address.ts'
-import { BinaryValue } from './value-field.tsx'
 import { BulkAction } from './bulk.tsx'
 import { Editor } from './editor.tsx'
 import { indented, nameText } from './format.ts'
@@ -14,6 +13,7 @@ import type { ListKeys } from './key-tree.ts'
 import { Button, Empty, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
 import { consoleKey, insi, may } from './session.ts'
 import type { Identity } from './session.ts'
+import { BinaryValue } from './value-field.tsx'
 
 const PREVIEW_BYTES_MAX = 16 * 1024 * 1024
 const page = 'files'
@@ -179,7 +179,7 @@ function Preview({ content, name }: { readonly content: Blob; readonly name: str
     return () => URL.revokeObjectURL(created)
   }, [content])
   const [kind] = content.type.split('/')
-  const text = bytes === undefined ? null : textOf(bytes)
+  const text = bytes === undefined ? null : previewText(bytes)
   return (
     <>
       {kind === 'image' ? (
@@ -201,7 +201,7 @@ function Preview({ content, name }: { readonly content: Blob; readonly name: str
 }
 
 /** Null if it is not text. */
-function textOf(bytes: Uint8Array): string | null {
+function previewText(bytes: Uint8Array): string | null {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
   } catch {

@@ -1,12 +1,10 @@
 // Shows and changes a single key. Saves a change only if the key has not changed in the meantime.
 import { useEffect, useState } from 'preact/hooks'
 import { bytesOf } from '../client/bytes.ts'
-import type { KeyValueStore } from '../client/key-value-store.ts'
-import type { StoredValue } from '../client/stored-entry.ts'
+import type { KeyValueStore } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
+import type { StoredValue } from '../client/stored-entry.ts'
 import { closeKey, linkTo, open } from './address.ts'
-import { BinaryValue, drafts, ValueField, jsonProblem, valueOf } from './value-field.tsx'
-import type { FormDraft } from './value-field.tsx'
 import { Editor } from './editor.tsx'
 import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
 import { folderOf } from './key-tree.ts'
@@ -27,6 +25,8 @@ import { insi, may } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 import { snippetsOf } from './snippets.ts'
 import { offerUndo } from './undo.tsx'
+import { BinaryValue, drafts, ValueField, jsonProblem, valueOf } from './value-field.tsx'
+import type { FormDraft } from './value-field.tsx'
 
 interface DetailProps {
   readonly page: StoreName

@@ -1,6 +1,6 @@
 // Signing in and out, and the client that all pages use. The API key is in a cookie that this code cannot read.
 import { AdminClient } from '../client/admin-client.ts'
-import { HttpClient } from '../client/http.ts'
+import { HttpClient } from '../client/transport/http.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import { CONSOLE } from '../contract/node-routes.ts'
 import { CONSOLE_API_KEY } from '../contract/route.ts'

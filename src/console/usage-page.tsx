@@ -1,5 +1,5 @@
 // Shows developers how much of their limits they use, and what uses the space.
-import type { KeyGroup } from '../client/key-value-store.ts'
+import type { KeyGroup } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, useView } from './address.ts'
 import { nameText, number } from './format.ts'

@@ -1,4 +1,4 @@
-// The stream format of a backup: a manifest that describes its origin, and a snapshot of the state (state/snapshot-format.ts). The content of
+// The stream format of a backup: a manifest that describes its origin, and a snapshot of the state (state/snapshots/snapshot-format.ts). The content of
 // all blobs comes just before the snapshot's trailer, when a reader already knows the entities that they belong to.
 // BackupReader checks that a backup is complete without knowing the meaning of its records.
 //
@@ -8,11 +8,11 @@
 //                                                                     once per blob, followed by the content in pieces
 //   piece     bytes
 //   snapshot  trailer                                                 last
+import { ByteReader, ByteWriter, MalformedBytes } from '../base/byte-codec.ts'
+import { mix } from '../base/hash-mix.ts'
 import { insiError } from './errors.ts'
 import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
 import type { Frame } from './frames.ts'
-import { ByteReader, ByteWriter, MalformedBytes } from '../base/byte-codec.ts'
-import { mix } from '../base/hash-mix.ts'
 
 const MAGIC = Buffer.from('INSIBKUP', 'latin1')
 const BACKUP_VERSION = 1

@@ -1,5 +1,5 @@
 // The routes for blobs, included in the table in routes.ts.
-import { AFTER_KEY, KEY, PREFIX, group } from './data-routes.ts'
+import { AFTER_KEY, KEY, PREFIX, group } from './key-value-routes.ts'
 import { BINARY_CONTENT_TYPE, COUNT, OFFSET, REVISION_HEADER, optionalField, requiredField, route } from './route.ts'
 import { count, listOf, memberOf, object, string } from './shape.ts'
 

@@ -2,14 +2,14 @@
 // route that is not here does not exist.
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
-import { CACHE, VALUES } from './data-routes.ts'
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
 import { INSIGHT, AUDIT } from './insight-routes.ts'
 import { ENTITY_KEYS } from './key-routes.ts'
+import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
-import { TRANSACTIONS } from './operations.ts'
 import type { Route } from './route.ts'
+import { TRANSACTIONS } from './transaction-routes.ts'
 
 const ENTITY_ROUTES: readonly Route[] = [
   PING,

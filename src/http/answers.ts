@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import { insiError } from '../contract/errors.ts'
 import { SMALL_RESPONSE_BYTES_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
-import type { HeldBytes } from '../services/byte-budget.ts'
+import type { HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { RequestContext } from './context.ts'
 
 /** What Node.js and Koa keep in memory for a response that is waiting, in addition to its body. */

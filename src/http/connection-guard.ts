@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ERRORS } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX } from '../contract/limits.ts'
-import { HEAP_SHARES } from '../services/client-memory.ts'
+import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
 import { errorBody } from './middleware/errors.ts'
 import { memoryOfRequest } from './middleware/hold-memory.ts'
 

@@ -3,13 +3,13 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
-import type { TlsMaterial } from '../base/tls-material.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
-import type { ByteBudget, HeldBytes } from '../services/byte-budget.ts'
 import type { Caller } from '../services/caller.ts'
+import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
+import type { TlsMaterial } from '../tls/tls-material.ts'
 
 export interface HttpDeps extends Pick<
   ServicesDeps,

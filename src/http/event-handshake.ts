@@ -3,8 +3,8 @@ import type { IncomingMessage } from 'node:http'
 import { insiError } from '../contract/errors.ts'
 import { ROOT_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { ROUTES } from '../contract/routes.ts'
-import { queryText } from './fields.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
+import { queryText } from './request-fields.ts'
 
 /** The content of an event stream as text messages. insi-client uses this in browsers, which allow only six event stream connections. */
 export const STREAM_PROTOCOL = 'insi.stream'

@@ -27,8 +27,8 @@ import { arePatternsSmall } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
 import { checkedKey, checkedTopic, checkedValue } from '../services/names.ts'
 import type { RequestContext } from './context.ts'
-import { invalidField, isObject, queryText } from './fields.ts'
-import type { Fields } from './fields.ts'
+import { invalidField, isObject, queryText } from './request-fields.ts'
+import type { Fields } from './request-fields.ts'
 
 const LEAVE_TIMEOUT_MS_MAX = 600_000
 /** Longest node name, incarnation or address in a cluster request. */

@@ -8,12 +8,12 @@ import { fingerprintOf } from '../services/idempotency.ts'
 import { sendEmpty, sendJson } from './answers.ts'
 import type { Handlers, RequestContext } from './context.ts'
 import { consistencyOf } from './field-types.ts'
-import { REQUEST_WORDS, bodyFields, readFields } from './fields.ts'
-import type { FieldWords } from './fields.ts'
 import { requireNoIgnored } from './ignored-restrictions.ts'
 import { parseInput } from './input.ts'
 import { callerOf } from './middleware/authenticate.ts'
 import { RequestAborted } from './middleware/body.ts'
+import { REQUEST_WORDS, bodyFields, readFields } from './request-fields.ts'
+import type { FieldWords } from './request-fields.ts'
 
 const OK = 200
 

@@ -4,17 +4,8 @@ import path from 'node:path'
 import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import {
-  LOG_DIRECTORY,
-  openIdentity,
-  openLog,
-  openState,
-  STATE_DIRECTORY,
-  removeTrial,
-  withCopy,
-} from './node-files.ts'
-import { MARKED_LOG, markOutdatedLog } from './outdated-log.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
+import type { SegmentedLog } from '../replication/log/segmented-log.ts'
 import { alignLogWithState, assertFresh } from '../replication/membership/bootstrap.ts'
 import { IDENTITY_PATH, QUARANTINE_PATH } from '../replication/membership/identity.ts'
 import type { NodeIdentity } from '../replication/membership/identity.ts'
@@ -27,15 +18,24 @@ import {
   writeRepair,
 } from '../replication/membership/repair-record.ts'
 import type { RepairRecord, RepairScope } from '../replication/membership/repair-record.ts'
-import { repairLog } from './repair-log.ts'
-import { salvage } from './salvage.ts'
-import type { SegmentedLog } from '../replication/log/segmented-log.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { Disk } from '../storage/disk.ts'
 import { removeLeftovers } from '../storage/leveldb/replaceable-level-store.ts'
-import { endSetAside, setAside, setAsideDirectory, takeBack } from '../storage/set-aside.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
+import { endSetAside, setAside, setAsideDirectory, takeBack } from '../storage/set-aside.ts'
 import { isNoSpace, isOutOfFiles } from '../storage/shortage.ts'
+import { MARKED_LOG, markOutdatedLog } from './legacy/outdated-log.ts'
+import {
+  LOG_DIRECTORY,
+  openIdentity,
+  openLog,
+  openState,
+  STATE_DIRECTORY,
+  removeTrial,
+  withCopy,
+} from './node-files.ts'
+import { repairLog } from './repair-log.ts'
+import { salvage } from './salvage.ts'
 
 /** Deletes unfinished work, so that a full disk has some space before anything is written. If the state is damaged, openData() repairs it. */
 export async function freeSpace(directory: string): Promise<void> {

@@ -2,13 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import path from 'node:path'
 import type { IncomingBackup } from '../archive/incoming-backup.ts'
+import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import type { EntityId } from '../state/commands/commands.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import type { StateReader } from '../state/state-reader.ts'
 import { openState } from './node-files.ts'
 import { restoreNode } from './restore-node.ts'
 import type { RestoredFiles } from './restore-node.ts'
-import { ROOT_ENTITY_ID } from '../state/commands.ts'
-import type { EntityId } from '../state/commands.ts'
-import type { StateMachine } from '../state/state-machine.ts'
-import type { StateReader } from '../state/state-reader.ts'
 
 /** The content of a restored cluster. */
 export interface RestoredContent extends RestoredFiles {

@@ -2,16 +2,17 @@
 import { readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
 import type { IncomingBackup } from '../archive/incoming-backup.ts'
+import { formatAddress } from '../base/address.ts'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
-import { formatAddress } from '../base/address.ts'
+import type { Config } from '../config/config.ts'
 import { decodeContentHead } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
 import type { Frame } from '../contract/frames.ts'
-import type { Config } from '../config/config.ts'
+import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 import {
   IDENTITY_PATH,
   NodeIdentity,
@@ -22,17 +23,16 @@ import {
 } from '../replication/membership/identity.ts'
 import { PEER_MEMORY_PATH } from '../replication/membership/peer-memory.ts'
 import { REPAIR_PATH } from '../replication/membership/repair-record.ts'
-import { encodeAuditNote } from '../services/audit-note.ts'
 import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
 import { ContentWriter } from '../services/blobs/content-writer.ts'
-import { assertReadable } from '../state/backup-records.ts'
+import { encodeAuditNote } from '../services/observe/audit-note.ts'
+import { assertReadable } from '../state/snapshots/backup-records.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { BLOB_DIRECTORIES, BlobFiles } from '../storage/blob-files.ts'
 import type { NodeDisk } from '../storage/node-disk.ts'
 import { SET_ASIDE_DIRECTORY } from '../storage/set-aside.ts'
+import { MARKED_LOG } from './legacy/outdated-log.ts'
 import { LOG_DIRECTORY, openLog, openState, STATE_DIRECTORY, whileLocked } from './node-files.ts'
-import { MARKED_LOG } from './outdated-log.ts'
-import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 
 /** The files and directories that contain a node's cluster data. Others, such as its certificate, can remain. */
 const NODE_DATA: readonly string[] = [

@@ -1,10 +1,10 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { isUtf8 } from 'node:buffer'
 import { parseInt64 } from '../base/int64.ts'
-import type { Space } from '../state/commands.ts'
-import type { Update } from '../state/update-codec.ts'
 import { insiError } from '../contract/errors.ts'
 import { checkedKey, checkedTopic } from '../services/names.ts'
+import type { Space } from '../state/commands/commands.ts'
+import type { Update } from '../state/commands/update-codec.ts'
 import { NOT_AN_INTEGER, RedisError, SYNTAX_ERROR } from './errors.ts'
 
 /** Latest expiration: the end of the year 9999, which every date format can represent. */

@@ -1,9 +1,9 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, who has subscribed, and to run scripts.
+import { RecentMap } from '../base/recent-map.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
-import { RecentMap } from '../services/recent-map.ts'
-import type { PeerChannel } from '../services/replicator.ts'
-import { Turns } from '../services/turns.ts'
-import type { EntityId, Space } from '../state/commands.ts'
+import type { PeerChannel } from '../peers/replicator.ts'
+import { Turns } from '../services/fairness/turns.ts'
+import type { EntityId, Space } from '../state/commands/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './scripts/loaded-scripts.ts'
 

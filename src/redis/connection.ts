@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { delay } from '../base/clock.ts'
 import { InsiError, asError } from '../base/errors.ts'
 import { plainAddress } from '../base/network-list.ts'
-import { VALUES } from '../contract/data-routes.ts'
+import { VALUES } from '../contract/key-value-routes.ts'
 import {
   GUARDED_COMMANDS_MAX,
   OPERATIONS_BODY_BYTES_MAX,
@@ -13,9 +13,9 @@ import {
   WAITING_MS_MAX,
 } from '../contract/limits.ts'
 import type { Caller } from '../services/caller.ts'
-import { outOfClientMemory } from '../services/client-memory.ts'
-import { hasLostAccess } from '../services/stream-access.ts'
-import type { Compare, Space } from '../state/commands.ts'
+import { outOfClientMemory } from '../services/fairness/client-memory.ts'
+import { hasLostAccess } from '../services/streams/stream-access.ts'
+import type { Compare, Space } from '../state/commands/commands.ts'
 import { DATABASES, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'

@@ -1,12 +1,12 @@
 // The commands for strings, keys and their expiration, and PUBLISH. Each is planned as operations on the store, so that a node can run many of
 // them in one commit.
 import { addDecimals } from '../base/decimals.ts'
-import { CACHE, VALUES } from '../contract/data-routes.ts'
-import type { StoreRoutes } from '../contract/data-routes.ts'
 import { insiError } from '../contract/errors.ts'
 import { EVENTS } from '../contract/event-routes.ts'
+import { CACHE, VALUES } from '../contract/key-value-routes.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { checkedValue } from '../services/names.ts'
-import type { UpdateCondition } from '../state/update-codec.ts'
+import type { UpdateCondition } from '../state/commands/update-codec.ts'
 import { channelOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
 import type { Expiry, TimeOption } from './arguments.ts'
 import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, wrongCount } from './errors.ts'

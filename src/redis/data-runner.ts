@@ -2,7 +2,6 @@
 import { delay } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { LineBudget } from '../base/log.ts'
-import type { RateClass } from '../base/service-messages.ts'
 import { insiError } from '../contract/errors.ts'
 import {
   FAILURE_LINES_PER_SECOND_MAX,
@@ -11,10 +10,11 @@ import {
   SESSION_CHECK_INTERVAL_MS,
 } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
+import type { RateClass } from '../peers/service-messages.ts'
 import type { Caller } from '../services/caller.ts'
 import type { RateVerdict } from '../services/rates/limiter.ts'
-import { hasLostAccess } from '../services/stream-access.ts'
-import type { CommandResult, Compare } from '../state/commands.ts'
+import { hasLostAccess } from '../services/streams/stream-access.ts'
+import type { CommandResult, Compare } from '../state/commands/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import { RedisError, errorReplyText, isServerError, isUnavailable } from './errors.ts'
 import { authorize, isRead } from './plan.ts'

@@ -4,7 +4,7 @@ import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.
 import { permittedPrefixes } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import type { KeyValueService } from '../services/key-values.ts'
-import type { Space } from '../state/commands.ts'
+import type { Space } from '../state/commands/commands.ts'
 import { integerOf, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import { RedisError, SYNTAX_ERROR } from './errors.ts'

@@ -1,13 +1,13 @@
 // What a command does to the data, and how its results become a reply.
-import { CACHE, VALUES } from '../contract/data-routes.ts'
-import type { StoreRoutes } from '../contract/data-routes.ts'
+import { CACHE, VALUES } from '../contract/key-value-routes.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { Route } from '../contract/route.ts'
 import { requireAccess, requireKeys, requireTopic } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import type { StoreOperation } from '../services/operation-commands.ts'
 import type { AppliedResult } from '../services/proposer.ts'
-import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands.ts'
-import type { Update } from '../state/update-codec.ts'
+import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands/commands.ts'
+import type { Update } from '../state/commands/update-codec.ts'
 import { RedisError, codeText } from './errors.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 

@@ -1,7 +1,7 @@
 // The commands about the connection itself, transactions, lists of keys, subscriptions and the server.
 import { InsiError } from '../base/errors.ts'
-import type { StoreRoutes } from '../contract/data-routes.ts'
 import { EVENTS } from '../contract/event-routes.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
 import { mayReceive, requireAccess, requireKeys } from '../services/authorization/grants.ts'

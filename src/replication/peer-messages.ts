@@ -1,7 +1,5 @@
 // Messages between nodes and their binary format: Raft messages, forwarded commands, snapshot chunks, reports, and requests of any kind.
 // The message types are derived from the format.
-import type { DiskRoom } from '../storage/disk-space.ts'
-import { membership, raftMessage, snapshotMeta } from './transport/codec-raft.ts'
 import {
   always,
   boolean,
@@ -15,9 +13,11 @@ import {
   struct,
   tagged,
   uint,
-} from '../base/fields.ts'
-import type { ValueOf } from '../base/fields.ts'
-import { SERVICE_REQUESTS, SERVICE_RESPONSES } from '../base/service-messages.ts'
+} from '../base/binary-fields.ts'
+import type { ValueOf } from '../base/binary-fields.ts'
+import { SERVICE_REQUESTS, SERVICE_RESPONSES } from '../peers/service-messages.ts'
+import type { DiskRoom } from '../storage/disk-space.ts'
+import { membership, raftMessage, snapshotMeta } from './transport/codec-raft.ts'
 
 const peer = struct({ memberId: string, raftAddress: string })
 

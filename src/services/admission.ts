@@ -2,12 +2,12 @@
 // request is described by a route of the contract, even if it did not arrive over HTTP.
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
-import type { RateClass } from '../base/service-messages.ts'
-import type { AuditOrigin } from './audit-note.ts'
-import type { AuditService } from './audit.ts'
+import type { RateClass } from '../peers/service-messages.ts'
 import type { Caller } from './caller.ts'
-import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './request-history.ts'
-import type { OperationKind, OperationsService } from './operations.ts'
+import type { AuditService } from './observe/audit.ts'
+import type { AuditOrigin } from './observe/audit-note.ts'
+import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
+import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
 import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
 

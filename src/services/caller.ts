@@ -1,6 +1,6 @@
 // The authenticated caller of a request.
 import type { Grant } from '../contract/grant.ts'
-import type { EntityId } from '../state/commands.ts'
+import type { EntityId } from '../state/commands/commands.ts'
 import type { KeyKind } from '../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
 

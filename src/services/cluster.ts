@@ -1,13 +1,13 @@
 // Cluster operations: status, membership changes, adding a node, and stopping a node without losing the quorum.
 import { delay } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
-import { insiError } from '../contract/errors.ts'
-import { JOIN_TIMEOUT_MS } from '../contract/limits.ts'
 import type { CLUSTER } from '../contract/cluster-routes.ts'
 import type { MembershipStep } from '../contract/cluster-routes.ts'
 import type { ClusterStatus, ClusterView, StepOutcome } from '../contract/cluster-view.ts'
+import { insiError } from '../contract/errors.ts'
+import { JOIN_TIMEOUT_MS } from '../contract/limits.ts'
 import type { OutputOf } from '../contract/route.ts'
-import type { AuditChange, AuditTrail } from './audit-note.ts'
+import type { AuditChange, AuditTrail } from './observe/audit-note.ts'
 import type { Parts } from './parts.ts'
 import type { Scrubber } from './scrubber.ts'
 

@@ -1,13 +1,13 @@
 // Lets a client repeat a write whose outcome is unknown. A request with an idempotency key is applied at most once, and repeating it
-// returns the first result. See state/once.ts.
+// returns the first result. See state/apply/once.ts.
 import { hash } from 'node:crypto'
 import type { Random } from '../base/random.ts'
-import { FINGERPRINT_BYTES, IDEMPOTENCY_KEY_BYTES } from '../state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../state/commands.ts'
-import type { AuditedCommand, DirectCommand, EntityId, OnceCommand } from '../state/commands.ts'
+import { FINGERPRINT_BYTES, IDEMPOTENCY_KEY_BYTES } from '../state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import type { AuditedCommand, DirectCommand, EntityId, OnceCommand } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
-import type { AuditTrail } from './audit-note.ts'
 import { bytesToUuid } from './authorization/tokens.ts'
+import type { AuditTrail } from './observe/audit-note.ts'
 
 /** The length of the creation time at the beginning of a key. */
 const CREATION_TIME_BYTES = 6

@@ -1,12 +1,12 @@
 // The operations of the value store and the cache. Blobs share the way in which they list keys.
 import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
-import type { StoreRoutes } from '../contract/data-routes.ts'
 import { ERRORS, insiError, isErrorCode } from '../contract/errors.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
 import type { Consistency, OutputOf } from '../contract/route.ts'
-import type { RejectionCode, Space } from '../state/commands.ts'
-import { shownKey } from '../state/records.ts'
+import { shownKey } from '../state/apply/records.ts'
+import type { RejectionCode, Space } from '../state/commands/commands.ts'
 import type {
   Abortable,
   GroupsPage,
@@ -16,12 +16,12 @@ import type {
   StoredRecord,
 } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
+import { Turns } from './fairness/turns.ts'
 import { stepOf } from './idempotency.ts'
 import type { ParsedOperation, RequestOf } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
 import type { AppliedResult } from './proposer.ts'
-import { Turns } from './turns.ts'
 
 /** Keys deleted per step of a range deletion, and steps per request. */
 export const DELETE_RANGE_KEYS_PER_STEP = 1_000

@@ -1,10 +1,10 @@
 // Turns the operations that callers request into commands. Used by the services for single operations, and by batch and txn.
 import { must } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
-import type { OPERATIONS } from '../contract/operations.ts'
 import type { ParsedVariant } from '../contract/parsed-input.ts'
-import type { OperationCommand, Space } from '../state/commands.ts'
-import type { Copy, Update } from '../state/update-codec.ts'
+import type { OPERATIONS } from '../contract/transaction-routes.ts'
+import type { OperationCommand, Space } from '../state/commands/commands.ts'
+import type { Copy, Update } from '../state/commands/update-codec.ts'
 import type { Caller } from './caller.ts'
 
 export type ParsedOperation = ParsedVariant<typeof OPERATIONS>

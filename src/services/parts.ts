@@ -2,12 +2,12 @@
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import type { Replicator } from '../peers/replicator.ts'
 import type { StateReader } from '../state/state-reader.ts'
-import type { ClientMemory } from './client-memory.ts'
+import type { ClientMemory } from './fairness/client-memory.ts'
 import type { TranslateOperation } from './operation-commands.ts'
 import type { Proposer } from './proposer.ts'
 import type { ReadGate } from './read-gate.ts'
-import type { Replicator } from './replicator.ts'
 
 interface AllParts {
   /** Shows the cluster's time, unless a service says otherwise. */

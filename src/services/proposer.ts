@@ -2,14 +2,20 @@
 import type { Clock } from '../base/clock.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
-import { placesUsedBy } from '../state/command-needs.ts'
-import { encodeCommand } from '../state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../state/commands.ts'
-import type { AuditedCommand, Command, CommandResult, DirectCommand, RejectionCode } from '../state/commands.ts'
+import type { Replicator } from '../peers/replicator.ts'
+import { encodeCommand } from '../state/commands/command-codec.ts'
+import { placesUsedBy } from '../state/commands/command-needs.ts'
+import { SEND_AGAIN, ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import type {
+  AuditedCommand,
+  Command,
+  CommandResult,
+  DirectCommand,
+  RejectionCode,
+} from '../state/commands/commands.ts'
 import type { Caller } from './caller.ts'
 import { once } from './idempotency.ts'
 import { KEY_DELETED } from './read-gate.ts'
-import type { Replicator } from './replicator.ts'
 
 export type AppliedResult = Extract<CommandResult, { readonly ok: true }>
 
@@ -46,7 +52,7 @@ export class Proposer {
     trace?.enter('write')
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
       const result = await this.#replicate(command)
-      if (!result.ok && result.code === 'EXPIRED_DATA_LEFT') continue
+      if (!result.ok && result.code === SEND_AGAIN) continue
       trace?.enter('answer')
       return result
     }
@@ -55,10 +61,10 @@ export class Proposer {
 
   async #replicate(command: Command): Promise<CommandResult> {
     const { cacheGroup, replicator } = this.#deps
-    const audited = placesUsedBy(command).cache ? auditedIn(command) : undefined
+    if (!placesUsedBy(command).cache) return (await replicator.propose(encodeCommand(command))) as CommandResult
+    const audited = auditedIn(command)
     // The audit log is not part of the cache.
-    const encoded = encodeCommand(audited === undefined ? command : withoutAudit(command))
-    const result = placesUsedBy(command).cache ? await cacheGroup.propose(encoded) : null
+    const result = await cacheGroup.propose(encodeCommand(audited === undefined ? command : withoutAudit(command)))
     if (result === null) return (await replicator.propose(encodeCommand(command))) as CommandResult
     // The first step of a deletion is enough.
     const isNoted = audited === undefined || !result.ok || (result.removedCount ?? 0) === 0 || audited.continues !== 0

@@ -2,11 +2,11 @@
 import { currentTrace } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
 import type { Consistency } from '../contract/route.ts'
-import type { Space } from '../state/commands.ts'
+import type { Replicator } from '../peers/replicator.ts'
+import type { Space } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
-import { ReadPace } from './read-pace.ts'
-import type { Replicator } from './replicator.ts'
+import { ReadPace } from './fairness/read-pace.ts'
 
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'

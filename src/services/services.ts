@@ -1,55 +1,56 @@
 // Creates all services of a node and connects them.
+import { CacheGroup } from '../cache/cache-group.ts'
+import { openWholeSnapshot } from '../cache/cache-state.ts'
+import type { CacheState } from '../cache/cache-state.ts'
 import { isReachable } from '../config/chosen-key.ts'
 import type { Config } from '../config/config.ts'
-import type { Caller } from './caller.ts'
 import type { ChangeListener } from '../state/changes.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import { createAdmission } from './admission.ts'
-import { createAliases, createApiKeys } from './api-keys.ts'
-import { AuditService } from './audit.ts'
-import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { ApiKeyKeeper } from './authorization/api-key-keeper.ts'
-import { TokenSecret } from './authorization/token-secret.ts'
+import { Authenticator } from './authorization/authenticator.ts'
+import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
+import { TokenSecret } from './authorization/token-secret.ts'
 import { BackupService } from './backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
-import { CacheGroup } from './cache/cache-group.ts'
-import type { CacheState } from '../state/cache-state.ts'
-import { createClientMemory } from './client-memory.ts'
-import type { ClusterHistory } from './cluster-history.ts'
+import type { Caller } from './caller.ts'
 import { ClusterService } from './cluster.ts'
 import type { ClusterAdmin } from './cluster.ts'
-import { createDeclarations } from './declarations.ts'
-import { DeclaredEntities } from './declared-entities.ts'
-import { createEntities, createLimits } from './entities.ts'
-import { createInsight } from './insight.ts'
-import { EntityRestoreService } from './entity-restore.ts'
+import { createAliases, createApiKeys } from './entities/api-keys.ts'
+import { createDeclarations } from './entities/declarations.ts'
+import { DeclaredEntities } from './entities/declared-entities.ts'
+import { createEntities, createLimits } from './entities/entities.ts'
+import { EntityRestoreService } from './entities/entity-restore.ts'
+import { PurgeDriver } from './entities/purge-driver.ts'
+import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
-import { EventService } from './events.ts'
-import { HealthService } from './health.ts'
+import { createClientMemory } from './fairness/client-memory.ts'
 import { createKeyValues } from './key-values.ts'
-import { Authenticator } from './authorization/authenticator.ts'
-import { createReports } from './node-reports.ts'
-import type { MachineLoad } from './node-reports.ts'
+import { AuditService } from './observe/audit.ts'
+import type { ClusterHistory } from './observe/cluster-history.ts'
+import { HealthService } from './observe/health.ts'
+import { createInsight } from './observe/insight.ts'
+import { createReports } from './observe/node-reports.ts'
+import type { MachineLoad } from './observe/node-reports.ts'
+import { OperationsService } from './observe/operation-rates.ts'
+import { overviewOf } from './observe/overview.ts'
+import { UsageTotalsService } from './observe/usage-totals.ts'
 import { createCommandOf } from './operation-commands.ts'
-import { OperationsService } from './operations.ts'
-import { overviewOf } from './overview.ts'
 import type { Parts } from './parts.ts'
 import { createPing } from './ping.ts'
 import { Proposer } from './proposer.ts'
-import { PurgeDriver } from './purge-driver.ts'
 import { AddressLimiter } from './rates/addresses.ts'
 import { RateLimiter } from './rates/limiter.ts'
 import type { RateObserver } from './rates/limiter.ts'
 import { ReadGate } from './read-gate.ts'
 import { Scrubber } from './scrubber.ts'
 import { StateClock } from './state-clock.ts'
-import { StreamPlaces } from './stream-places.ts'
+import { StreamPlaces } from './streams/stream-places.ts'
+import { WatchService } from './streams/watches.ts'
+import type { WatchRequest } from './streams/watches.ts'
 import { TransactionService } from './transactions.ts'
-import { UsageTotalsService } from './usage-totals.ts'
-import { WatchService } from './watches.ts'
-import type { WatchRequest } from './watches.ts'
 
 /** Maximum shares of the public listener's connections for subscribers and watches, so that there is always room for requests. */
 const SUBSCRIBERS_CONNECTION_SHARE = 0.8
@@ -62,7 +63,7 @@ const WATCHERS_PER_NODE_MAX = 1_000
 export interface ServicesDeps extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'> {
   readonly config: Config
   readonly clusterAdmin: ClusterAdmin
-  readonly snapshots: Pick<StateMachine, 'cacheGate' | 'checkFiles' | 'openSnapshot' | 'openWholeSnapshot'>
+  readonly snapshots: Pick<StateMachine, 'checkFiles' | 'loaded' | 'openSnapshot'>
   /** This node's copy of the cache. Until cacheGroup.start(), the cache is part of the replicated state. */
   readonly cacheState: CacheState
   /** The limit of the heap. */
@@ -97,7 +98,7 @@ export function createServices(given: ServicesDeps) {
     ...config.events,
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
-  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, evicts: evict, gate: snapshots.cacheGate })
+  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, evicts: evict })
   const proposer = new Proposer({ cacheGroup, clock, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup })
   const memory = createClientMemory(given.heapBytes)
@@ -121,7 +122,7 @@ export function createServices(given: ServicesDeps) {
   const entities = createEntities(forApiKeys, config.entityDefaults)
 
   const operations = new OperationsService({ clock, channel })
-  const backedUp = { openSnapshot: () => snapshots.openWholeSnapshot(given.cacheState.machine) }
+  const backedUp = { openSnapshot: () => openWholeSnapshot(snapshots, given.cacheState) }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({ ...shared, health })

@@ -2,8 +2,8 @@
 // and is never behind the newest time in the state. Between updates it advances with the monotonic clock. The wall clock is only used
 // right after the process has started, until the node hears from the cluster.
 import type { Clock, Timer } from '../base/clock.ts'
+import type { Replicator } from '../peers/replicator.ts'
 import type { StateReader } from '../state/state-reader.ts'
-import type { Replicator } from './replicator.ts'
 
 export class StateClock implements Clock {
   readonly #clock: Clock

@@ -12,9 +12,9 @@ import {
   WAITING_MS_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../contract/limits.ts'
-import type { TRANSACTIONS } from '../contract/operations.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
-import { accepted, rejected } from '../state/commands.ts'
+import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
   CommandResult,
@@ -23,14 +23,14 @@ import type {
   OperationCommand,
   Space,
   TxnCommand,
-} from '../state/commands.ts'
-import { operationSizeBytes } from '../state/operation-codec.ts'
+} from '../state/commands/commands.ts'
+import { operationSizeBytes } from '../state/commands/operation-codec.ts'
 import type { Caller } from './caller.ts'
+import { Turns } from './fairness/turns.ts'
 import type { ParsedOperation, StoreOperation } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
 import type { AppliedResult } from './proposer.ts'
-import { Turns } from './turns.ts'
 
 export interface TxnResult {
   /** True if all comparisons were true and `then` ran. Otherwise `else` ran. */

@@ -1,6 +1,6 @@
 // The changes made by applying entries. Subscribers, watchers and open streams are notified of them.
-import type { AuditRecord } from './audit-table.ts'
-import type { EntityId, Space } from './commands.ts'
+import type { EntityId, Space } from './commands/commands.ts'
+import type { AuditRecord } from './tables/audit-table.ts'
 
 export type Change =
   | {

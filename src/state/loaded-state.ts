@@ -16,8 +16,8 @@ import {
 } from './meta-records.ts'
 import type { AppliedPoint, LostEvents } from './meta-records.ts'
 import { HashCheckpoints } from './state-hash.ts'
-import { Tables } from './tables.ts'
-import type { MemoryParts } from './use-order.ts'
+import { Tables } from './tables/tables.ts'
+import type { GivenTables } from './tables/tables.ts'
 
 export interface LoadedState {
   readonly store: OrderedStore
@@ -31,7 +31,7 @@ export interface LoadedState {
 }
 
 /** Throws InsiError RECORD_CORRUPT or STATE_CORRUPT if the store's content is invalid. */
-export async function loadState(store: OrderedStore, parts?: MemoryParts): Promise<LoadedState> {
+export async function loadState(store: OrderedStore, parts?: GivenTables): Promise<LoadedState> {
   const appliedRecord = store.get(APPLIED_KEY)
   if (appliedRecord === undefined) await assertEmpty(store)
   const applied = appliedRecord === undefined ? INITIAL_POINT : decodeAppliedPoint(appliedRecord)

@@ -1,15 +1,24 @@
 // The meta records: how many entries have been applied to the state, which snapshot it was installed from, and which events restores lost.
 import { must } from '../base/assert.ts'
+import { choice, struct } from '../base/binary-fields.ts'
+import type { ValueOf } from '../base/binary-fields.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { InsiError } from '../base/errors.ts'
-import { choice, struct } from '../base/fields.ts'
-import type { ValueOf } from '../base/fields.ts'
 import type { Member, SnapshotMeta } from '../raft/types.ts'
 import { metaKey } from '../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
-import { ROOT_ENTITY_ID } from './commands.ts'
-import type { EntityId } from './commands.ts'
-import { countedList, payloadOf, safeInteger, shortText, uint16, uint32, uint48, uint8 } from './fields.ts'
+import { ROOT_ENTITY_ID } from './commands/commands.ts'
+import type { EntityId } from './commands/commands.ts'
+import {
+  countedList,
+  payloadOf,
+  safeInteger,
+  shortText,
+  uint16,
+  uint32,
+  uint48,
+  uint8,
+} from './commands/fixed-size-fields.ts'
 
 export const APPLIED_KEY = metaKey('applied')
 export const INSTALLED_KEY = metaKey('installed')

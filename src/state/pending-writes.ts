@@ -124,7 +124,7 @@ export class PendingWrites {
   }
 
   get(key: Buffer): Buffer | undefined {
-    const op = this.#ops.get(textOf(key))
+    const op = this.#ops.get(latin1Of(key))
     const value = op === undefined ? this.#store.get(key) : op.type === 'put' ? (op.value as Buffer) : undefined
     const sizeBytes = value?.length ?? 0
     this.#workBytes += sizeBytes
@@ -139,14 +139,14 @@ export class PendingWrites {
     this.fold(checksum)
     if (previous !== undefined) this.#contentSum = takeFromSum(this.#contentSum, recordChecksum(previous))
     this.#contentSum = addToSum(this.#contentSum, checksum)
-    this.#stage(textOf(key), { type: 'put', key, value: record })
+    this.#stage(latin1Of(key), { type: 'put', key, value: record })
   }
 
   /** Deletes a record. `previous` is the current result of get(key). */
   delete(key: Buffer, previous: Buffer): void {
     this.fold(crc32(key) ^ DELETE_TAG)
     this.#contentSum = takeFromSum(this.#contentSum, recordChecksum(previous))
-    this.#stage(textOf(key), { type: 'del', key, revision: this.#index })
+    this.#stage(latin1Of(key), { type: 'del', key, revision: this.#index })
   }
 
   /** Writes a key without a value. The key must not exist yet. */
@@ -154,7 +154,7 @@ export class PendingWrites {
     const checksum = markerChecksum(key)
     this.fold(checksum)
     this.#contentSum = addToSum(this.#contentSum, checksum)
-    this.#stage(textOf(key), { type: 'put', key, value: NO_VALUE })
+    this.#stage(latin1Of(key), { type: 'put', key, value: NO_VALUE })
   }
 
   /** Deletes a key without a value. The key must exist. */
@@ -162,20 +162,20 @@ export class PendingWrites {
     const checksum = markerChecksum(key)
     this.fold(checksum ^ DELETE_TAG)
     this.#contentSum = takeFromSum(this.#contentSum, checksum)
-    this.#stage(textOf(key), { type: 'del', key })
+    this.#stage(latin1Of(key), { type: 'del', key })
   }
 
   /** Like put(), but for records that are written once per batch. They are not included in the rolling hash. */
   putOncePerBatch(key: Buffer, record: Buffer, previousChecksum: number | undefined): void {
     if (previousChecksum !== undefined) this.#contentSum = takeFromSum(this.#contentSum, previousChecksum)
     this.#contentSum = addToSum(this.#contentSum, recordChecksum(record))
-    this.#stage(textOf(key), { type: 'put', key, value: record })
+    this.#stage(latin1Of(key), { type: 'put', key, value: record })
   }
 
   /** Deletes a record written by putOncePerBatch(). `previousChecksum` is its checksum if it was written in an earlier batch. */
   deleteOncePerBatch(key: Buffer, previousChecksum: number | undefined): void {
     if (previousChecksum !== undefined) this.#contentSum = takeFromSum(this.#contentSum, previousChecksum)
-    this.#stage(textOf(key), { type: 'del', key })
+    this.#stage(latin1Of(key), { type: 'del', key })
   }
 
   /** Adds a number to the rolling hash. */
@@ -189,8 +189,8 @@ export class PendingWrites {
 
   /** The first keys in `range`, at most `countMax`, including pending writes. */
   async keysIn(range: KeyRange, countMax: number): Promise<Buffer[]> {
-    const start = textOf(range.start)
-    const end = textOf(range.end)
+    const start = latin1Of(range.start)
+    const end = latin1Of(range.end)
     const keys: Buffer[] = []
     for (const [text, op] of this.#ops) {
       if (op.type === 'put' && text >= start && text < end) keys.push(op.key as Buffer)
@@ -201,7 +201,7 @@ export class PendingWrites {
         const entries = await iterator.next(countMax)
         if (entries.length === 0) break
         for (const { key } of entries) {
-          if (this.#ops.has(textOf(key))) continue
+          if (this.#ops.has(latin1Of(key))) continue
           keys.push(key)
           found += 1
         }
@@ -230,6 +230,6 @@ export class PendingWrites {
   }
 }
 
-function textOf(key: Buffer): string {
+function latin1Of(key: Buffer): string {
   return key.toString('latin1')
 }

@@ -5,9 +5,9 @@ import type { KeyRange } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
-import type { EntityId, Space } from './commands.ts'
+import { prefixOf, valueLost } from './apply/records.ts'
+import type { EntityId, Space } from './commands/commands.ts'
 import type { LoadedState } from './loaded-state.ts'
-import { prefixOf, valueLost } from './records.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
 const STEP_COUNT_MAX = 1000

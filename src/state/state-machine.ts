@@ -1,70 +1,58 @@
 // The deterministic state machine. It applies log entries, returns their results, and writes the changes to the store in batches. It
 // implements the ReplicatedState interface of replication. Nothing here depends on a clock, random numbers or the configuration, so
 // replicas that apply the same entries have identical data.
-import { assert, must } from '../base/assert.ts'
+import { assert } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
-import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey } from '../storage/keyspace.ts'
-import type { ReplaceableStore, StoreFigures, WriteOp } from '../storage/ordered-store.ts'
-import { decodeRecord } from '../storage/record.ts'
-import type { ChangeListener, WriteChange } from './changes.ts'
-import {
-  APPLIED_KEY,
-  INITIAL_POINT,
-  INSTALLED_KEY,
-  decodeAppliedPoint,
-  encodeAppliedPoint,
-  isOutdated,
-  nextEventIdInVersion1,
-} from './meta-records.ts'
-import type { AppliedPoint } from './meta-records.ts'
+import type { OrderedStore, ReplaceableStore, StoreFigures } from '../storage/ordered-store.ts'
+import type { MutableEntryContext } from './apply/entry-context.ts'
+import { applyCommand } from './apply/evaluate.ts'
 import { ChangeCollector } from './changes.ts'
-import { OUTDATED_COMMAND_VERSION, decodeCommand, stampCommand } from './command-codec.ts'
-import { rejected } from './commands.ts'
-import type { CommandResult, TxnCommand } from './commands.ts'
-import { applyCommand } from './evaluate.ts'
-import { addsData, placesUsedBy } from './command-needs.ts'
-import { InstallingSnapshot, restoredRecords } from './installing-snapshot.ts'
+import type { ChangeListener } from './changes.ts'
+import { OUTDATED_COMMAND_VERSION, decodeCommand, stampCommand } from './commands/command-codec.ts'
+import { addsData } from './commands/command-needs.ts'
+import { rejected } from './commands/commands.ts'
+import type { CommandResult } from './commands/commands.ts'
+import { convertOutdated } from './legacy/convert-state.ts'
 import { loadState } from './loaded-state.ts'
 import type { LoadedState } from './loaded-state.ts'
+import { APPLIED_KEY, encodeAppliedPoint, nextEventIdInVersion1 } from './meta-records.ts'
 import { PendingWrites } from './pending-writes.ts'
 import type { Pause } from './pending-writes.ts'
+import { InstallingSnapshot, restoredRecords } from './snapshots/installing-snapshot.ts'
+import { StreamedSnapshot } from './snapshots/streamed-snapshot.ts'
 import { OUTDATED_STATE_HASH, STATE_HASH_INTERVAL } from './state-hash.ts'
-import { SalvagedState } from './salvage/salvaged-state.ts'
 import { StateReader } from './state-reader.ts'
-import { StreamedSnapshot } from './streamed-snapshot.ts'
-import { CACHE_RESULTS_BYTES_MAX } from './tables.ts'
-import type { MutableTransaction } from './transaction.ts'
-import { tryTxn } from './txn.ts'
-import type { TriedTxn } from './txn.ts'
-import type { MemoryParts } from './use-order.ts'
-import { wholeState } from './whole-state.ts'
-
-/** Size of the records that are converted at once. */
-const CONVERTED_BYTES_MAX = 1024 * 1024
 
 /** How much work a batch does before it yields to the rest of the node. This takes 2 to 5 ms. */
 const UNPAUSED_BYTES_MAX = 2 * 1024 * 1024
 
-const pauseWhenLong: Pause = (workBytes) =>
+export const pauseWhenLong: Pause = (workBytes) =>
   workBytes < UNPAUSED_BYTES_MAX ? undefined : new Promise((resolve) => void setImmediate(resolve))
+
+/** Lets the leader keep commands out of the log. */
+export interface CommandGate {
+  refuse(data: Uint8Array): CommandResult | undefined
+  /** Whether the command is logged even while the disks are full. */
+  isEssential(data: Uint8Array): boolean
+}
 
 export class StateMachine {
   readonly reader: StateReader
-  readonly #stores: ReplaceableStore
-  readonly #pause: Pause
-  readonly #memory: MemoryParts | undefined
+  protected readonly stores: ReplaceableStore
+  protected readonly pause: Pause
   #state: LoadedState
-  #listener: ChangeListener | null = null
+  /** Null lets all commands into the log. */
+  gate: CommandGate | null = null
+  protected listener: ChangeListener | null = null
   #damageListener: ((error: InsiError) => void) | null = null
   #isApplying = false
   /** The first error. After it, the changes staged in memory are invalid, so all later calls fail with the same error. */
   #failure: { readonly error: unknown } | null = null
 
-  private constructor(stores: ReplaceableStore, state: LoadedState, pause: Pause, memory: MemoryParts | undefined) {
-    this.#stores = stores
-    this.#memory = memory
-    this.#pause = pause
+  protected constructor(stores: ReplaceableStore, state: LoadedState, pause: Pause) {
+    this.stores = stores
+    this.pause = pause
     this.#state = state
     this.reader = new StateReader(
       () => this.#state,
@@ -72,21 +60,20 @@ export class StateMachine {
     )
   }
 
-  /**
-   * Opens the state in `stores` and takes ownership of it. With `memory`, the store is in memory, and the entities come from another state. Throws InsiError RECORD_CORRUPT
-   * or STATE_CORRUPT.
-   */
-  static async open(
-    stores: ReplaceableStore,
-    { memory, pause = pauseWhenLong }: { readonly memory?: MemoryParts; readonly pause?: Pause } = {},
-  ): Promise<StateMachine> {
+  /** Opens the state in `stores` and takes ownership of it. Throws InsiError RECORD_CORRUPT or STATE_CORRUPT. */
+  static async open(stores: ReplaceableStore, { pause = pauseWhenLong } = {}): Promise<StateMachine> {
     try {
       await convertOutdated(stores)
-      return new StateMachine(stores, await loadState(stores.current(), memory), pause, memory)
+      return new StateMachine(stores, await loadState(stores.current()), pause)
     } catch (error) {
       await stores.close()
       throw error
     }
+  }
+
+  /** Replaced when a snapshot is installed. */
+  get loaded(): LoadedState {
+    return this.#state
   }
 
   get appliedIndex(): LogIndex {
@@ -127,7 +114,7 @@ export class StateMachine {
 
   /** Sets the listener for changes, starting with the next batch. Null removes it. */
   setChangeListener(listener: ChangeListener | null): void {
-    this.#listener = listener
+    this.listener = listener
   }
 
   /** Sets the listener for damaged data that is found while reading. */
@@ -138,95 +125,10 @@ export class StateMachine {
   /**
    * Implements the ReplicatedState interface. Each command returns a CommandResult. Invalid data returns COMMAND_UNKNOWN on all replicas.
    * If a command needs a newer release, rejects with COMMAND_UNKNOWN without applying anything, because replicas that support the command
-   * would get a different result. `isCacheFull`: see Transaction.
+   * would get a different result.
    */
-  async apply(entries: readonly Entry[], isCacheFull = false): Promise<readonly (CommandResult | undefined)[]> {
-    return entries.length === 0 ? [] : this.#exclusively(() => this.#applyBatch(entries, isCacheFull))
-  }
-
-  /** What a txn would do at `timeMs`. */
-  try(command: TxnCommand, timeMs: number, isCacheFull: boolean): Promise<TriedTxn> {
-    return this.#exclusively(async () => {
-      const { applied, store, tables } = this.#state
-      const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.#pause)
-      const changes = new ChangeCollector(null)
-      const point = { ...applied, index: applied.index + 1, timeMs: Math.max(timeMs, applied.timeMs) }
-      // It has to find out whether there is enough room after all evictions.
-      const counts = { evictionCount: Number.NEGATIVE_INFINITY, readBytes: 0 }
-      return tryTxn({ ...point, writes, tables, changes, ...counts, isCacheFull }, command)
-    })
-  }
-
-  /** Writes a batch that another node's state machine has written. reload() must be called before the next apply(). */
-  absorb(ops: readonly WriteOp[]): Promise<void> {
-    return this.#exclusively(async () => {
-      const { store, tables } = this.#state
-      const changes = new ChangeCollector(this.#listener)
-      for (const { key, type } of ops) {
-        if (key[0] !== CACHE_PREFIX) continue
-        const isNew = store.get(key) === undefined
-        if (isNew === (type === 'put')) tables.cacheCount.add(isNew ? 1 : -1)
-        const [entityId, text] = [entityIdOfKey(key as Buffer), (key as Buffer).toString('latin1')]
-        if (type === 'put') tables.useOrder?.note(entityId, text)
-        else tables.useOrder?.remove(entityId, text)
-      }
-      const written = store.batch(ops, { sync: false })
-      // Readers see the new content from here on.
-      this.#state.applied = decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a batch says how far it goes'))
-      await written
-      const changed: WriteChange[] = []
-      for (const op of ops) {
-        const key = op.key as Buffer
-        if (key[0] === CACHE_PREFIX) changed.push(changeOf(op))
-        else tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
-      }
-      for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
-      changes.tell()
-    })
-  }
-
-  /** Replaces everything with what `fill` adds, and continues after `point`. Returns false and changes nothing if `fill` returns false. */
-  async restart(
-    point: Pick<AppliedPoint, 'index' | 'term' | 'timeMs'>,
-    fill: (state: SalvagedState) => Promise<boolean> = async () => true,
-  ): Promise<boolean> {
-    const failures: Error[] = []
-    const isFilled = await this.#exclusively(async () => {
-      const store = await this.#stores.beginReplacement()
-      const state = new SalvagedState(store, { ...INITIAL_POINT, ...point })
-      const isAccepted = await fill(state).catch((error: Error) => {
-        failures.push(error)
-        return false
-      })
-      if (!isAccepted) {
-        await this.#stores.abortReplacement()
-        return false
-      }
-      await state.finish(false, [])
-      await this.#adopt(store)
-      return true
-    })
-    // The current state is still intact.
-    const [failure] = failures
-    if (failure !== undefined) throw failure
-    return isFilled
-  }
-
-  /** Only for a state in memory. Divides `sizeBytes` between the entities that have remembered results. Null: there is enough for all. */
-  shareResults(sizeBytes: number | null): void {
-    const { resultExpiry, resultMemory } = this.#state.tables
-    const shareBytes = sizeBytes === null ? Number.POSITIVE_INFINITY : sizeBytes / resultExpiry.entityCount
-    resultMemory.entityBytesMax = Math.min(CACHE_RESULTS_BYTES_MAX, shareBytes)
-  }
-
-  /** Reads everything that is kept in memory from the store again. */
-  reload(): Promise<void> {
-    return this.#exclusively(() => this.#reload())
-  }
-
-  async #reload(): Promise<void> {
-    await this.#state.tables.cacheCount.stop()
-    this.#state = await loadState(this.#state.store, this.#memory)
+  async apply(entries: readonly Entry[]): Promise<readonly (CommandResult | undefined)[]> {
+    return entries.length === 0 ? [] : this.exclusively(() => this.applyBatch(entries))
   }
 
   get timeMs(): number {
@@ -238,23 +140,14 @@ export class StateMachine {
     stampCommand(command, timeMs)
   }
 
-  /** Whether commands on the cache are kept out of the log, because it is in memory. `purges` are those that remove what was left. */
-  readonly cacheGate = { isClosed: false, purges: new WeakSet<Uint8Array>() }
-
   /** Implements the ReplicatedState interface. */
   refuse(data: Uint8Array): CommandResult | undefined {
-    const { isClosed, purges } = this.cacheGate
-    const isInMemory = isClosed || this.reader.storedCache.hasRecord
-    const command = isInMemory && !purges.has(data) ? decodeCommand(data) : undefined
-    if (command === undefined || !placesUsedBy(command).cache || this.reader.remembers(data)) return undefined
-    // All releases then submit the command again, and this one submits it to the cache.
-    return rejected('EXPIRED_DATA_LEFT')
+    return this.gate?.refuse(data)
   }
 
   /** Implements the ReplicatedState interface. */
   refuseForRoom(data: Uint8Array, refused: 'growth' | 'all'): CommandResult | undefined {
-    // The cache in memory needs its record.
-    if (this.cacheGate.purges.has(data)) return undefined
+    if (this.gate?.isEssential(data) === true) return undefined
     const command = decodeCommand(data)
     if (refused === 'growth' && (command === undefined || !addsData(command, this.reader))) return undefined
     return rejected('DISK_FULL')
@@ -271,45 +164,48 @@ export class StateMachine {
     return applied.index
   }
 
-  /** At least one entry must have been applied. */
-  async openSnapshot(): Promise<StreamedSnapshot> {
-    return new StreamedSnapshot(this.#state.store, (error) => this.#noteDamage(error))
-  }
-
-  /** Like openSnapshot(), but with the entries of the cache in memory. */
-  async openWholeSnapshot(cache: StateMachine | null): Promise<StreamedSnapshot> {
-    if (cache === null || !this.reader.isCacheInMemory) return this.openSnapshot()
-    const store = await wholeState(this.#state.store, cache.#state.store)
+  /** At least one entry must have been applied. `store` can be a view of the state's own. */
+  async openSnapshot(store: Pick<OrderedStore, 'snapshot'> = this.#state.store): Promise<StreamedSnapshot> {
     return new StreamedSnapshot(store, (error) => this.#noteDamage(error))
   }
 
   async beginInstall(): Promise<InstallingSnapshot> {
-    const store = await this.#stores.beginReplacement()
+    const store = await this.stores.beginReplacement()
     return new InstallingSnapshot(store, {
-      commit: () => this.#exclusively(() => this.#adopt(store)),
-      abort: () => this.#stores.abortReplacement(),
+      commit: () => this.exclusively(() => this.adopt(store)),
+      abort: () => this.stores.abortReplacement(),
     })
   }
 
   /** Atomically and durably continues after `meta.index`, as if a backup of this state had been restored at `nowMs`. */
   skipTo(meta: SnapshotMeta, nowMs: number, auditNote: Uint8Array): Promise<void> {
-    return this.#exclusively(async () => {
+    return this.exclusively(async () => {
       const { store } = this.#state
       await store.batch(restoredRecords(store, meta, nowMs, auditNote), { sync: true })
-      await this.#reload()
+      await this.loadAgain()
     })
   }
 
   async close(): Promise<void> {
     await this.#state.tables.cacheCount.stop()
-    await this.#stores.close()
+    await this.stores.close()
+  }
+
+  protected load(store: OrderedStore): Promise<LoadedState> {
+    return loadState(store)
+  }
+
+  /** Reads everything that is kept in memory from the store again. */
+  protected async loadAgain(): Promise<void> {
+    await this.#state.tables.cacheCount.stop()
+    this.#state = await this.load(this.#state.store)
   }
 
   #noteDamage(error: unknown): void {
     if (isDamage(error)) this.#damageListener?.(error)
   }
 
-  async #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+  protected async exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     assert(!this.#isApplying, 'only one operation runs at a time')
     if (this.#failure !== null) throw this.#failure.error
     this.#isApplying = true
@@ -323,15 +219,15 @@ export class StateMachine {
     }
   }
 
-  /** Applies as many of the first entries as fit into one batch. */
-  async #applyBatch(entries: readonly Entry[], isCacheFull: boolean): Promise<(CommandResult | undefined)[]> {
+  /** Applies as many of the first entries as fit into one batch. `isCacheFull`: see EntryContext. */
+  protected async applyBatch(entries: readonly Entry[], isCacheFull = false): Promise<(CommandResult | undefined)[]> {
     const { store, tables, applied, checkpoints } = this.#state
-    const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.#pause)
+    const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
     const { index, timeMs, nextEntityId, nextEventId } = applied
-    const changes = new ChangeCollector(this.#listener)
+    const changes = new ChangeCollector(this.listener)
     const ids = { nextEntityId, nextEventId }
     const counts = { evictionCount: 0, readBytes: 0 }
-    const tx: MutableTransaction = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
+    const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
     const results: (CommandResult | undefined)[] = []
     const passed: (readonly [index: LogIndex, hash: number])[] = []
@@ -383,40 +279,13 @@ export class StateMachine {
   }
 
   /** Switches readers to the received state first, because commitReplacement() closes the old store. */
-  async #adopt(store: LoadedState['store']): Promise<void> {
+  protected async adopt(store: OrderedStore): Promise<void> {
     const before = this.#state
-    await this.#memory?.useOrder.load(store)
-    this.#state = await loadState(store, this.#memory)
+    this.#state = await this.load(store)
     await before.tables.cacheCount.stop()
-    await this.#stores.commitReplacement()
-    this.#listener?.onApplied([{ type: 'installed', index: this.#state.applied.index }])
+    await this.stores.commitReplacement()
+    this.listener?.onApplied([{ type: 'installed', index: this.#state.applied.index }])
   }
-}
-
-/** Replaces a state in an old format with one in the current format. A crash at any time leaves one of the two. */
-async function convertOutdated(stores: ReplaceableStore): Promise<void> {
-  const store = stores.current()
-  const applied = store.get(APPLIED_KEY)
-  if (applied === undefined || !isOutdated(applied)) return
-  const incoming = new InstallingSnapshot(await stores.beginReplacement(), {
-    commit: () => stores.commitReplacement(),
-    abort: () => stores.abortReplacement(),
-  })
-  const snapshot = new StreamedSnapshot(store, () => {})
-  try {
-    await incoming.receive(snapshot.chunks(CONVERTED_BYTES_MAX))
-  } finally {
-    await snapshot.close()
-  }
-  await incoming.commitConverted(store.get(INSTALLED_KEY))
-}
-
-function changeOf(op: WriteOp): WriteChange {
-  const storeKey = op.key as Buffer
-  const owner = { entityId: entityIdOfKey(storeKey), space: 'cache', key: storeKey.subarray(DATA_KEY_OFFSET) } as const
-  if (op.type === 'del') return { type: 'write', ...owner, revision: op.revision ?? 0, value: null, expiresAtMs: 0 }
-  const { expiresAtMs, payload: value, revision } = decodeRecord(storeKey, op.value as Buffer)
-  return { type: 'write', ...owner, revision, value, expiresAtMs }
 }
 
 /** Whether `error` means that stored data is damaged. */

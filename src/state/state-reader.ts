@@ -2,28 +2,27 @@
 import { isExpired } from '../base/expiry.ts'
 import { BLOB_PREFIX, dataKey, resultKey } from '../storage/keyspace.ts'
 import { decodeRecord } from '../storage/record.ts'
-import { eachAuditRecord, oldestAuditMs } from './audit.ts'
-import type { AuditRecord } from './audit-table.ts'
-import { blobPayload } from './blob-codec.ts'
-import type { BlobRecord } from './blob-codec.ts'
-import { onceKeyOf } from './command-codec.ts'
-import type { EntityId, Space } from './commands.ts'
-import type { SubscribersRow } from './entity-rows.ts'
-import type { EntityRecord, KeyRecord } from './entity-table.ts'
-import { quotaCountAt } from './entity-rows.ts'
-import { storedEvents, storedWindow } from './events.ts'
-import type { EventWindow, StoredEvent } from './events.ts'
+import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
+import { storedEvents, storedWindow } from './apply/events.ts'
+import type { EventWindow, StoredEvent } from './apply/events.ts'
+import { prefixOf, valueLost } from './apply/records.ts'
+import { blobPayload } from './commands/blob-codec.ts'
+import type { BlobRecord } from './commands/blob-codec.ts'
+import { onceKeyOf } from './commands/command-codec.ts'
+import type { EntityId, Space } from './commands/commands.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
 import { countLiveKeys, listLiveKeys, listRecords, readGroups } from './record-lists.ts'
 import type { GroupOptions, GroupsPage, IterateOptions, ListOptions, ListPage, StoredRecord } from './record-lists.ts'
-import { prefixOf, valueLost } from './records.ts'
-import { refusalOfNewKey } from './result-table.ts'
-import { StoredCacheReader } from './stored-cache-reader.ts'
+import type { AuditRecord } from './tables/audit-table.ts'
+import { quotaCountAt } from './tables/entity-rows.ts'
+import type { SubscribersRow } from './tables/entity-rows.ts'
+import type { EntityRecord, KeyRecord } from './tables/entity-table.ts'
+import { refusalOfNewKey } from './tables/result-table.ts'
 
-export type { EntityRecord, KeyKind, KeyRecord } from './entity-table.ts'
-export type { EventWindow, StoredEvent } from './events.ts'
+export type { EntityRecord, KeyKind, KeyRecord } from './tables/entity-table.ts'
+export type { EventWindow, StoredEvent } from './apply/events.ts'
 export type * from './record-lists.ts'
 
 export interface EntityUsage {
@@ -54,14 +53,11 @@ export class StateReader {
   readonly #onFailure: (error: unknown) => void
   /** Reads the cache in memory. Null if this node has none. */
   #memory: { readonly reader: StateReader; readonly place: CachePlace } | null = null
-  /** The cache entries in this state, while they move into memory or back. */
-  readonly storedCache: StoredCacheReader
 
   /** `onFailure` is called with every error thrown while reading. */
   constructor(current: () => LoadedState, onFailure: (error: unknown) => void) {
     this.#current = current
     this.#onFailure = onFailure
-    this.storedCache = new StoredCacheReader(current)
   }
 
   /** Reads cache entries from another reader while they are in memory. */

@@ -45,7 +45,7 @@ class MemoryStore implements OrderedStore {
 
   get(key: Uint8Array): Buffer | undefined {
     this.#assertOpen()
-    return valueOf(this.#tree.get(textOf(key)))
+    return valueOf(this.#tree.get(latin1Of(key)))
   }
 
   iterate(range: RangeOptions): StoreIterator {
@@ -61,7 +61,7 @@ class MemoryStore implements OrderedStore {
     this.#assertOpen()
     for (const { key } of ops) assert(key.length > 0 && key[0] !== STORE_PREFIX, 'the key is not reserved')
     for (const op of ops) {
-      const key = textOf(op.key)
+      const key = latin1Of(op.key)
       const before = this.#tree.get(key)
       const deltaBytes = memoryOf(op.key, op.type === 'put' ? op.value : undefined) - memoryOf(op.key, before)
       if (deltaBytes !== 0) this.#count(op.key, deltaBytes)
@@ -93,7 +93,7 @@ class MemoryStore implements OrderedStore {
     return {
       get: (key) => {
         assertOpen()
-        return valueOf(tree.get(textOf(key)))
+        return valueOf(tree.get(latin1Of(key)))
       },
       iterate: (range) => {
         assertOpen()
@@ -138,8 +138,8 @@ class TreeIterator implements StoreIterator {
     { end, keysOnly = false, reverse = false, start }: RangeOptions,
     assertStoreOpen: () => void,
   ) {
-    const first = textOf(start)
-    const last = textOf(end)
+    const first = latin1Of(start)
+    const last = latin1Of(end)
     this.#entries = reverse ? tree.entriesReversed(last, undefined, true) : tree.entries(first)
     this.#isInRange = reverse ? (text) => text >= first : (text) => text < last
     this.#keysOnly = keysOnly
@@ -201,7 +201,7 @@ function compare(one: string, other: string): number {
 }
 
 function storedOf(value: Uint8Array): Stored {
-  if (value.length <= STRING_BYTES_MAX) return textOf(value)
+  if (value.length <= STRING_BYTES_MAX) return latin1Of(value)
   const copy = Buffer.allocUnsafeSlow(value.length)
   copy.set(value)
   return copy
@@ -212,7 +212,7 @@ function valueOf(stored: Stored | undefined): Buffer | undefined {
   return typeof stored === 'string' ? Buffer.from(stored, 'latin1') : stored
 }
 
-function textOf(key: Uint8Array): string {
+function latin1Of(key: Uint8Array): string {
   return bufferOf(key).toString('latin1')
 }
 

@@ -1,9 +1,9 @@
 // Uploads, replaces and downloads the files of an entity, and checks that each has the content of its latest upload.
 import { buffer } from 'node:stream/consumers'
-import type { Due } from './sender.ts'
+import type { TenantContext } from './entities.ts'
 import { violation } from './operation.ts'
 import type { RecordedOperation, Violation } from './operation.ts'
-import type { TenantContext } from './entities.ts'
+import type { Due } from './sender.ts'
 
 const FILES_PER_TENANT = 8
 
@@ -73,7 +73,7 @@ export class Files {
     const outcome = await sender.call({
       apiKey,
       operation,
-      send: async ({ blobs }) => textOf(await blobs.get(file.key)),
+      send: async ({ blobs }) => contentOf(await blobs.get(file.key)),
       describe: (content) => (content === null ? 'not found' : `${content.length} bytes`),
       due,
     })
@@ -100,6 +100,6 @@ export class Files {
   }
 }
 
-async function textOf(chunks: AsyncIterable<Uint8Array> | undefined): Promise<string | null> {
+async function contentOf(chunks: AsyncIterable<Uint8Array> | undefined): Promise<string | null> {
   return chunks === undefined ? null : (await buffer(chunks)).toString('latin1')
 }

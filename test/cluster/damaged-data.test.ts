@@ -2,7 +2,7 @@
 import { cp, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import path from 'node:path'
 import { must } from '../../src/base/assert.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { usageKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { eventually } from '../support/eventually.ts'

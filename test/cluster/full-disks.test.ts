@@ -1,6 +1,6 @@
 // What a cluster does while its disks are reported as full: real replicas with simulated free space. Small real disks are tested in
 // test/observability.
-import { encodeCommand } from '../../src/state/command-codec.ts'
+import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { ReplicaCluster } from '../support/replica-cluster.ts'
 

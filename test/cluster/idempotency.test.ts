@@ -1,6 +1,6 @@
 // Real processes: clients repeat writes with the same Idempotency-Key through all nodes, even while the leader is killed.
 import { eventually } from '../support/eventually.ts'
-import { newIdempotencyKey } from '../../src/client/idempotency-key.ts'
+import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import type { Answer } from '../support/process-cluster.ts'
 

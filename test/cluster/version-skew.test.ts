@@ -2,7 +2,7 @@
 // refers to these tests by name.
 import { must } from '../../src/base/assert.ts'
 import { FIRST_COMMAND_VERSION as FIRST } from '../../src/replication/membership/command-versions.ts'
-import { COMMAND_VERSION as CURRENT } from '../../src/state/command-codec.ts'
+import { COMMAND_VERSION as CURRENT } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { NEXT_COMMAND_VERSION as NEXT, ReplicaCluster } from '../support/replica-cluster.ts'
 

@@ -2,7 +2,7 @@
 // 1606b950, because its nodes cannot be in a cluster with newer ones.
 import { readFile, readdir } from 'node:fs/promises'
 import path from 'node:path'
-import { SERVICE_REQUESTS } from '../../src/base/service-messages.ts'
+import { SERVICE_REQUESTS } from '../../src/peers/service-messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { stableText } from '../sim/stable-text.ts'
 import { sentMessages } from './peer-messages.ts'

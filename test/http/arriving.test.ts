@@ -11,7 +11,7 @@ import { silentLog } from '../../src/base/log.ts'
 import { eventually } from '../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import { UNFINISHED_HEADERS_BYTES_MAX } from '../../src/http/connection-guard.ts'
-import { JSON_VALUES_MAX } from '../../src/http/fields.ts'
+import { JSON_VALUES_MAX } from '../../src/http/request-fields.ts'
 import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
 
 const MIB = 1024 * 1024

@@ -5,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'
 import { parseConfig } from '../../src/config/load.ts'
-import { certificateProblem, loadCertificate } from '../../src/http/certificate.ts'
+import { certificateProblem, loadCertificate } from '../../src/tls/certificate.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { SECRET_LINE, singleNodeFile } from '../unit/config/cluster-file.ts'
 

@@ -5,8 +5,8 @@ import type { ApiKey } from '../../src/client/options.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
-import { FetchTransport } from '../../src/client/fetch-transport.ts'
-import { NodeTransport } from '../../src/client/node-transport.ts'
+import { FetchTransport } from '../../src/client/transport/fetch-transport.ts'
+import { NodeTransport } from '../../src/client/transport/node-transport.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 
 let node: HttpNode

@@ -2,7 +2,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { AdminClient } from '../../src/client/admin-client.ts'
 import { connect } from '../../src/client/client.ts'
-import { NodeTransport } from '../../src/client/node-transport.ts'
+import { NodeTransport } from '../../src/client/transport/node-transport.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'

@@ -5,7 +5,7 @@ import { takesIdempotencyKey } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import type { Answer } from '../support/http-node.ts'
-import { newIdempotencyKey } from '../../src/client/idempotency-key.ts'
+import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 
 const HEADER = 'Idempotency-Key'
 

@@ -1,4 +1,4 @@
-import { decodeCommand } from '../../src/state/command-codec.ts'
+import { decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import type { Answer } from '../support/http-node.ts'
 import { eventually } from '../support/eventually.ts'

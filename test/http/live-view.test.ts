@@ -2,10 +2,10 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
-import { FetchTransport } from '../../src/client/fetch-transport.ts'
+import { FetchTransport } from '../../src/client/transport/fetch-transport.ts'
 import type { LiveView } from '../../src/client/live.ts'
-import { TransportFailure } from '../../src/client/transport.ts'
-import type { Transport } from '../../src/client/transport.ts'
+import { TransportFailure } from '../../src/client/transport/transport.ts'
+import type { Transport } from '../../src/client/transport/transport.ts'
 import { eventually } from '../support/eventually.ts'
 import { HttpNode } from '../support/http-node.ts'
 

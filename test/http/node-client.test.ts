@@ -9,7 +9,7 @@ import { must } from '../../src/base/assert.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { ERRORS, Entities, InsiClient, connect } from '../../src/client/node-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
-import { loadCertificate } from '../../src/http/certificate.ts'
+import { loadCertificate } from '../../src/tls/certificate.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')

@@ -8,7 +8,7 @@ import { connect } from '../../src/client/client.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 import type { Answer, CallOptions } from '../support/http-node.ts'
 import { eventually } from '../support/eventually.ts'
-import { newIdempotencyKey } from '../../src/client/idempotency-key.ts'
+import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
 const BLOB = '/db/api/v1/blob'

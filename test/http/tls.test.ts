@@ -12,7 +12,7 @@ import path from 'node:path'
 import { generate } from 'selfsigned'
 import { systemClock } from '../../src/base/clock.ts'
 import { parseConfig } from '../../src/config/load.ts'
-import { loadCertificate } from '../../src/http/certificate.ts'
+import { loadCertificate } from '../../src/tls/certificate.ts'
 import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
 
 const CONFIG = `

@@ -5,7 +5,7 @@ import { copyFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFile
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
-import { newIdempotencyKey } from '../../src/client/idempotency-key.ts'
+import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { eventually } from '../support/eventually.ts'
 import { ExampleProgram } from '../support/example-program.ts'
 import { HttpNode } from '../support/http-node.ts'

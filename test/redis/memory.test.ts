@@ -2,7 +2,7 @@
 import { eventually } from '../support/eventually.ts'
 import type { RedisClient } from '../support/redis-client.ts'
 import { RedisNode } from '../support/redis-node.ts'
-import type { HeldBytes, Lifetime } from '../../src/services/byte-budget.ts'
+import type { HeldBytes, Lifetime } from '../../src/services/fairness/byte-budget.ts'
 
 const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^TRYAGAIN .*too much memory/) })
 const MANY_KEYS = Array.from({ length: 100 }, () => 'k')

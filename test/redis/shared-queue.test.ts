@@ -5,7 +5,7 @@ import { ClusterQuestions } from '../../src/redis/cluster-questions.ts'
 import { countWithRoom } from '../../src/redis/scripts/script-messages.ts'
 import type { Script } from '../../src/redis/scripts/script-messages.ts'
 import { SharedQueue, answerScripts } from '../../src/redis/scripts/shared-queue.ts'
-import type { Replicator } from '../../src/services/replicator.ts'
+import type { Replicator } from '../../src/peers/replicator.ts'
 import { ROOT_CALLER } from '../support/root-caller.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 

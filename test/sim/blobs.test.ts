@@ -3,7 +3,7 @@
 import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
 import { contentNameOf } from '../../src/services/blobs/blob-storage.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../support/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './sim-node.ts'

@@ -1,6 +1,6 @@
 // Situations in which the cache in memory could lose or resurrect entries.
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
-import type { Command, CommandResult } from '../../src/state/commands.ts'
+import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'

@@ -2,18 +2,21 @@
 // whose answers can get lost.
 import { InsiError } from '../../src/base/errors.ts'
 import { silentLog } from '../../src/base/log.ts'
-import type { ServiceRequest, ServiceResponse } from '../../src/base/service-messages.ts'
+import { CacheGate } from '../../src/cache/cache-gate.ts'
+import { CacheMachine } from '../../src/cache/cache-machine.ts'
+import { StoredCacheReader } from '../../src/cache/stored-cache-reader.ts'
+import type { ServiceRequest, ServiceResponse } from '../../src/peers/service-messages.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../src/base/peer-message-size.ts'
 import { encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
-import { CacheGroup } from '../../src/services/cache/cache-group.ts'
-import type { SavedCache } from '../../src/services/cache/whole-copy.ts'
-import type { PeerChannel, Replicator } from '../../src/services/replicator.ts'
-import { COMMAND_VERSION, encodeCommand } from '../../src/state/command-codec.ts'
+import { CacheGroup } from '../../src/cache/cache-group.ts'
+import type { SavedCache } from '../../src/cache/replication/whole-copy.ts'
+import type { PeerChannel, Replicator } from '../../src/peers/replicator.ts'
+import { COMMAND_VERSION, encodeCommand } from '../../src/state/commands/command-codec.ts'
 import type { Change } from '../../src/state/changes.ts'
-import type { Command, CommandResult } from '../../src/state/commands.ts'
-import { SharedEntities } from '../../src/state/cache-state.ts'
+import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
+import { SharedEntities } from '../../src/cache/cache-state.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
-import { UseOrder } from '../../src/state/use-order.ts'
+import { UseOrder } from '../../src/cache/use-order.ts'
 import { ReplaceableMemoryStore } from '../../src/storage/memory-store.ts'
 import type { SeededRandom } from '../support/seeded-random.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
@@ -21,9 +24,9 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 type Responder = (request: ServiceRequest, address: string) => unknown
 
 interface Process {
-  readonly gate: StateMachine['cacheGate']
+  readonly gate: CacheGate
   readonly group: CacheGroup
-  readonly machine: StateMachine
+  readonly machine: CacheMachine
   readonly responders: Map<string, Responder>
   readonly stores: ReplaceableMemoryStore
 }
@@ -31,6 +34,11 @@ interface Process {
 /** How many messages are lost, and how many are slow. */
 const RARE_PERCENT = 3
 const SLOW_MS_MAX = 1_500
+
+function gateOf(values: StateMachine) {
+  const storedCache = new StoredCacheReader(() => values.loaded)
+  return { gate: new CacheGate(values.reader, storedCache), storedCache }
+}
 
 export class CacheNode {
   readonly address: string
@@ -117,7 +125,7 @@ export class CacheWorld {
 
   #refusalOf(data: Uint8Array, machine: StateMachine, leader: CacheNode): CommandResult | undefined {
     // All nodes share the state machine, but each has its own gate.
-    machine.cacheGate.isClosed = leader.process?.gate.isClosed === true
+    machine.gate = leader.process?.gate ?? gateOf(machine).gate
     return machine.refuse(data) ?? this.refuse(data, machine)
   }
 
@@ -164,11 +172,11 @@ export class CacheWorld {
   async start(node: CacheNode): Promise<void> {
     node.startCount += 1
     const stores = new ReplaceableMemoryStore()
-    const { cacheGate, reader } = await this.values
-    const gate = { isClosed: false, purges: cacheGate.purges }
+    const { reader } = await this.values
+    const { gate, storedCache } = gateOf(await this.values)
     const useOrder = new UseOrder()
     const memory = { entities: new SharedEntities(reader), useOrder }
-    const machine = await StateMachine.open(stores, { memory, pause: () => this.#pause() })
+    const machine = await CacheMachine.openEmpty(stores, memory, () => this.#pause())
     const responders = new Map<string, Responder>()
     const replicator = this.#replicatorOf(node, responders)
     const group = new CacheGroup({
@@ -178,6 +186,7 @@ export class CacheWorld {
       random: this.#random,
       evicts: true,
       gate,
+      storedCache,
       place: { isInMemory: false },
       sizeBytesMax: this.sizeBytesMax,
       reader,

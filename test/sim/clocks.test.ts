@@ -1,6 +1,6 @@
 // Tests nodes with wrong wall clocks. The cluster time follows the majority, so a single wrong clock must not make data expire.
-import { encodeCommand } from '../../src/state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
+import { encodeCommand } from '../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './sim-node.ts'
 import { sampled } from '../support/run-count.ts'

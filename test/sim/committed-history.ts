@@ -2,8 +2,8 @@
 // each key, every event, and when entities were created and deleted.
 import { must } from '../../src/base/assert.ts'
 import type { LogIndex } from '../../src/raft/types.ts'
-import type { EntityId, Space } from '../../src/state/commands.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands.ts'
+import type { EntityId, Space } from '../../src/state/commands/commands.ts'
+import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
 import { byText, isOver } from './model-entity.ts'
 import type { ModelEvent, ModelRecord, ModelWrite } from './model-entity.ts'
 import { StateModel } from './state-model.ts'

@@ -1,6 +1,6 @@
 // Lists what subscribers and watchers must receive according to the committed log.
 import type { Expected } from '../../src/check/stream-order.ts'
-import type { EntityId, Space } from '../../src/state/commands.ts'
+import type { EntityId, Space } from '../../src/state/commands/commands.ts'
 import type { CommittedHistory } from './committed-history.ts'
 import type { ModelWrite } from './model-entity.ts'
 

@@ -1,5 +1,5 @@
 // The audit log in the model of the state.
-import type { AuditedCommand, CommandOf, CommandResult } from '../../src/state/commands.ts'
+import type { AuditedCommand, CommandOf, CommandResult } from '../../src/state/commands/commands.ts'
 import type { ModelStep } from './model-entity.ts'
 
 export interface ModelAuditRecord {

@@ -1,6 +1,6 @@
 // Declared entities in the model of the state.
 import { must } from '../../src/base/assert.ts'
-import type { CommandOf, CommandResult } from '../../src/state/commands.ts'
+import type { CommandOf, CommandResult } from '../../src/state/commands/commands.ts'
 import type { ModelStep } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
 import type { StateModel } from './state-model.ts'

@@ -1,6 +1,6 @@
 // The data of one tenant in the model of a sequential store, to which the state machine is compared. It is deliberately simple and slow:
 // plain maps without indexes, batches or caches.
-import type { EntityId, EntityLimits, Space } from '../../src/state/commands.ts'
+import type { EntityId, EntityLimits, Space } from '../../src/state/commands/commands.ts'
 import { ModelResults } from './model-results.ts'
 
 /** Keys and values are strings with one character per byte, so that sorting them gives byte order. */

@@ -1,5 +1,5 @@
 // The keys in the model of the state.
-import type { CommandOf, CommandResult, EntityId } from '../../src/state/commands.ts'
+import type { CommandOf, CommandResult, EntityId } from '../../src/state/commands/commands.ts'
 import { byText, isOver } from './model-entity.ts'
 import type { ModelEntity, ModelStep } from './model-entity.ts'
 import { rejection } from './model-operations.ts'

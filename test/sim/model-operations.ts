@@ -13,7 +13,7 @@ import type {
   RejectionCode,
   Space,
   TxnCommand,
-} from '../../src/state/commands.ts'
+} from '../../src/state/commands/commands.ts'
 import { byText, isOver } from './model-entity.ts'
 import type { ModelEntity, ModelEvent, ModelRecord, ModelStep } from './model-entity.ts'
 import { update, updatedLength } from './model-update.ts'

@@ -1,5 +1,5 @@
-// How the model restores an entity. See src/state/command-kinds.ts.
-import type { CommandOf, CommandResult } from '../../src/state/commands.ts'
+// How the model restores an entity. See src/state/commands/command-kinds.ts.
+import type { CommandOf, CommandResult } from '../../src/state/commands/commands.ts'
 import type { ModelEntity, ModelStep } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
 import type { StateModel } from './state-model.ts'

@@ -1,5 +1,5 @@
 // The results that the model remembers for the requests of one tenant. No run has so many that some would be dropped to make room.
-import type { CommandResult, OnceCommand } from '../../src/state/commands.ts'
+import type { CommandResult, OnceCommand } from '../../src/state/commands/commands.ts'
 import { byText } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
 

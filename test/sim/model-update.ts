@@ -1,5 +1,5 @@
 // Implements kv.update for the model of a sequential store.
-import type { CommandResult, UpdateCommand } from '../../src/state/commands.ts'
+import type { CommandResult, UpdateCommand } from '../../src/state/commands/commands.ts'
 import { isOver } from './model-entity.ts'
 import type { ModelEntity, ModelRecord, ModelStep } from './model-entity.ts'
 

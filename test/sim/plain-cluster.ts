@@ -1,8 +1,8 @@
 // A simulated cluster without random faults, for tests that inject faults themselves.
 import { must } from '../../src/base/assert.ts'
 import { REPLICA_DEFAULTS } from '../support/replica-defaults.ts'
-import { encodeCommand } from '../../src/state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
+import { encodeCommand } from '../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { CommittedLog } from './committed-log.ts'
 import { SimClock } from './sim-clock.ts'

@@ -1,5 +1,5 @@
 // Checks that a request with an idempotency key takes effect at most once, however often clients repeat it.
-import type { Command } from '../../src/state/commands.ts'
+import type { Command } from '../../src/state/commands/commands.ts'
 import type { CommittedHistory } from './committed-history.ts'
 import { withoutRecords } from './model-results.ts'
 import type { Operation } from './sim-clients.ts'

@@ -1,7 +1,7 @@
 // Clients of a simulated cluster. They send operations to random nodes, and record all calls and responses in order, for the checkers.
 import { InsiError, messageOf } from '../../src/base/errors.ts'
-import { encodeCommand } from '../../src/state/command-codec.ts'
-import type { CommandResult } from '../../src/state/commands.ts'
+import { encodeCommand } from '../../src/state/commands/command-codec.ts'
+import type { CommandResult } from '../../src/state/commands/commands.ts'
 import { requestOf } from './repetition-check.ts'
 import type { CommittedHistory } from './committed-history.ts'
 import type { SimClock } from './sim-clock.ts'

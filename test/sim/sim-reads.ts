@@ -1,7 +1,7 @@
 // The reads of simulated clients: single keys, and several kinds of prefix reads. Records each response as text, with its index and time,
 // so that it can later be compared with the model.
 import type { LogIndex } from '../../src/raft/types.ts'
-import type { EntityId, Space } from '../../src/state/commands.ts'
+import type { EntityId, Space } from '../../src/state/commands/commands.ts'
 import type { StateReader, StoredRecord } from '../../src/state/state-reader.ts'
 import type { CommittedHistory, FoundRecord } from './committed-history.ts'
 import { textOf } from './model-operations.ts'

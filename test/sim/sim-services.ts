@@ -4,7 +4,7 @@ import type { Clock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Replica } from '../../src/replication/replica/replica.ts'
-import { openCacheState } from '../../src/state/cache-state.ts'
+import { openCacheState } from '../../src/cache/cache-state.ts'
 import { createServices } from '../../src/services/services.ts'
 import type { Services } from '../../src/services/services.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
@@ -39,7 +39,7 @@ export async function createSimServices(
     replicator: replica,
     clusterAdmin: replica.admin,
     snapshots: state,
-    cacheState: await openCacheState(state.reader, Number.POSITIVE_INFINITY),
+    cacheState: await openCacheState(state, Number.POSITIVE_INFINITY),
     blobFiles: mountBlobFiles(disk.blobFiles, clock, random),
     version: '1.2.3',
     liveMembers: () => liveMembersOf(replica),

@@ -1,6 +1,6 @@
 // All subscribers and watchers of a run. Checks what they received, and the subscriber slots.
 import { findStreamAnomaly } from '../../src/check/stream-order.ts'
-import type { EntityId } from '../../src/state/commands.ts'
+import type { EntityId } from '../../src/state/commands/commands.ts'
 import type { CommittedHistory } from './committed-history.ts'
 import { byText } from './model-entity.ts'
 import type { SimClock } from './sim-clock.ts'

@@ -2,7 +2,7 @@
 // seed determines the entire run.
 import { REPLICA_DEFAULTS } from '../support/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
-import { CACHE_VERSION } from '../../src/services/cache/succession.ts'
+import { CACHE_VERSION } from '../../src/cache/replication/succession.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { CommittedLog } from './committed-log.ts'
 import { FaultSchedule } from './fault-schedule.ts'

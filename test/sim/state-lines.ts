@@ -1,11 +1,11 @@
 // Converts the state of the model, and the database of a node, to sorted lines of text, so that they can be compared.
 import { APPLIED_KEY, decodeAppliedPoint } from '../../src/state/meta-records.ts'
-import { auditPayload } from '../../src/state/audit-table.ts'
+import { auditPayload } from '../../src/state/tables/audit-table.ts'
 import { ContentAudit } from '../../src/state/state-hash.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands.ts'
-import type { EntityId, Space } from '../../src/state/commands.ts'
-import { keyPayload } from '../../src/state/entity-table.ts'
-import { rememberedPayload } from '../../src/state/result-table.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import type { EntityId, Space } from '../../src/state/commands/commands.ts'
+import { keyPayload } from '../../src/state/tables/entity-table.ts'
+import { rememberedPayload } from '../../src/state/tables/result-table.ts'
 import type { EntityRecord, EntityUsage, EventWindow, StateReader } from '../../src/state/state-reader.ts'
 import {
   AUDIT_PREFIX,

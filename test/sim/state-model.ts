@@ -1,9 +1,16 @@
 // The model of a sequential store. It applies the committed entries one by one, and shares only the codec of the commands with the state
 // machine, whose results and contents must match it after each entry.
 import { must } from '../../src/base/assert.ts'
-import { decodeCommand } from '../../src/state/command-codec.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands.ts'
-import type { Command, CommandOf, CommandResult, DirectCommand, EntityId, Space } from '../../src/state/commands.ts'
+import { decodeCommand } from '../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
+import type {
+  Command,
+  CommandOf,
+  CommandResult,
+  DirectCommand,
+  EntityId,
+  Space,
+} from '../../src/state/commands/commands.ts'
 import { ModelAudit } from './model-audit.ts'
 import { declare } from './model-declarations.ts'
 import { ModelEntity, byText, isOver } from './model-entity.ts'

@@ -1,6 +1,6 @@
 // Generates random operations on one entity, also for txn and batch.
-import type { Compare, EntityId, OperationCommand, Space } from '../../src/state/commands.ts'
-import type { UpdateChange, UpdateCondition } from '../../src/state/update-codec.ts'
+import type { Compare, EntityId, OperationCommand, Space } from '../../src/state/commands/commands.ts'
+import type { UpdateChange, UpdateCondition } from '../../src/state/commands/update-codec.ts'
 import type { SimRandom } from './sim-random.ts'
 
 const KEYS = ['a', 'b', 'c', 'd', 'p/1', 'p/2'] as const

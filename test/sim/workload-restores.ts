@@ -1,7 +1,7 @@
 // Generates the steps of restores. Several clients take part in the same one, so that some steps arrive too late.
 import { UNLIMITED } from '../../src/contract/limits.ts'
-import type { CommandResult, DirectCommand, EntityId } from '../../src/state/commands.ts'
-import type { RestoreEnding } from '../../src/state/command-kinds.ts'
+import type { CommandResult, DirectCommand, EntityId } from '../../src/state/commands/commands.ts'
+import type { RestoreEnding } from '../../src/state/commands/command-kinds.ts'
 import type { SimRandom } from './sim-random.ts'
 
 interface Restore {

@@ -1,7 +1,7 @@
 // Generates random operations for simulated clients. They use only a few keys of root and of short-lived tenants, so that they often
 // conflict.
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands.ts'
+import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
 import type {
   AuditedCommand,
   Command,
@@ -10,7 +10,7 @@ import type {
   DirectCommand,
   EntityId,
   OnceCommand,
-} from '../../src/state/commands.ts'
+} from '../../src/state/commands/commands.ts'
 import type { Caller } from '../../src/services/caller.ts'
 import { ROOT_CALLER } from '../support/root-caller.ts'
 import { OperationSource } from './workload-operations.ts'

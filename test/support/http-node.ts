@@ -8,14 +8,14 @@ import type { Log, LogLevel, LogLevelControl } from '../../src/base/log.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import type { TlsMaterial } from '../../src/base/tls-material.ts'
+import type { TlsMaterial } from '../../src/tls/tls-material.ts'
 import { rootKeyOf } from '../../src/contract/root-key.ts'
 import { createHttp } from '../../src/http/create-http.ts'
 import type { HttpListeners } from '../../src/http/create-http.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import type { ClusterAdmin } from '../../src/services/cluster.ts'
-import { openCacheState } from '../../src/state/cache-state.ts'
-import type { CacheState } from '../../src/state/cache-state.ts'
+import { openCacheState } from '../../src/cache/cache-state.ts'
+import type { CacheState } from '../../src/cache/cache-state.ts'
 import { createServices } from '../../src/services/services.ts'
 import type { Services, ServicesDeps } from '../../src/services/services.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
@@ -123,7 +123,7 @@ export class HttpNode {
     const directory = await mkdtemp(path.join(os.tmpdir(), 'insi-http-'))
     const blobs = { directory, files: await BlobFiles.open(directory) }
     const state = await StateMachine.open(new ReplaceableMemoryStore())
-    const node = new HttpNode(state, await openCacheState(state.reader, CACHE_BYTES_MAX), blobs, options)
+    const node = new HttpNode(state, await openCacheState(state, CACHE_BYTES_MAX), blobs, options)
     const { listeners, services } = node
     await startCache(services.cacheGroup)
     node.#ports = {

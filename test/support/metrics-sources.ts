@@ -1,7 +1,7 @@
 // Metrics sources for a node without replication. They pretend that it leads two peers, one of which is 4 entries behind.
 import { systemClock } from '../../src/base/clock.ts'
 import type { MetricsSources } from '../../src/metrics/metrics.ts'
-import { entitySamples, replicaReadings, tenantReadings } from '../../src/node-metrics.ts'
+import { entitySamples, replicaReadings, tenantReadings } from '../../src/node/node-metrics.ts'
 import type { PeerStatus, RaftStatus } from '../../src/raft/types.ts'
 import type { HttpNode } from './http-node.ts'
 

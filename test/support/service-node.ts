@@ -5,7 +5,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import type { Config } from '../../src/config/config.ts'
 import { Proposer } from '../../src/services/proposer.ts'
 import { ReadGate } from '../../src/services/read-gate.ts'
-import { openCacheState } from '../../src/state/cache-state.ts'
+import { openCacheState } from '../../src/cache/cache-state.ts'
 import { createServices } from '../../src/services/services.ts'
 import type { Services } from '../../src/services/services.ts'
 import type { CommonParts } from '../../src/services/parts.ts'
@@ -53,7 +53,7 @@ export async function serviceNode(
     ...deps,
     ...(options.heapBytes === undefined ? {} : { heapBytes: options.heapBytes }),
     snapshots: state,
-    cacheState: await openCacheState(state.reader, options.cacheBytesMax ?? CACHE_BYTES_MAX),
+    cacheState: await openCacheState(state, options.cacheBytesMax ?? CACHE_BYTES_MAX),
     blobFiles: options.blobFiles ?? new MemoryBlobFiles(),
     version: '1.2.3',
   })

@@ -1,9 +1,9 @@
 // A Replicator without a log and without other nodes. It applies proposals directly to the state machine, in order and in batches.
 import { insiError } from '../../src/contract/errors.ts'
 import type { ErrorCode } from '../../src/contract/errors.ts'
-import type { PeerChannel, Replicator } from '../../src/services/replicator.ts'
+import type { PeerChannel, Replicator } from '../../src/peers/replicator.ts'
 import type { ReplicaStatus } from '../../src/contract/replica-status.ts'
-import { COMMAND_VERSION } from '../../src/state/command-codec.ts'
+import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
 
 interface Waiting {

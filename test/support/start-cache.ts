@@ -1,5 +1,5 @@
 // Moves the cache of a lone node into memory.
-import type { CacheGroup } from '../../src/services/cache/cache-group.ts'
+import type { CacheGroup } from '../../src/cache/cache-group.ts'
 
 export const CACHE_BYTES_MAX = 256 * 1024 * 1024
 

@@ -1174,11 +1174,6 @@ insi-client:
       required arguments: '0'
       returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
   Values:
-    get:
-      required arguments: '1'
-      argument 1: string
-      argument 2: as ReadOptions
-      returns: Promise<string | undefined>
     bump:
       required arguments: '1'
       argument 1: string
@@ -1188,6 +1183,11 @@ insi-client:
         timeoutMs?: number
         floor?: number | bigint | null
       returns: Promise<number>
+    get:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: Promise<string | undefined>
     getMany:
       required arguments: '1'
       argument 1: readonly string[]
@@ -1363,9 +1363,9 @@ insi-client:
     reconnectForMs?: number
     waitForReady?: boolean
   Watch:
+    revision: number
     ended:
       Promise of: as SubscriptionEnd
-    revision: number
     open:
       required arguments: '1'
       argument 1:

@@ -30,7 +30,7 @@ const BANNED: readonly BannedCall[] = [
   },
   {
     pattern: /\bMath\.random\(|\brandomBytes\(|\brandomUUID\(|\brandomInt\b.*node:crypto/,
-    allowedIn: [/^src\/base\/random\.ts$/, /^src\/client\/retry\.ts$/],
+    allowedIn: [/^src\/base\/random\.ts$/, /^src\/client\/transport\/retry\.ts$/],
     instead: 'take a Random (base/random.ts)',
   },
   {

@@ -334,7 +334,7 @@ function unknownNode(nodeId: string, ids: readonly string[], configPath: string)
 }
 
 async function reportValid({ config, warnings }: LoadedConfig, configPath: string): Promise<number> {
-  const { certificateProblem } = await import('../../http/certificate.ts')
+  const { certificateProblem } = await import('../../tls/certificate.ts')
   const problem = await certificateProblem(config, systemClock)
   for (const warning of problem === null ? warnings : [...warnings, problem])
     process.stderr.write(`insid: ${warning}\n`)

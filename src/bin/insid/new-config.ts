@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import path from 'node:path'
-import { messageOf } from '../../base/errors.ts'
 import { formatAddress } from '../../base/address.ts'
-import { OWN_CONFIG_PATH } from '../../config/file-path.ts'
+import { messageOf } from '../../base/errors.ts'
 import { ConfigError } from '../../config/faults.ts'
+import { OWN_CONFIG_PATH } from '../../config/file-path.ts'
 import { randomSecret } from '../../config/own-secret.ts'
 
 /** Private, because the file contains the secret. */
@@ -28,7 +28,7 @@ const MEANINGS: Readonly<Record<string, string>> = {
   redisBinding: 'For Redis clients.',
 }
 
-function textOf({ introduction, home, nodes, ending }: Sample): string {
+function yamlOf({ introduction, home, nodes, ending }: Sample): string {
   const lines = nodes.flatMap((node, at) => [
     `  node${at}:`,
     ...Object.entries(node).flatMap(([name, value]) => [
@@ -107,7 +107,7 @@ const singleNode = (host: string): Sample => ({
 /** Fails if the file exists. It is synced, because the data is useless without the secret. */
 async function create(filePath: string, sample: Sample): Promise<void> {
   await mkdir(path.dirname(filePath), { recursive: true, mode: DIRECTORY_MODE })
-  await writeFile(filePath, textOf(sample), { flag: 'wx', mode: FILE_MODE, flush: true })
+  await writeFile(filePath, yamlOf(sample), { flag: 'wx', mode: FILE_MODE, flush: true })
 }
 
 /** Creates OWN_CONFIG_PATH for a node that listens on `host`, unless it exists. Throws ConfigError. */

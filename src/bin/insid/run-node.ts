@@ -1,19 +1,19 @@
 // Runs a node in this process and returns its exit code.
 import path from 'node:path'
+import { formatAddress } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import type { AdjustableLog, Log } from '../../base/log.ts'
-import { formatAddress } from '../../base/address.ts'
 import type { Config } from '../../config/config.ts'
 import type { LoadedConfig } from '../../config/load.ts'
-import type { RunningNode } from '../../node.ts'
+import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
 import { isNoSpace, isOutOfFiles } from '../../storage/shortage.ts'
+import { stopRequested } from '../program.ts'
 import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
 import { levelOf, openLogger } from './open-logger.ts'
-import { stopRequested } from '../program.ts'
 import { describeStartError } from './start-error.ts'
 import type { StartContext } from './start-error.ts'
 import { insiVersion } from './version.ts'
@@ -112,7 +112,7 @@ async function stopFailed(fault: Error, running: RunningNode, { limits }: Config
 
 async function start(config: Config, nodeId: string, log: AdjustableLog, damage: Error | null): Promise<RunningNode> {
   // Imported here rather than at the top, so that configuration errors are reported without loading the server.
-  const { startNode } = await import('../../node.ts')
+  const { startNode } = await import('../../node/node.ts')
   const deadlineMs = systemClock.monotonicMs() + LOCK_WAIT_MS
   const freeBytes = async () => (await diskSpaceOf(path.join(config.insiHome, nodeId)))?.freeBytes ?? 0
   let freeBefore = -1

@@ -31,14 +31,14 @@ export const KEY_COMMANDS = commandsOf('root', {
     args: [NAME],
     failure: 'API key creation failed',
     examples: { 'insic --root api add myapp': 'to see the key again, run insic --root admin insight entities' },
-    load: async () => (await import('../keys.ts')).addEntity,
+    load: async () => (await import('../actions/keys.ts')).addEntity,
   },
   'api delete': {
     summary: 'Delete an entity and all its data, or a single alias.',
     args: [KEY],
     failure: 'API key deletion failed',
     examples: { 'insic --root api delete insi_...': 'the key and its aliases stop working on every node' },
-    load: async () => (await import('../keys.ts')).deleteEntity,
+    load: async () => (await import('../actions/keys.ts')).deleteEntity,
   },
   'api verify': {
     summary: 'Check whether an API key is valid.',
@@ -47,7 +47,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     access: 'configuration',
     failure: 'API key verification failed',
     examples: { 'insic api verify insi_...': 'does not need INSI_API_KEY' },
-    load: async () => (await import('../keys.ts')).verifyKey,
+    load: async () => (await import('../actions/keys.ts')).verifyKey,
   },
   'api limits': {
     summary: 'Show the limits and usage of your key or, with --root, of any key.',
@@ -57,7 +57,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     access: 'key',
     failure: 'Getting limits failed',
     examples: { 'insic api limits': 'your own', 'insic --root api limits insi_...': "another key's" },
-    load: async () => (await import('../insight.ts')).showLimits,
+    load: async () => (await import('../actions/insight.ts')).showLimits,
   },
   'api set-limits': {
     summary: 'Change the limits of a key. They take effect immediately.',
@@ -66,7 +66,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     flags: LIMIT_FLAGS,
     failure: 'Setting limits failed',
     examples: { 'insic --root api set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same' },
-    load: async () => (await import('../insight.ts')).setLimits,
+    load: async () => (await import('../actions/insight.ts')).setLimits,
   },
   'entity restore': {
     summary: 'Restore a single entity from a backup of the cluster, without downtime.',
@@ -93,7 +93,7 @@ export const KEY_COMMANDS = commandsOf('root', {
         'to look something up, or to copy some keys back',
       'insic --root entity restore shop s3://backups/insi/': 'asks, then replaces the data of shop',
     },
-    load: async () => (await import('../backup.ts')).restoreEntity,
+    load: async () => (await import('../actions/backup.ts')).restoreEntity,
   },
 })
 
@@ -124,13 +124,13 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
         'can only read values whose keys start with todo:',
       "insic key add chat --allow publish,subscribe --topics 'chat.*'": 'can only use chat topics',
     },
-    load: async () => (await import('../keys.ts')).addKey,
+    load: async () => (await import('../actions/keys.ts')).addKey,
   },
   'key list': {
     summary: "List your entity's API keys with their permissions and last use.",
     failure: 'Listing keys failed',
     examples: { 'insic key list': 'shows the beginning of each key, never the whole key' },
-    load: async () => (await import('../keys.ts')).listApiKeys,
+    load: async () => (await import('../actions/keys.ts')).listApiKeys,
   },
   'key rotate': {
     summary: 'Replace an API key with a new one that has the same permissions.',
@@ -146,14 +146,14 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
       'insic key rotate insi_...': 'both keys work for a day',
       'insic key rotate $INSI_API_KEY --now': 'after a leak; also works for your own key',
     },
-    load: async () => (await import('../keys.ts')).rotateKey,
+    load: async () => (await import('../actions/keys.ts')).rotateKey,
   },
   'key delete': {
     summary: 'Revoke an API key on all nodes.',
     args: [KEY],
     failure: 'Deleting the key failed',
     examples: { 'insic key delete insi_...': 'its open streams are closed, too' },
-    load: async () => (await import('../keys.ts')).deleteKey,
+    load: async () => (await import('../actions/keys.ts')).deleteKey,
   },
 })
 
@@ -162,20 +162,20 @@ export const ALIAS_COMMANDS = commandsOf('key', {
     summary: 'Create another API key for your entity. It shares the same data and limits.',
     failure: 'Alias creation failed',
     examples: { 'insic alias add': 'prints the new key' },
-    load: async () => (await import('../keys.ts')).addAlias,
+    load: async () => (await import('../actions/keys.ts')).addAlias,
   },
   'alias delete': {
     summary: 'Revoke an alias.',
     args: [ALIAS],
     failure: 'Alias deletion failed',
     examples: { 'insic alias delete insi_...': 'needs the key that created it' },
-    load: async () => (await import('../keys.ts')).deleteAlias,
+    load: async () => (await import('../actions/keys.ts')).deleteAlias,
   },
   'alias list': {
     summary: 'List the aliases of your entity.',
     failure: 'Listing aliases failed',
     examples: { 'insic alias list': 'prints their keys' },
-    load: async () => (await import('../keys.ts')).listAliases,
+    load: async () => (await import('../actions/keys.ts')).listAliases,
   },
 })
 
@@ -193,7 +193,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
       'insic admin create-key myapp': 'with ./cluster.yaml',
       'export INSI_API_KEY=$(insic admin create-key myapp --key-only)': 'use the new key in this shell',
     },
-    load: async () => (await import('../keys.ts')).addEntity,
+    load: async () => (await import('../actions/keys.ts')).addEntity,
   },
   'admin ensure-key': {
     summary: 'Make sure that a tenant (entity) exists with these limits, and print its API key.',
@@ -217,13 +217,13 @@ export const ADMIN_COMMANDS = commandsOf('root', {
       'export INSI_API_KEY=$(insic admin ensure-key myapp --key-only)': 'the same key every time',
       'insic admin ensure-key shop --disk 2147483648 --key-file shop.key': 'with a limit and a key of your choice',
     },
-    load: async () => (await import('../keys.ts')).ensureEntity,
+    load: async () => (await import('../actions/keys.ts')).ensureEntity,
   },
   'admin ops': {
     summary: 'Show operations per second.',
     failure: 'Getting operations per second failed',
     examples: { 'insic --root admin ops': 'averaged over about one second' },
-    load: async () => (await import('../insight.ts')).operations,
+    load: async () => (await import('../actions/insight.ts')).operations,
   },
   'admin insight entity': {
     summary: 'Show the entity that a key belongs to.',
@@ -231,7 +231,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
     rootName: 'admin insight',
     failure: 'Getting the entity failed',
     examples: { 'insic --root admin insight entity insi_...': 'aliases, limits, usage' },
-    load: async () => (await import('../insight.ts')).entity,
+    load: async () => (await import('../actions/insight.ts')).entity,
   },
   'admin insight entities': {
     summary: 'List entities, sorted by key UUID.',
@@ -242,7 +242,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
     rootName: 'admin insight',
     failure: 'Getting entities failed',
     examples: { 'insic --root admin insight entities 0 100': 'the first hundred' },
-    load: async () => (await import('../insight.ts')).entities,
+    load: async () => (await import('../actions/insight.ts')).entities,
   },
   'admin insight entity-by-alias': {
     summary: 'Show the entity that an alias belongs to.',
@@ -250,6 +250,6 @@ export const ADMIN_COMMANDS = commandsOf('root', {
     rootName: 'admin insight',
     failure: 'Getting the entity failed',
     examples: { 'insic --root admin insight entity-by-alias insi_...': 'shows the parent key' },
-    load: async () => (await import('../insight.ts')).entityByAlias,
+    load: async () => (await import('../actions/insight.ts')).entityByAlias,
   },
 })

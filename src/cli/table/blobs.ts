@@ -7,7 +7,7 @@ const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of te
 
 const blobCommand =
   (name: 'cancel' | 'remove' | 'download' | 'iterate' | 'upload' | 'uploads') => async (): Promise<Run> =>
-    (await import('../blobs.ts'))[name]
+    (await import('../actions/blobs.ts'))[name]
 
 export const BLOB_COMMANDS = commandsOf('key', {
   'blob upload': {

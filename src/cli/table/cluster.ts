@@ -25,13 +25,13 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
       'insic --root cluster status': 'as seen by the leader',
       'insic --root --target node2 cluster status': 'asks node2, which asks the leader',
     },
-    load: async () => (await import('../cluster.ts')).status,
+    load: async () => (await import('../actions/cluster.ts')).status,
   },
   'cluster members': {
     summary: 'List all members with their role, lag and incarnation.',
     failure: 'Listing the members failed',
     examples: { 'insic --root cluster members': 'one line per member' },
-    load: async () => (await import('../cluster.ts')).members,
+    load: async () => (await import('../actions/cluster.ts')).members,
   },
   'cluster plan': {
     summary: 'Show how a membership change would affect the quorum (dry run).',
@@ -44,7 +44,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [INCARNATION, MEMBER, FORCE],
     failure: 'Planning failed',
     examples: { 'insic --root cluster plan remove node2': 'voters and quorum before and after' },
-    load: async () => (await import('../cluster.ts')).showNextStep,
+    load: async () => (await import('../actions/cluster.ts')).showNextStep,
   },
   'cluster add': {
     summary: 'Add a running node as a learner. It becomes a voter once it has caught up.',
@@ -52,7 +52,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [MEMBER, PLAN],
     failure: 'Adding the node failed',
     examples: { 'insic --root cluster add node3 10.0.0.4:7003': 'the address at which the other nodes reach it' },
-    load: async () => (await import('../cluster.ts')).stepCommand('add'),
+    load: async () => (await import('../actions/cluster.ts')).stepCommand('add'),
   },
   'cluster promote': {
     summary: 'Promote a learner to a voter.',
@@ -62,7 +62,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     examples: {
       'insic --root cluster promote node3': 'only needed after a demote; new nodes are promoted automatically',
     },
-    load: async () => (await import('../cluster.ts')).stepCommand('promote'),
+    load: async () => (await import('../actions/cluster.ts')).stepCommand('promote'),
   },
   'cluster demote': {
     summary: 'Demote a voter to a learner.',
@@ -70,7 +70,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [INCARNATION, PLAN],
     failure: 'Demoting the node failed',
     examples: { 'insic --root cluster demote node3': 'keeps its data, but has no vote until it is promoted' },
-    load: async () => (await import('../cluster.ts')).stepCommand('demote'),
+    load: async () => (await import('../actions/cluster.ts')).stepCommand('demote'),
   },
   'cluster remove': {
     summary: 'Remove a member from the cluster.',
@@ -81,7 +81,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
       'insic --root cluster remove node2': 'rejected if the remaining nodes would have no quorum',
       'insic --root cluster remove node2 --plan': 'shows the effect on the quorum',
     },
-    load: async () => (await import('../cluster.ts')).stepCommand('remove'),
+    load: async () => (await import('../actions/cluster.ts')).stepCommand('remove'),
   },
   'cluster release': {
     summary: 'Prepare a node for the deletion of its disk.',
@@ -91,7 +91,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [flag('--former', 'Also succeed if no member has this name, for example after the node was removed.')],
     failure: 'Releasing the disk failed',
     examples: { 'insic --root cluster release node2': 'safe to repeat' },
-    load: async () => (await import('../release-disk.ts')).release,
+    load: async () => (await import('../actions/release-disk.ts')).release,
   },
   'cluster transfer': {
     summary: 'Transfer leadership to another node.',
@@ -99,7 +99,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     flags: [PLAN],
     failure: 'Transferring leadership failed',
     examples: { 'insic --root cluster transfer node1': 'makes node1 the leader' },
-    load: async () => (await import('../cluster.ts')).stepCommand('transfer'),
+    load: async () => (await import('../actions/cluster.ts')).stepCommand('transfer'),
   },
   'cluster backup': {
     summary: 'Back up the whole cluster to a file without downtime.',
@@ -123,7 +123,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
       'insic --root cluster backup --keep 7 /backups/': 'keeps the newest seven',
       'insic --root cluster backup now.insi': 'writes this file',
     },
-    load: async () => (await import('../backup.ts')).backup,
+    load: async () => (await import('../actions/backup.ts')).backup,
   },
   'cluster backups': {
     summary: 'List the backups in a directory or bucket, newest last.',
@@ -133,7 +133,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     access: 'nothing',
     failure: 'The backups could not be listed',
     examples: { 'insic cluster backups /backups/': 'shows their name, size and age' },
-    load: async () => (await import('../backup.ts')).backups,
+    load: async () => (await import('../actions/backup.ts')).backups,
   },
   'cluster prune-backups': {
     summary: 'Delete the oldest backups of a cluster from a directory or bucket.',
@@ -147,7 +147,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     access: 'nothing',
     failure: 'The backups could not be removed',
     examples: { 'insic cluster prune-backups --keep 7 /backups/': 'keeps the newest seven' },
-    load: async () => (await import('../backup.ts')).pruneBackups,
+    load: async () => (await import('../actions/backup.ts')).pruneBackups,
   },
   'cluster leave-gate': {
     summary: 'Prepare a node for shutdown: hand over its leadership and wait until the cluster can do without it.',
@@ -176,7 +176,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     access: 'configuration',
     failure: 'The leave gate failed',
     examples: { 'insic cluster leave-gate node2': 'run this before stopping node2' },
-    load: async () => (await import('../leave-gate.ts')).leaveGate,
+    load: async () => (await import('../actions/leave-gate.ts')).leaveGate,
   },
   join: {
     summary: 'Add a node to an existing cluster as a voter.',
@@ -188,7 +188,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     ],
     access: 'configuration',
     examples: { 'insic join node0 node3': 'safe to repeat' },
-    load: async () => (await import('../cluster.ts')).join,
+    load: async () => (await import('../actions/cluster.ts')).join,
   },
 })
 
@@ -206,7 +206,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
       'insic --root top': 'press q to quit',
       'insic --root -o json top': 'prints everything once, for scripts',
     },
-    load: async () => (await import('../top.ts')).top,
+    load: async () => (await import('../actions/top.ts')).top,
   },
   requests: {
     summary: 'Show the load over the last hour and the slowest requests.',
@@ -217,7 +217,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
     ],
     failure: 'Getting the requests failed',
     examples: { 'insic --root requests': 'the load in five-minute intervals' },
-    load: async () => (await import('../observing.ts')).requests,
+    load: async () => (await import('../actions/observing.ts')).requests,
   },
   audit: {
     summary: 'Show who changed API keys, limits or cluster members, or ran delete-range.',
@@ -234,7 +234,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
       'insic --root audit --since 24h': 'everything since yesterday',
       'insic --root audit --entity myapp --action key': 'who created, rotated or revoked its keys',
     },
-    load: async () => (await import('../observing.ts')).audit,
+    load: async () => (await import('../actions/observing.ts')).audit,
   },
   'log level': {
     summary: 'Show or change the log level of a running node.',
@@ -247,6 +247,6 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
       'insic --root --target node1 log level debug': 'logs every request to node1',
       'insic --root --target node1 log level': 'shows the current level',
     },
-    load: async () => (await import('../observing.ts')).logLevel,
+    load: async () => (await import('../actions/observing.ts')).logLevel,
   },
 })

@@ -18,7 +18,7 @@ export const EVENT_COMMANDS = commandsOf('key', {
       [`insic publish orders '{"id":7}'`]: 'sends an object',
       'insic publish orders hello': 'sends the string "hello"',
     },
-    load: async () => (await import('../events.ts')).publish,
+    load: async () => (await import('../actions/events.ts')).publish,
   },
   subscribe: {
     summary: 'Print events as they arrive, one per line.',
@@ -38,16 +38,16 @@ export const EVENT_COMMANDS = commandsOf('key', {
       'insic -o json subscribe orders | jq .data': 'one JSON object per line',
       'insic subscribe orders --since 73728': 'includes everything published after that event',
     },
-    load: async () => (await import('../events.ts')).subscribe,
+    load: async () => (await import('../actions/events.ts')).subscribe,
   },
   purge: {
     summary: "Close your key's subscriptions on one node.",
     examples: { 'insic --target node1 purge': 'only the subscriptions on node1' },
-    load: async () => (await import('../events.ts')).purge,
+    load: async () => (await import('../actions/events.ts')).purge,
   },
   shake: {
     summary: "Close your key's subscriptions on all nodes and reset their count.",
     examples: { 'insic shake': 'prints how many there were' },
-    load: async () => (await import('../events.ts')).shake,
+    load: async () => (await import('../actions/events.ts')).shake,
   },
 })

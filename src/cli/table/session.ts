@@ -1,6 +1,6 @@
 // Commands for the connection, for named clusters and for insic itself.
-import { SHELLS } from '../completion.ts'
 import { commandsOf, parameter } from '../command.ts'
+import { SHELLS } from '../completion.ts'
 import { flag } from '../flags.ts'
 
 export const INSIC_COMMANDS = commandsOf('nothing', {
@@ -8,14 +8,14 @@ export const INSIC_COMMANDS = commandsOf('nothing', {
     summary: 'Check your API key and show which node answers.',
     access: 'key',
     examples: { 'insic ping': 'shows entity, leader, node and uptime', 'insic --target node2 ping': 'asks node2' },
-    load: async () => (await import('../session.ts')).ping,
+    load: async () => (await import('../actions/session.ts')).ping,
   },
   'root-key': {
     summary: 'Print the root key, which is derived from the instance secret.',
     access: 'configuration',
     failure: 'Deriving the root key failed',
     examples: { 'ROOT_KEY=$(insic root-key)': 'uses cluster.yaml or INSI_INSTANCE_SECRET' },
-    load: async () => (await import('../session.ts')).rootKey,
+    load: async () => (await import('../actions/session.ts')).rootKey,
   },
   completion: {
     summary: 'Print a completion script.',
@@ -25,18 +25,18 @@ export const INSIC_COMMANDS = commandsOf('nothing', {
       'insic completion zsh > "${fpath[1]}/_insic"': 'for all zsh sessions',
       'insic completion fish > ~/.config/fish/completions/insic.fish': 'for all fish sessions',
     },
-    load: async () => (await import('../session.ts')).completion,
+    load: async () => (await import('../actions/session.ts')).completion,
   },
   help: {
     summary: 'Show help for insic or a command.',
     args: [parameter('[command...]', 'The command.')],
     examples: { 'insic help cache get': 'same as insic cache get --help' },
-    load: async () => (await import('../session.ts')).help,
+    load: async () => (await import('../actions/session.ts')).help,
   },
   version: {
     summary: 'Print the versions of insic and Node.js.',
     examples: { 'insic version': 'insi 0.1.0 ...' },
-    load: async () => (await import('../session.ts')).version,
+    load: async () => (await import('../actions/session.ts')).version,
   },
 })
 

@@ -5,9 +5,9 @@ import { requireAccess, requireKeys, requireSpace, requireTopic } from '../../se
 import type { Caller } from '../../services/caller.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { keyField, prefixField, spaceField, topicField } from '../field-types.ts'
-import { REQUEST_WORDS, bodyFields, eachValue, readFields } from '../fields.ts'
-import type { Fields } from '../fields.ts'
 import { eachVariant, locating } from '../input.ts'
+import { REQUEST_WORDS, bodyFields, eachValue, readFields } from '../request-fields.ts'
+import type { Fields } from '../request-fields.ts'
 
 export const authorize: Middleware = (ctx, next) => {
   const { caller, endpoint } = ctx.state

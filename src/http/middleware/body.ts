@@ -7,10 +7,10 @@ import type { Clock } from '../../base/clock.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BODY_DISCARD_BYTES_MAX, WAITING_MS_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import type { ByteBudget, HeldBytes } from '../../services/byte-budget.ts'
-import { Turns } from '../../services/turns.ts'
+import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.ts'
+import { Turns } from '../../services/fairness/turns.ts'
 import type { Middleware, RequestContext } from '../context.ts'
-import { JSON_VALUES_MAX } from '../fields.ts'
+import { JSON_VALUES_MAX } from '../request-fields.ts'
 import { requireMemory } from './hold-memory.ts'
 
 /**

@@ -1,6 +1,6 @@
 // Counts the memory of each request toward its entity, and rejects the request if the entity has too much in progress.
 import type { IncomingMessage } from 'node:http'
-import { outOfClientMemory } from '../../services/client-memory.ts'
+import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 
 /** What Node.js, Koa and the services keep for a request or a stream, and for each of its headers, besides their text. */

@@ -1,8 +1,8 @@
 // Rejects requests over a rate limit: first that of the client's address, then those of its key and entity, which count across all nodes.
-import type { RateClass } from '../../base/service-messages.ts'
 import { insiError } from '../../contract/errors.ts'
-import { TRANSACTIONS } from '../../contract/operations.ts'
 import type { Route } from '../../contract/route.ts'
+import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import type { RateClass } from '../../peers/service-messages.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { RateDenial, RateVerdict } from '../../services/rates/limiter.ts'

@@ -12,6 +12,11 @@ import { fileHeaders, sendEmpty, sendJson } from '../answers.ts'
 import { contentHeaders, fileAnswer, typeOf, typeOfBody } from '../blob-headers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, keyBytes, keyField } from '../field-types.ts'
+import { requireEffects, requireNoIgnored } from '../ignored-restrictions.ts'
+import { parseInput } from '../input.ts'
+import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
+import { requireNoEncoding } from '../middleware/body.ts'
+import { whileReceiving } from '../receiving.ts'
 import {
   PARAMETER_WORDS,
   REQUEST_WORDS,
@@ -20,16 +25,11 @@ import {
   queryFields,
   queryText,
   readFields,
-} from '../fields.ts'
-import type { Fields } from '../fields.ts'
-import { requireEffects, requireNoIgnored } from '../ignored-restrictions.ts'
-import { parseInput } from '../input.ts'
-import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
-import { requireNoEncoding } from '../middleware/body.ts'
-import { whileReceiving } from '../receiving.ts'
+} from '../request-fields.ts'
+import type { Fields } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 import { readForm } from '../upload-form.ts'
-import { keysHandler } from './store.ts'
+import { keysHandler } from './key-values.ts'
 
 const OK = 200
 const ACCEPTED = 202

@@ -5,9 +5,9 @@ import type { StepPlan } from '../../contract/cluster-view.ts'
 import { binaryHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'
-import { REQUEST_WORDS, readFields } from '../fields.ts'
-import type { FieldWords } from '../fields.ts'
 import { callerOf } from '../middleware/authenticate.ts'
+import { REQUEST_WORDS, readFields } from '../request-fields.ts'
+import type { FieldWords } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 
 const JOIN_WORDS: FieldWords = { ...REQUEST_WORDS, missing: () => 'Missing followerId or followerAddr parameters' }

@@ -2,13 +2,13 @@
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
-import type { EntityLimits } from '../../state/commands.ts'
+import type { EntityLimits } from '../../state/commands/commands.ts'
 import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { REQUEST_WORDS, queryFields } from '../fields.ts'
-import type { FieldWords } from '../fields.ts'
 import { parseInput } from '../input.ts'
 import { whileReceiving } from '../receiving.ts'
+import { REQUEST_WORDS, queryFields } from '../request-fields.ts'
+import type { FieldWords } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 
 const KEY_WORDS: FieldWords = {

@@ -1,13 +1,13 @@
 // The routes that publish events and manage subscriptions.
 import { insiError } from '../../contract/errors.ts'
 import { EVENTS } from '../../contract/event-routes.ts'
-import { filterOf } from '../../services/events.ts'
+import { filterOf } from '../../services/events/events.ts'
 import { memoryOfFilter } from '../../services/events/topics.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { topicField } from '../field-types.ts'
-import { eachValue, payloadWords, queryText } from '../fields.ts'
-import type { Fields } from '../fields.ts'
 import { callerOf } from '../middleware/authenticate.ts'
+import { eachValue, payloadWords, queryText } from '../request-fields.ts'
+import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
 

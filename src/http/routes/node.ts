@@ -2,10 +2,10 @@
 import { insiError } from '../../contract/errors.ts'
 import { LOGGING, OVERVIEW, REQUESTS, VERSION } from '../../contract/node-routes.ts'
 import { ROUTES } from '../../contract/routes.ts'
-import type { Readiness } from '../../services/health.ts'
+import type { Readiness } from '../../services/observe/health.ts'
 import { sendJson, sendText } from '../answers.ts'
 import type { Handler, Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { queryText } from '../fields.ts'
+import { queryText } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 
 const UNAVAILABLE = 503

@@ -1,18 +1,18 @@
 // The routes that run several operations in one commit.
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { ERRORS, insiError } from '../../contract/errors.ts'
-import { TRANSACTIONS } from '../../contract/operations.ts'
-import type { OPERATION_RESULT } from '../../contract/operations.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
 import type { ValueOf } from '../../contract/shape.ts'
+import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import type { OPERATION_RESULT } from '../../contract/transaction-routes.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/caller.ts'
 import { rejectionText } from '../../services/key-values.ts'
 import type { ParsedOperation } from '../../services/operation-commands.ts'
-import type { CommandResult } from '../../state/commands.ts'
+import type { CommandResult } from '../../state/commands/commands.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
-import { payloadWords } from '../fields.ts'
 import { limitOperations } from '../middleware/limit-rates.ts'
+import { payloadWords } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 
 const BATCH = payloadWords('batch')

@@ -1,7 +1,7 @@
 // Remembers the scripts that clients have sent, by their SHA-1 hash, and forgets those that were not used for longest. Clients then send them
 // again.
 import { createHash } from 'node:crypto'
-import type { EntityId } from '../../state/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 
 const BYTES_MAX = 16 * 1024 * 1024
 const BYTES_PER_ENTITY_MAX = 2 * 1024 * 1024

@@ -2,9 +2,9 @@
 import { unreachable } from '../../base/assert.ts'
 import { expiryOf, isExpired } from '../../base/expiry.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
-import { accepted, rejected } from '../../state/commands.ts'
-import type { CommandResult, Compare, Space } from '../../state/commands.ts'
-import { bumped, updated } from '../../state/updated.ts'
+import { bumped, updated } from '../../state/apply/updated.ts'
+import { accepted, rejected } from '../../state/commands/commands.ts'
+import type { CommandResult, Compare, Space } from '../../state/commands/commands.ts'
 import { updateOf } from '../plan.ts'
 import type { RecordName, ScriptJob } from './script-messages.ts'
 

@@ -2,7 +2,7 @@
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Grant } from '../../contract/grant.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
-import type { Space } from '../../state/commands.ts'
+import type { Space } from '../../state/commands/commands.ts'
 
 /** A value that Lua and the Redis protocol share. `ok` is a status, and `err` an error. */
 export type ScriptValue =

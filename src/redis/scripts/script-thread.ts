@@ -2,12 +2,12 @@
 // returns all changes.
 import { parentPort } from 'node:worker_threads'
 import { GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { databaseOf, word } from '../arguments.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
 import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
 import { authorize, isRead } from '../plan.ts'
 import type { Replies } from '../plan.ts'
-import type { EntityId, Space } from '../../state/commands.ts'
 import { Lua, ScriptEnd } from './lua.ts'
 import { ScriptData } from './script-data.ts'
 import { SCRIPT_KEYS_MAX } from './script-messages.ts'

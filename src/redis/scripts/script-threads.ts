@@ -2,8 +2,8 @@
 import { Worker } from 'node:worker_threads'
 import type { Clock } from '../../base/clock.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import { Turns } from '../../services/turns.ts'
-import type { EntityId } from '../../state/commands.ts'
+import { Turns } from '../../services/fairness/turns.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import { RedisError } from '../errors.ts'
 import type { ScriptAnswer, ScriptJob } from './script-messages.ts'
 

@@ -2,9 +2,9 @@
 // each time, and those of the other nodes would run again and again.
 import type { Clock } from '../../base/clock.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Caller } from '../../services/caller.ts'
-import { RecentMap } from '../../services/recent-map.ts'
 import { RedisError, errorReplyText } from '../errors.ts'
 import { countWithRoom } from './script-messages.ts'
 import type { Script, ScriptOutcome } from './script-messages.ts'
@@ -39,7 +39,7 @@ export class SharedQueue {
   /** Called when the scripts of a queue have lost against other writers. */
   async begin(queueId: string): Promise<void> {
     // A leader without a listener for Redis clients does not answer.
-    const canRun = (await this.#askLeader(textOf({ scripts: [] }))) === '[]'
+    const canRun = (await this.#askLeader(jsonOf({ scripts: [] }))) === '[]'
     if (canRun) this.#untilMs.set(queueId, this.#clock.monotonicMs() + SHARED_MS)
   }
 
@@ -53,7 +53,7 @@ export class SharedQueue {
     const count = countWithRoom(scripts)
     if (count === 0) return undefined
     const request: Request = { caller: { ...caller, endsAtMs: null }, scripts: scripts.slice(0, count), term }
-    return this.#askLeader(textOf(request))?.then((answer) => {
+    return this.#askLeader(jsonOf(request))?.then((answer) => {
       if (answer === null) {
         // A new leader may be unable to run scripts.
         this.#untilMs.delete(queueId)
@@ -73,18 +73,18 @@ export async function answerScripts(
   let sizeBytes = 0
   // Each outcome becomes text at once, because all of them together could fill the heap.
   const texts = scripts.map(async (script) => {
-    const one = textOf(await run(caller, script, term).catch((error) => ({ error: errorReplyText(error) })))
+    const one = jsonOf(await run(caller, script, term).catch((error) => ({ error: errorReplyText(error) })))
     sizeBytes += one.length
     // The script has run, but the message has no room for its reply.
     return sizeBytes <= PEER_BATCH_SIZE_BYTES_MAX
       ? one
-      : textOf({ error: errorReplyText(insiError('OUTCOME_UNKNOWN')) })
+      : jsonOf({ error: errorReplyText(insiError('OUTCOME_UNKNOWN')) })
   })
   return `[${(await Promise.all(texts)).join(',')}]`
 }
 
 /** JSON in which bytes are base64. */
-function textOf(value: unknown): string {
+function jsonOf(value: unknown): string {
   return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, name, converted: unknown) {
     const original = this[name]
     if (!(original instanceof Uint8Array)) return converted

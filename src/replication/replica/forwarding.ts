@@ -2,16 +2,16 @@
 // results.
 import { InsiError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import { ResultReader, ResultWriter } from '../../peers/result-text.ts'
 import { FIRST_COMMAND_VERSION, versionOfCommand } from '../membership/command-versions.ts'
-import type { ApplyResult, PeerTransport } from '../ports.ts'
 import type { ProposeRequest, ProposeResponse } from '../peer-messages.ts'
+import { firstRequestId } from '../peer-requests.ts'
+import type { ApplyResult, PeerTransport } from '../ports.ts'
 import { noLeader, outcomeUnknown } from '../proposals/pending-proposals.ts'
 import type { Proposal, PendingProposals, ProposalSink } from '../proposals/pending-proposals.ts'
 import { WRITE_PHASES } from '../replica-observer.ts'
 import type { TracedWrite, WritePhase, ReplicaObserver } from '../replica-observer.ts'
-import { firstRequestId } from '../peer-requests.ts'
 import type { ReplicaOptions } from '../replica-options.ts'
-import { ResultReader, ResultWriter } from '../../base/result-text.ts'
 
 const FORWARD_BATCH_ENTRIES_MAX = 1_024
 /** Maximum number of unanswered requests to a leader. Proposals made in the meantime share the next request. */

@@ -1,13 +1,13 @@
 // Connects the services of different nodes. Also provides cluster information that services need for every request, without the cost of a
-// full status. services/replicator.ts describes the interface.
-import type { MemberId } from '../../raft/types.ts'
+// full status. peers/replicator.ts describes the interface.
 import type { AppliedMembers, Voters } from '../../contract/replica-status.ts'
 import type {
   ServiceRequest,
   ServiceRequestType,
   ServiceResponder,
   ServiceResponseTo,
-} from '../../base/service-messages.ts'
+} from '../../peers/service-messages.ts'
+import type { MemberId } from '../../raft/types.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'
 import type { AddressBook } from '../membership/peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'

@@ -1,10 +1,10 @@
 // The binary format of Raft messages between peers. It is optimized for AppendEntries. An entry needs only one byte in addition to its data
 // if its index follows the previous one and its term is the same, which is true for almost all entries.
+import { boolean, choice, list, nullable, readCount, string, struct, tagged, uint } from '../../base/binary-fields.ts'
+import type { Field } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { AppendEntries, Entry, EntryKind, Member, Membership, Message, SnapshotMeta } from '../../raft/types.ts'
-import { boolean, choice, list, nullable, readCount, string, struct, tagged, uint } from '../../base/fields.ts'
-import type { Field } from '../../base/fields.ts'
 
 const KINDS = ['command', 'noop', 'membership'] as const satisfies readonly EntryKind[]
 const KIND_MASK = 0b0011

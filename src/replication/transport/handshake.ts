@@ -1,9 +1,9 @@
 // The handshake between peers. Each side first identifies itself, and unsuitable peers are rejected before any of their messages are read.
+import { list, nullable, string, struct, uint } from '../../base/binary-fields.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { FIRST_COMMAND_VERSION } from '../membership/command-versions.ts'
-import { decoded, PEER_PROTOCOL_VERSION } from './peer-codec.ts'
-import { list, nullable, string, struct, uint } from '../../base/fields.ts'
 import type { PeerIdentity } from '../ports.ts'
+import { decoded, PEER_PROTOCOL_VERSION } from './peer-codec.ts'
 
 /** This node's current identity. */
 export interface LocalPeerIdentity extends PeerIdentity {

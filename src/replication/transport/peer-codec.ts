@@ -1,9 +1,9 @@
 // Peer messages as bytes: a version byte, followed by the message in the format of peer-messages.ts.
+import { UnknownType } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { InsiError } from '../../base/errors.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { peerMessage } from '../peer-messages.ts'
-import { UnknownType } from '../../base/fields.ts'
 import type { PeerMessage } from '../peer-messages.ts'
 
 /**

@@ -2,7 +2,7 @@
 // encrypted with the current instance secret.
 import { messageOf } from '../../base/errors.ts'
 import { EXPIRY_POLL_INTERVAL_MS } from '../../contract/limits.ts'
-import { useTimeOf } from '../../state/api-keys.ts'
+import { useTimeOf } from '../../state/apply/api-keys.ts'
 import type { KeyRecord } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 import { regularWork } from '../regular-work.ts'

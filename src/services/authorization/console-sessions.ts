@@ -2,9 +2,9 @@
 // so every node can open it, and nothing has to be stored until the user signs out. A session also ends when its key becomes invalid.
 import { InsiError } from '../../base/errors.ts'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../contract/limits.ts'
-import { SESSION_ID_BYTES } from '../../state/command-kinds.ts'
-import type { ApiKeyParts } from '../api-keys.ts'
+import { SESSION_ID_BYTES } from '../../state/commands/command-kinds.ts'
 import type { Caller } from '../caller.ts'
+import type { ApiKeyParts } from '../entities/api-keys.ts'
 
 const HEADER = { alg: 'dir', enc: 'A256GCM' } as const
 const TIME_BYTES = 6

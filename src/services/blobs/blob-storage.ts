@@ -1,11 +1,11 @@
 // What all parts of this directory need from the node: the blobs in its state, and its files with their content.
 import { createHash } from 'node:crypto'
 import { BLOB_READ_BYTES } from '../../contract/limits.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands.ts'
-import type { EntityId } from '../../state/commands.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader, StoredBlob } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
-import type { PeerChannel } from '../replicator.ts'
 
 export const CONTENT_ID_BYTES = 16
 

@@ -3,9 +3,9 @@
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS, WAITING_BLOB_TRANSFERS_MAX } from '../../contract/limits.ts'
-import type { ServiceRequestOf, ServiceResponseTo } from '../../base/service-messages.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands.ts'
-import { Turns } from '../turns.ts'
+import type { ServiceRequestOf, ServiceResponseTo } from '../../peers/service-messages.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { Turns } from '../fairness/turns.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentWriter } from './content-writer.ts'
 

@@ -1,6 +1,6 @@
 // Copies content from other nodes to this node's disk.
 import { messageOf } from '../../base/errors.ts'
-import { RecentMap } from '../recent-map.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { sha256Of } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentExchange } from './content-exchange.ts'

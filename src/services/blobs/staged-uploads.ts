@@ -16,13 +16,13 @@ import {
   PAGES_PER_ENTITY_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
-import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../base/service-messages.ts'
-import type { EntityId } from '../../state/commands.ts'
+import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../peers/service-messages.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../caller.ts'
+import { Turns } from '../fairness/turns.ts'
 import { isRepeated } from '../idempotency.ts'
-import { Turns } from '../turns.ts'
-import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
+import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 
 /** How long a node keeps an upload that was interrupted. */
 export const STAGED_UPLOAD_MS_MAX = 15 * 60 * 1000

@@ -1,7 +1,7 @@
 // Counts content while it arrives, so that an entity cannot fill the disks with uploads that will be rejected. The state machine checks the
 // quota again when an upload is complete.
 import { insiError } from '../../contract/errors.ts'
-import type { EntityId } from '../../state/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { BlobNode } from './blob-storage.ts'
 
 export interface UploadQuotaDeps extends BlobNode {

@@ -1,7 +1,7 @@
 // The frames that subscribers receive for events. The JSON is created once and shared by all subscribers.
 import { isDeeperThan } from '../../base/json-values.ts'
 import { EVENT_LEVELS_MAX, SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
-import type { HeldBytes } from '../byte-budget.ts'
+import type { HeldBytes } from '../fairness/byte-budget.ts'
 
 /** An event as stored in the state. `data` is JSON text. */
 export interface EventFields {

@@ -1,12 +1,12 @@
 // Manages the subscribers of this node and delivers applied events to them. Events that cannot be delivered immediately wait in a list of
 // limited size. If the list is full, subscribers read them from the store instead.
 import { delay } from '../../base/clock.ts'
+import { Fifo } from '../../base/fifo.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands.ts'
-import type { EntityId } from '../../state/commands.ts'
-import { Fifo } from '../fifo.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
 import { eventFrame, UnsentFrames } from './frame.ts'
 import type { EventFields, EventFrame } from './frame.ts'

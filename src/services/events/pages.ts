@@ -1,6 +1,6 @@
 // Caches stored events as frames for all subscribers that replay them. The cache consists of contiguous pages. It is limited by count and
 // size, and drops the least recently used pages. Events never change, so pages never become stale.
-import type { EntityId } from '../../state/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { eventFrame } from './frame.ts'
 import type { EventFrame } from './frame.ts'

@@ -8,10 +8,10 @@
 // ignores live ones, because they are stored before they are delivered live. It switches to live events when it has read all stored ones.
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
-import type { EntityId } from '../../state/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import type { EventFrame, UnsentFrames } from './frame.ts'
 import { FramesInFlight, gapFrame } from './frame.ts'
+import type { EventFrame, UnsentFrames } from './frame.ts'
 import type { EventPages } from './pages.ts'
 import { matchesPattern } from './topics.ts'
 import type { TopicFilter } from './topics.ts'

@@ -9,10 +9,10 @@
 // second, but it cannot write or make linearizable reads.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import type { RateSubject, TokenDemand, TokenGrant } from '../../base/service-messages.ts'
-import type { PeerChannel } from '../replicator.ts'
 import { TokenBuckets } from './buckets.ts'
 import {
   GRANT_WAIT_MS,

@@ -1,9 +1,9 @@
 // Used on nodes that are not the leader. Holds the tokens granted by the leader and the requests that wait for tokens. All tokens needed in
 // one turn are requested with a single message. If the leader does not respond, the node decides on its own.
 import type { Clock } from '../../base/clock.ts'
-import type { RateSubject, TokenDemand, TokenGrant } from '../../base/service-messages.ts'
-import type { PeerChannel } from '../replicator.ts'
-import { RecentMap } from '../recent-map.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
 
 /** Maximum number of buckets and of token pools per node. */
 export const RATE_ENTRIES_MAX = 20_000

@@ -2,12 +2,12 @@
 import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
 import type { RecordContent } from '../../storage/record.ts'
+import type { EntryContext } from '../apply/entry-context.ts'
+import { ChangeCollector } from '../changes.ts'
 import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
-import { ChangeCollector } from '../changes.ts'
 import { PendingWrites } from '../pending-writes.ts'
-import { Tables } from '../tables.ts'
-import type { Transaction } from '../transaction.ts'
+import { Tables } from '../tables/tables.ts'
 
 const BATCH_SIZE_BYTES = 1024 * 1024
 /** Memory overhead of a small record. */
@@ -34,7 +34,7 @@ export class SalvagedState {
   }
 
   /** For the tables, which write their own records. These records get the revision of the newest entry. */
-  get tx(): Transaction {
+  get tx(): EntryContext {
     const changes = new ChangeCollector(null)
     const counts = { evictionCount: 0, readBytes: 0, isCacheFull: false }
     return { ...this.applied, writes: this.#writes, tables: this.tables, changes, ...counts }

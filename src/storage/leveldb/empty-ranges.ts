@@ -45,9 +45,9 @@ export class EmptyRanges {
   /** Call this when an iterator is created. Returns undefined if there is nothing to skip or remember. */
   search(range: RangeOptions): Search | undefined {
     if (this.#ranges.length === 0 && this.#samples.length === 0) return undefined
-    const from = textOf(range.start)
+    const from = latin1Of(range.start)
     const start = this.#ranges.find((one) => one.start <= from && from < one.end)?.end ?? from
-    const searched = { start, end: textOf(range.end) }
+    const searched = { start, end: latin1Of(range.end) }
     if (start === from && !this.#isUseful(searched)) return undefined
     for (const key of this.#writing) shorten(searched, key)
     this.#searched.add(searched)
@@ -55,7 +55,7 @@ export class EmptyRanges {
       start: Buffer.from(start, 'latin1'),
       found: (first) => {
         this.#searched.delete(searched)
-        if (first !== undefined) shorten(searched, textOf(first))
+        if (first !== undefined) shorten(searched, latin1Of(first))
         if (this.#isUseful(searched)) this.#remember(searched)
       },
       cancel: () => void this.#searched.delete(searched),
@@ -67,11 +67,11 @@ export class EmptyRanges {
     for (const { key, type } of ops) {
       if (type !== 'del') continue
       this.#removalCount += 1
-      if (this.#removalCount % this.#removalsPerSample === 0) this.#samples.push(textOf(key))
+      if (this.#removalCount % this.#removalsPerSample === 0) this.#samples.push(latin1Of(key))
     }
     this.#samples = this.#samples.slice(-SAMPLES_MAX)
     if (this.#ranges.length === 0 && this.#samples.length === 0) return
-    this.#writing = ops.flatMap(({ key, type }) => (type === 'put' ? [textOf(key)] : []))
+    this.#writing = ops.flatMap(({ key, type }) => (type === 'put' ? [latin1Of(key)] : []))
     for (const range of [...this.#ranges, ...this.#searched]) for (const key of this.#writing) shorten(range, key)
   }
 
@@ -104,6 +104,6 @@ function shorten(range: EmptyRange, key: string): void {
   if (range.start <= key && key < range.end) range.end = key
 }
 
-function textOf(bytes: Uint8Array): string {
+function latin1Of(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }

@@ -1,7 +1,7 @@
 // How formats grow: data from releases with and without an added field.
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
-import { added, list, nullable, string, struct, uint } from '../../../src/base/fields.ts'
-import type { Field } from '../../../src/base/fields.ts'
+import { added, list, nullable, string, struct, uint } from '../../../src/base/binary-fields.ts'
+import type { Field } from '../../../src/base/binary-fields.ts'
 
 const before = struct({ id: uint, name: string })
 const after = struct({ id: uint, name: string, size: added(uint, 0), note: added(nullable(string), null) })

@@ -1,6 +1,6 @@
 // The format of event data in the output of insic, which scripts rely on.
 import { durationText } from '../../../src/base/duration-text.ts'
-import { renderEventData } from '../../../src/cli/events.ts'
+import { renderEventData } from '../../../src/cli/actions/events.ts'
 
 test.each([
   ['text', 'text'],

@@ -3,8 +3,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
-import { FetchTransport } from '../../../src/client/fetch-transport.ts'
-import { NodeTransport } from '../../../src/client/node-transport.ts'
+import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
+import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import { ScriptedServer } from './scripted-server.ts'
 
 test('a download whose reader takes its time is complete, although fetch cancels responses that nothing refers to', async () => {

@@ -1,5 +1,5 @@
 // The order in which nodes are tried.
-import { EndpointList } from '../../../src/client/endpoints.ts'
+import { EndpointList } from '../../../src/client/transport/endpoints.ts'
 import { ENDPOINT_COOLDOWN_MS } from '../../../src/client/options.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 

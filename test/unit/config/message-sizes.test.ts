@@ -1,5 +1,5 @@
 // The largest accepted values of all options that affect the size of messages between nodes work, even in combination.
-import { encodeCommand } from '../../../src/state/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
 import { encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
 import { KEY_BYTES_MAX } from '../../../src/contract/limits.ts'

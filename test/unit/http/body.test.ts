@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { RequestContext } from '../../../src/http/context.ts'
 import { readBody } from '../../../src/http/middleware/body.ts'
-import { ByteBudget } from '../../../src/services/byte-budget.ts'
+import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
 
 const COUNT = 100_000
 

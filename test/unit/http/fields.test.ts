@@ -1,6 +1,6 @@
 // How a handler finds the fields of a JSON object.
-import { elementFields } from '../../../src/http/fields.ts'
-import type { Fields } from '../../../src/http/fields.ts'
+import { elementFields } from '../../../src/http/request-fields.ts'
+import type { Fields } from '../../../src/http/request-fields.ts'
 
 const fieldsOf = (members: object): Fields =>
   elementFields(members, () => undefined, { place: 'then[0]', words: { invalid: '', missing: () => '' } })

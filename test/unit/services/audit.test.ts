@@ -1,4 +1,4 @@
-import { AUDIT_SWEEP_INTERVAL_MS } from '../../../src/services/purge-driver.ts'
+import { AUDIT_SWEEP_INTERVAL_MS } from '../../../src/services/entities/purge-driver.ts'
 import type { AuditEntry } from '../../../src/contract/insight-routes.ts'
 import { configOf } from '../../support/config-of.ts'
 import { eventually } from '../../support/eventually.ts'

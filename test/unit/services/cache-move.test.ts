@@ -1,7 +1,8 @@
 // The cache moves between the replicated state and the memory of the nodes, depending on what all members support.
+import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import type { Services } from '../../../src/services/services.ts'
-import { COMMAND_VERSION } from '../../../src/state/command-codec.ts'
+import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import { configOf } from '../../support/config-of.ts'
 import { ROOT_CALLER } from '../../support/root-caller.ts'
 import { serviceNode } from '../../support/service-node.ts'
@@ -30,7 +31,7 @@ async function supportOnly({ clock, replicator, state }: ServiceNode, version: n
 
 /** Waits until there are no entries left in the replicated state. */
 async function allMoved({ clock, state }: ServiceNode): Promise<void> {
-  while ((await state.reader.storedCache.next()) !== null) {
+  while ((await new StoredCacheReader(() => state.loaded).next()) !== null) {
     clock.advance(100)
     await new Promise((resolve) => setImmediate(resolve))
   }

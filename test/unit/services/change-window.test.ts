@@ -6,7 +6,7 @@ import {
   WATCH_RING_REVISIONS_MAX,
   WATCH_UNWATCHED_BYTES_MAX,
   WATCH_UNWATCHED_REVISIONS_MAX,
-} from '../../../src/services/change-window.ts'
+} from '../../../src/services/streams/change-window.ts'
 import type { WriteChange } from '../../../src/state/changes.ts'
 
 const BEGIN = 100

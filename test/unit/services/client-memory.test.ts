@@ -1,7 +1,7 @@
 // How the entities of a node share its memory.
-import { ByteBudget } from '../../../src/services/byte-budget.ts'
+import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
 import type { Caller } from '../../../src/services/caller.ts'
-import { RecentMap } from '../../../src/services/recent-map.ts'
+import { RecentMap } from '../../../src/base/recent-map.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'
 

@@ -11,7 +11,7 @@ import {
   SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX,
 } from '../../../src/services/events/hub.ts'
 import type { EventSink, EventSubscriber } from '../../../src/services/events/subscriber.ts'
-import { encodeCommand } from '../../../src/state/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { configOf } from '../../support/config-of.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'

@@ -1,6 +1,6 @@
 // A cache that evicts always has room for a new entry, however many old ones have to go.
-import { encodeCommand } from '../../../src/state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import type { Services } from '../../../src/services/services.ts'
 import { configOf } from '../../support/config-of.ts'
 import { ROOT_CALLER } from '../../support/root-caller.ts'

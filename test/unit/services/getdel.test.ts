@@ -1,9 +1,9 @@
 // getdel deletes a key only if it returns its value.
 import { PendingWrites } from '../../../src/state/pending-writes.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { Tables } from '../../../src/state/tables.ts'
-import type { Transaction } from '../../../src/state/transaction.ts'
+import { Tables } from '../../../src/state/tables/tables.ts'
+import type { EntryContext } from '../../../src/state/apply/entry-context.ts'
 import { VALUE_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
 import { encodeLostRecord } from '../../../src/storage/record.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
@@ -20,7 +20,7 @@ async function damagedState(): Promise<StateMachine> {
   const store = stores.current()
   const writes = new PendingWrites(store, 0, 0)
   const tables = await Tables.load(store)
-  tables.lostValues.change({ writes } as unknown as Transaction, ROOT_ENTITY_ID, 1)
+  tables.lostValues.change({ writes } as unknown as EntryContext, ROOT_ENTITY_ID, 1)
   tables.writeRows(writes)
   const key = dataKey(VALUE_PREFIX, ROOT_ENTITY_ID, KEY)
   await store.batch([...writes.ops(), { type: 'put', key, value: encodeLostRecord(key, 1, 0) }], { sync: false })

@@ -1,6 +1,6 @@
 // Requests that use both values and the cache, while others use the same cache entries.
-import { encodeCommand } from '../../../src/state/command-codec.ts'
-import type { CommandResult } from '../../../src/state/commands.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import type { CommandResult } from '../../../src/state/commands/commands.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'
 import { batch, bump, get, once, set, setnx, txn } from '../state/state-fixtures.ts'

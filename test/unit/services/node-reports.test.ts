@@ -1,5 +1,5 @@
 // What one node shows about all nodes.
-import { createReports } from '../../../src/services/node-reports.ts'
+import { createReports } from '../../../src/services/observe/node-reports.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import { unwatched } from '../../support/unwatched.ts'
 

@@ -1,6 +1,6 @@
 // The operation rates of the whole cluster, as computed by one node.
-import { OPERATIONS_WAIT_MS, OperationsService } from '../../../src/services/operations.ts'
-import type { PeerChannel } from '../../../src/services/replicator.ts'
+import { OPERATIONS_WAIT_MS, OperationsService } from '../../../src/services/observe/operation-rates.ts'
+import type { PeerChannel } from '../../../src/peers/replicator.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const REPORT = { type: 'operations', rates: [5, 0, 0, 0, 0, 1], entities: [{ entityId: 7, perSecond: 20 }] }

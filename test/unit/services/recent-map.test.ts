@@ -1,5 +1,5 @@
 import * as fc from 'fast-check'
-import { RecentMap } from '../../../src/services/recent-map.ts'
+import { RecentMap } from '../../../src/base/recent-map.ts'
 
 test('an entry can be read until it is deleted', () => {
   const map = new RecentMap<string, number>(10)

@@ -1,5 +1,5 @@
 // A cache that is full and may not evict anything rejects only what would add to it.
-import { encodeCommand } from '../../../src/state/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { configOf } from '../../support/config-of.ts'
 import { ROOT_CALLER } from '../../support/root-caller.ts'
 import { serviceNode } from '../../support/service-node.ts'

@@ -5,7 +5,7 @@ import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.t
 import { PAGES_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../src/contract/stream-ends.ts'
-import { encodeCommand } from '../../../src/state/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { Caller } from '../../../src/services/caller.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import type { ServiceNode } from '../../support/service-node.ts'

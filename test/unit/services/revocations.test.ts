@@ -2,8 +2,8 @@
 import { silentLog } from '../../../src/base/log.ts'
 import { AUTHORIZATION_LEASE_MS, REVOCATION_WAIT_MS } from '../../../src/contract/limits.ts'
 import type { AppliedMembers } from '../../../src/contract/replica-status.ts'
-import type { ServiceResponder } from '../../../src/base/service-messages.ts'
-import type { PeerChannel, Replicator } from '../../../src/services/replicator.ts'
+import type { ServiceResponder } from '../../../src/peers/service-messages.ts'
+import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import { Revocations } from '../../../src/services/authorization/revocations.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 

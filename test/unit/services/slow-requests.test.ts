@@ -1,5 +1,5 @@
 // Which requests a node remembers as slow.
-import { SlowRequests } from '../../../src/services/request-history.ts'
+import { SlowRequests } from '../../../src/services/observe/request-history.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const HOUR_MS = 3_600_000

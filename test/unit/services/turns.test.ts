@@ -1,5 +1,5 @@
 // Processing large requests in turns, so that one entity can neither fill the memory of a node nor delay others.
-import { Turns } from '../../../src/services/turns.ts'
+import { Turns } from '../../../src/services/fairness/turns.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 test('an entity runs a limited number of tasks at a time, in order and without delaying others', async () => {

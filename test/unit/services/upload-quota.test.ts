@@ -1,8 +1,8 @@
 // How much disk space an upload can use while it arrives.
 import { ArrivingContent } from '../../../src/services/blobs/upload-quota.ts'
 import type { UploadQuotaDeps } from '../../../src/services/blobs/upload-quota.ts'
-import { encodeCommand } from '../../../src/state/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../../support/root-caller.ts'
 import { serviceNode } from '../../support/service-node.ts'
 import { setLimits } from '../state/state-fixtures.ts'

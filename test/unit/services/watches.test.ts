@@ -1,6 +1,6 @@
 import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../src/contract/stream-ends.ts'
-import { WATCH_UNSENT_BYTES_PER_ENTITY_MAX } from '../../../src/services/watches.ts'
+import { WATCH_UNSENT_BYTES_PER_ENTITY_MAX } from '../../../src/services/streams/watches.ts'
 import type { EventFrame } from '../../../src/services/events/frame.ts'
 import { ROOT_CALLER } from '../../support/root-caller.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'

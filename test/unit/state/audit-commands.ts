@@ -1,6 +1,6 @@
 // Random commands for the audit log.
 import * as fc from 'fast-check'
-import type { Command, DirectCommand } from '../../../src/state/commands.ts'
+import type { Command, DirectCommand } from '../../../src/state/commands/commands.ts'
 
 interface Parts {
   /** The commands to audit. */

@@ -1,8 +1,8 @@
 // What the audit log records, and which records it drops.
-import type { AuditRecord } from '../../../src/state/audit-table.ts'
-import { AUDIT_RECORDS_MAX, AuditTable } from '../../../src/state/audit-table.ts'
+import type { AuditRecord } from '../../../src/state/tables/audit-table.ts'
+import { AUDIT_RECORDS_MAX, AuditTable } from '../../../src/state/tables/audit-table.ts'
 import type { Change } from '../../../src/state/changes.ts'
-import type { AuditedCommand, Command, DirectCommand } from '../../../src/state/commands.ts'
+import type { AuditedCommand, Command, DirectCommand } from '../../../src/state/commands/commands.ts'
 import { auditKey, auditSource, entityIdOfAuditSource, parseAuditKey } from '../../../src/storage/keyspace.ts'
 import {
   StateDriver,

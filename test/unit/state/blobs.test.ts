@@ -1,7 +1,7 @@
 // The records of blobs: quotas, expectations, deadlines, and what the nodes are told about their content.
-import type { BlobExpectation } from '../../../src/state/blob-codec.ts'
+import type { BlobExpectation } from '../../../src/state/commands/blob-codec.ts'
 import type { Change } from '../../../src/state/changes.ts'
-import type { Command } from '../../../src/state/commands.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import { BLOB_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'

@@ -1,7 +1,16 @@
 import * as fc from 'fast-check'
-import { COMMAND_VERSION, SINCE, TYPE_CODES, decodeCommand, encodeCommand } from '../../../src/state/command-codec.ts'
+import {
+  COMMAND_VERSION,
+  SINCE,
+  TYPE_CODES,
+  decodeCommand,
+  encodeCommand,
+  mayUseCache,
+} from '../../../src/state/commands/command-codec.ts'
 import { PERMISSIONS, SPACES } from '../../../src/contract/grant.ts'
-import { directOf } from '../../../src/state/commands.ts'
+import { COMMAND_KINDS } from '../../../src/state/commands/command-kinds.ts'
+import { placesUsedBy } from '../../../src/state/commands/command-needs.ts'
+import { directOf } from '../../../src/state/commands/commands.ts'
 import type {
   AuditedCommand,
   Command,
@@ -10,9 +19,9 @@ import type {
   EntityLimits,
   OnceCommand,
   OperationCommand,
-} from '../../../src/state/commands.ts'
-import { PURGE_COUNT_MAX } from '../../../src/state/command-kinds.ts'
-import type { RestoreEnding } from '../../../src/state/command-kinds.ts'
+} from '../../../src/state/commands/commands.ts'
+import { PURGE_COUNT_MAX } from '../../../src/state/commands/command-kinds.ts'
+import type { RestoreEnding } from '../../../src/state/commands/command-kinds.ts'
 import { UNLIMITED, asAlias, batch, copy, del, guarded, set, txn, update } from './state-fixtures.ts'
 import { runCount } from '../../support/run-count.ts'
 import { unicodeText } from '../../support/text-arbitrary.ts'
@@ -273,6 +282,17 @@ describe('the command codec', () => {
     )
   })
 
+  test('whether operations use the cache is known without decoding them', () => {
+    fc.assert(
+      fc.property(command, (one) => {
+        const { type } = directOf(one)
+        const isExact = !JSON.stringify(one, ['type', 'command']).includes('audited') && !(type in COMMAND_KINDS)
+        expect(mayUseCache(encodeCommand(one))).toBe(isExact ? placesUsedBy(one).cache : true)
+      }),
+      { numRuns: runCount(1000) },
+    )
+  })
+
   test('a command on behalf of an alias cannot contain another one', () => {
     const act = encodeCommand({ type: 'key.act', timeMs: 0, keyUuid: '', command: del('k') })
     const nested = Buffer.concat([act.subarray(0, 10), act.subarray(1, 2), act.subarray(8)])
@@ -313,6 +333,7 @@ describe('the command codec', () => {
         ),
         (data) => {
           decodeCommand(data)
+          mayUseCache(data)
         },
       ),
       { numRuns: runCount(2000) },

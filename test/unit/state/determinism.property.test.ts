@@ -1,11 +1,11 @@
 // Replicas use different batches, restart at different times and store their state differently. This must not affect the result.
 import * as fc from 'fast-check'
 import type { Entry } from '../../../src/raft/types.ts'
-import { COMMAND_VERSION, encodeCommand } from '../../../src/state/command-codec.ts'
-import type { Command, DirectCommand, EntityLimits, OperationCommand } from '../../../src/state/commands.ts'
+import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import type { Command, DirectCommand, EntityLimits, OperationCommand } from '../../../src/state/commands/commands.ts'
 import { ContentAudit, STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
-import type { UpdateChange, UpdateCondition } from '../../../src/state/update-codec.ts'
+import type { UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
 import {

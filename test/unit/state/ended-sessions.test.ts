@@ -1,5 +1,5 @@
 // Which console sessions have ended according to the state.
-import type { Command } from '../../../src/state/commands.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
 import { StateDriver, createEntity, deleteEntity } from './state-fixtures.ts'
 
 /** Like real ones, session IDs begin with the time at which the session started. */

@@ -1,4 +1,4 @@
-import { ALIASES_PER_ENTITY_MAX } from '../../../src/state/api-keys.ts'
+import { ALIASES_PER_ENTITY_MAX } from '../../../src/state/apply/api-keys.ts'
 import {
   StateDriver,
   UNLIMITED,
@@ -14,7 +14,7 @@ import {
   set,
   setLimits,
 } from './state-fixtures.ts'
-import type { Command } from '../../../src/state/commands.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
 import { APPLIED_KEY } from '../../../src/state/meta-records.ts'
 
 const ok = expect.objectContaining({ ok: true })

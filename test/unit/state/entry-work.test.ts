@@ -1,6 +1,6 @@
 // Limits for the amount of data that a log entry and a batch of entries can process, so that a small request cannot block the replicas.
 import { READ_BYTES_PER_REQUEST_MAX, STORED_BYTES_PER_REQUEST_MAX } from '../../../src/contract/limits.ts'
-import type { CommandResult } from '../../../src/state/commands.ts'
+import type { CommandResult } from '../../../src/state/commands/commands.ts'
 import type { OrderedStore, WriteOp } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'

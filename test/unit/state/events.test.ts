@@ -1,4 +1,4 @@
-import { EVENT_QUOTA_WINDOW_MS } from '../../../src/state/entity-rows.ts'
+import { EVENT_QUOTA_WINDOW_MS } from '../../../src/state/tables/entity-rows.ts'
 import { StateDriver, contentOf, createEntity, deleteEntity, publish, purge, set, setLimits } from './state-fixtures.ts'
 import { eventRange } from '../../../src/storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'

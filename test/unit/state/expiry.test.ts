@@ -1,4 +1,4 @@
-import { Tables } from '../../../src/state/tables.ts'
+import { Tables } from '../../../src/state/tables/tables.ts'
 import {
   CACHE_PREFIX,
   EXPIRY_PREFIX,

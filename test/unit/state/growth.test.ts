@@ -1,6 +1,6 @@
 // Which commands a cluster with full disks rejects: those that may need more space than the data they replace.
-import { addsData } from '../../../src/state/command-needs.ts'
-import type { Command } from '../../../src/state/commands.ts'
+import { addsData } from '../../../src/state/commands/command-needs.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
 import {
   StateDriver,
   acquire,

@@ -1,6 +1,6 @@
 // Random commands for keys.
 import * as fc from 'fast-check'
-import type { DescribedCommand } from '../../../src/state/command-kinds.ts'
+import type { DescribedCommand } from '../../../src/state/commands/command-kinds.ts'
 
 interface Parts {
   readonly timeMs: fc.Arbitrary<number>

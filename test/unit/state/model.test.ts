@@ -1,8 +1,8 @@
 // Compares the state machine with a simple model of a sequential store, for random commands on few keys with tight limits.
 import { inspect } from 'node:util'
-import { encodeCommand } from '../../../src/state/command-codec.ts'
-import type { Command, Compare, KvCommand, OperationCommand } from '../../../src/state/commands.ts'
-import type { Update, UpdateChange, UpdateCondition } from '../../../src/state/update-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import type { Command, Compare, KvCommand, OperationCommand } from '../../../src/state/commands/commands.ts'
+import type { Update, UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { firstDifference, linesOfModel, linesOfStore } from '../../sim/state-lines.ts'
 import { stableText } from '../../sim/stable-text.ts'
 import { StateModel } from '../../sim/state-model.ts'

@@ -1,9 +1,9 @@
 // Requests with an idempotency key: applied once, remembered for a limited time, and never applied again after that.
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
-import { IDEMPOTENCY_RESULTS_BYTES_MAX } from '../../../src/state/result-table.ts'
-import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../../src/state/once.ts'
-import { addsData } from '../../../src/state/command-needs.ts'
-import type { DirectCommand } from '../../../src/state/commands.ts'
+import { IDEMPOTENCY_RESULTS_BYTES_MAX } from '../../../src/state/tables/result-table.ts'
+import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../../src/state/apply/once.ts'
+import { addsData } from '../../../src/state/commands/command-needs.ts'
+import type { DirectCommand } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import { RESULT_PREFIX } from '../../../src/storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'

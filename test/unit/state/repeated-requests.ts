@@ -1,8 +1,8 @@
 // Generates requests with idempotency keys, and checks what the state remembers about them.
 import * as fc from 'fast-check'
 import { IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
-import type { DirectCommand, OnceCommand } from '../../../src/state/commands.ts'
-import { ResultMemoryTable, sizeOfResult } from '../../../src/state/result-table.ts'
+import type { DirectCommand, OnceCommand } from '../../../src/state/commands/commands.ts'
+import { ResultMemoryTable, sizeOfResult } from '../../../src/state/tables/result-table.ts'
 import { RESULT_MEMORY_PREFIX, RESULT_PREFIX, entityIdOfKey } from '../../../src/storage/keyspace.ts'
 import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'

@@ -1,6 +1,6 @@
 // The commands that restore an entity next to a live one or in its place.
-import type { Command } from '../../../src/state/commands.ts'
-import type { RestoreEnding } from '../../../src/state/command-kinds.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
+import type { RestoreEnding } from '../../../src/state/commands/command-kinds.ts'
 import {
   StateDriver,
   UNLIMITED,

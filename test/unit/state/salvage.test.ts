@@ -2,7 +2,7 @@ import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { SalvageReport } from '../../../src/state/salvage/salvage.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
 import { ContentAudit } from '../../../src/state/state-hash.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import {
   auditKey,
   auditSource,

@@ -1,6 +1,6 @@
 // The leader looks at the sorted entities and keys several times per second.
 import * as fc from 'fast-check'
-import { SortedView, StagedMap } from '../../../src/state/staged-map.ts'
+import { SortedView, StagedMap } from '../../../src/state/tables/staged-map.ts'
 
 test('a change of one of many values needs far fewer comparisons than sorting all of them', () => {
   let comparisonCount = 0

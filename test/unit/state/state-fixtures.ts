@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { Entry } from '../../../src/raft/types.ts'
-import { encodeCommand } from '../../../src/state/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type {
   AuditedCommand,
   Command,
@@ -14,8 +14,8 @@ import type {
   EntityLimits,
   OnceCommand,
   OperationCommand as Operation,
-} from '../../../src/state/commands.ts'
-import type { Copy, Update, UpdateChange, UpdateCondition } from '../../../src/state/update-codec.ts'
+} from '../../../src/state/commands/commands.ts'
+import type { Copy, Update, UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { CACHE_PREFIX, VALUE_PREFIX, entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { batchesOf } from '../../../src/storage/ordered-store.ts'

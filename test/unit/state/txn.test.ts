@@ -1,4 +1,4 @@
-import type { Compare } from '../../../src/state/commands.ts'
+import type { Compare } from '../../../src/state/commands/commands.ts'
 import type { Change } from '../../../src/state/changes.ts'
 import {
   StateDriver,

@@ -1,5 +1,5 @@
 // Log entries that this release cannot apply.
-import { COMMAND_VERSION, encodeCommand } from '../../../src/state/command-codec.ts'
+import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { set } from './state-fixtures.ts'

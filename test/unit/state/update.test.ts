@@ -1,8 +1,8 @@
 // The commands for protocols whose writes depend on what is stored: kv.update, kv.copy and guarded.
 import type { Change } from '../../../src/state/changes.ts'
-import type { Command, CommandResult, Compare } from '../../../src/state/commands.ts'
+import type { Command, CommandResult, Compare } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
-import type { UpdateChange, UpdateCondition } from '../../../src/state/update-codec.ts'
+import type { UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { VALUE_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import {

@@ -1,5 +1,5 @@
 // A backup contains the cache in memory. It can be taken while the replicated state still has entries that were moved there.
-import { openCacheState } from '../../../src/state/cache-state.ts'
+import { openCacheState, openWholeSnapshot } from '../../../src/cache/cache-state.ts'
 import { StateDriver, del, entriesOf, set } from './state-fixtures.ts'
 
 const MEMORY_BYTES_MAX = 1_000_000
@@ -13,9 +13,9 @@ test('a backup during the move into memory contains each entry once, as it is in
       set(`entry${at}`, 'old', { space: 'cache', expiresAtMs: 50_000 + at, evict: at % 2 === 0 }),
     )
   }
-  const { machine, place } = await openCacheState(state.machine.reader, MEMORY_BYTES_MAX)
+  const { machine, place, storedCache } = await openCacheState(state.machine, MEMORY_BYTES_MAX)
   await machine.restart({ index: 1_000_000, term: 1, timeMs: TIME_MS }, (copy) =>
-    state.machine.reader.storedCache.copyTo(copy, MEMORY_BYTES_MAX),
+    storedCache.copyTo(copy, MEMORY_BYTES_MAX),
   )
   place.isInMemory = true
   const deletions = Array.from({ length: 45 }, (_, at) => del(`entry${at}`, { space: 'cache' }))
@@ -23,7 +23,7 @@ test('a backup during the move into memory contains each entry once, as it is in
 
   const restored = await StateDriver.open()
   const incoming = await restored.machine.beginInstall()
-  const snapshot = await state.machine.openWholeSnapshot(machine)
+  const snapshot = await openWholeSnapshot(state.machine, { machine, place })
   for await (const chunk of snapshot.chunks(1_000)) await incoming.write(Buffer.from(chunk))
   await snapshot.close()
   await incoming.verify()

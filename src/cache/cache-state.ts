@@ -1,0 +1,80 @@
+// Creates this node's copy of the cache.
+import { UNLIMITED } from '../contract/limits.ts'
+import type { EntityId } from '../state/commands/commands.ts'
+import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import type { CachePlace, StateReader } from '../state/state-reader.ts'
+import { EntityTable } from '../state/tables/entity-table.ts'
+import type { EntityRecord, KeyRecord } from '../state/tables/entity-table.ts'
+import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
+import { CacheGate } from './cache-gate.ts'
+import { CacheMachine } from './cache-machine.ts'
+import { StoredCacheReader } from './stored-cache-reader.ts'
+import { UseOrder } from './use-order.ts'
+import { wholeState } from './whole-state.ts'
+
+export interface CacheState {
+  readonly machine: CacheMachine
+  readonly place: CachePlace
+  readonly stores: ReplaceableMemoryStore
+  readonly useOrder: UseOrder
+  readonly gate: CacheGate
+  /** Reads what the replicated state has of the cache. */
+  readonly storedCache: StoredCacheReader
+  /** For all entries of the cluster. */
+  readonly sizeBytesMax: number
+}
+
+/** `state`: the replicated state, whose readers find cache entries here from now on. */
+export async function openCacheState(state: StateMachine, sizeBytesMax: number): Promise<CacheState> {
+  const { reader } = state
+  const stores = new ReplaceableMemoryStore()
+  const useOrder = new UseOrder()
+  const place = { isInMemory: false }
+  const machine = await CacheMachine.openEmpty(stores, { entities: new SharedEntities(reader), useOrder })
+  const storedCache = new StoredCacheReader(() => state.loaded)
+  const gate = new CacheGate(reader, storedCache)
+  state.gate = gate
+  reader.setMemory(machine.reader, place)
+  return { machine, place, stores, useOrder, gate, storedCache, sizeBytesMax }
+}
+
+/** A snapshot of the replicated state with the entries of the cache, wherever they are. */
+export async function openWholeSnapshot(
+  state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
+  { machine, place }: Pick<CacheState, 'machine' | 'place'>,
+): Promise<StreamedSnapshot> {
+  return state.openSnapshot(place.isInMemory ? await wholeState(state.loaded.store, machine.loaded.store) : undefined)
+}
+
+/** Lets the cache read entities from the replicated state, because it does not store any itself. */
+export class SharedEntities extends EntityTable {
+  readonly #reader: Pick<StateReader, 'entity' | 'key'>
+
+  constructor(reader: Pick<StateReader, 'entity' | 'key'>) {
+    super()
+    this.#reader = reader
+  }
+
+  /** An entity that is gone may still have cache entries, which have to be removed like those of a deleted one. */
+  override entity(entityId: EntityId): EntityRecord {
+    const gone = { name: '', keyUuid: '', scopeUuid: '', limits: UNLIMITED, createdAtMs: 0, otherKeyUuids: [] }
+    return this.#reader.entity(entityId) ?? { entityId, status: 'deleting', ...gone }
+  }
+
+  override activeEntity(entityId: EntityId): EntityRecord | undefined {
+    const entity = this.#reader.entity(entityId)
+    return entity?.status === 'active' ? entity : undefined
+  }
+
+  override key(keyUuid: string): KeyRecord | undefined {
+    return this.#reader.key(keyUuid)
+  }
+
+  /** The values' state keeps the entities up to date. */
+  override putEntity(): void {}
+
+  override deleteEntity(): void {}
+
+  override deleteKey(): void {}
+}

@@ -1,0 +1,154 @@
+// Runs commands that use both the cache in memory and the replicated state. The leader first holds the cache entries and finds out what
+// would happen to them. Then the rest of the command goes through the log, and finally the cache entries change. If the leader fails in
+// between, they may remain as they were.
+import { must } from '../base/assert.ts'
+import type { TriedTxn } from '../state/apply/transactions.ts'
+import { directOf, accepted, rejected } from '../state/commands/commands.ts'
+import type {
+  BatchCommand,
+  Command,
+  CommandResult,
+  Compare,
+  GuardedCommand,
+  OperationCommand,
+  TxnCommand,
+} from '../state/commands/commands.ts'
+
+type Part = Compare | OperationCommand
+
+const isCached = (part: Part): boolean => 'space' in part && part.space === 'cache'
+const isOther = (part: Part): boolean => !isCached(part)
+
+/** Is never true, because the first log entry has no command. */
+const NEVER: Compare = { type: 'revision', space: 'value', key: Buffer.of(0), revision: 1 }
+
+export interface TxnSteps {
+  /** The first part has been applied before, because the request is a retry. The second part may be missing. */
+  readonly isRepeated: boolean
+  /** What the cache's part of the txn would do. */
+  readonly tryCached: (txn: TxnCommand) => Promise<TriedTxn>
+  readonly changeState: (command: Command) => Promise<CommandResult>
+  readonly changeCache: (command: Command) => Promise<CommandResult>
+}
+
+/** What a txn does whose effect on the cache is already decided. */
+const HOLDS: TriedTxn = { holds: true, then: accepted(0), else: accepted(0) }
+
+/** The entries must be held during this. */
+export async function runMixedTxn(command: Command, steps: TxnSteps): Promise<CommandResult> {
+  const txn = txnOf(directOf(command) as GuardedCommand | TxnCommand)
+  const cached = partOf(txn, isCached)
+  const tried = steps.isRepeated ? HOLDS : await steps.tryCached(cached)
+  if (typeof tried.holds !== 'boolean') return tried.holds
+  const others = partOf(txn, isOther)
+  const compare = tried.holds ? others.compare : [...others.compare, NEVER]
+  const refusalIn = (branch: 'then' | 'else'): CommandResult | null => {
+    const trial = tried[branch]
+    return trial.ok ? null : withPosition(trial, txn, isCached, branch)
+  }
+  if (refusalIn('then') !== null || refusalIn('else') !== null) {
+    // Find out first which branch would run, because a refused txn must not be remembered as if it had been applied.
+    const seen = await steps.changeState(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
+    const refusal = seen.ok ? refusalIn(seen.succeeded === true ? 'then' : 'else') : seen
+    if (refusal !== null) return refusal
+  }
+  const changed = await steps.changeState(
+    withDirect(command, {
+      ...others,
+      compare,
+      then: tried.then.ok ? others.then : [],
+      else: tried.else.ok ? others.else : [],
+    }),
+  )
+  if (!changed.ok) {
+    const seen = await steps.changeState(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
+    return withPosition(changed, txn, isOther, seen.ok && seen.succeeded === false ? 'else' : 'then')
+  }
+  const branch = changed.succeeded === true ? 'then' : 'else'
+  const refusal = refusalIn(branch)
+  if (refusal !== null) return refusal
+  if (isComplete(txn[branch], changed)) return changed
+  const finished = await steps.changeCache(
+    withDirect(command, { ...cached, compare: [], then: cached[branch], else: [] }),
+  )
+  return together(txn[branch], changed, finished)
+}
+
+/** Atomic operations that only run if all comparisons are true are a txn. */
+function txnOf(direct: GuardedCommand | TxnCommand): TxnCommand {
+  if (direct.type === 'txn') return direct
+  const { commands, compare, entityId, timeMs } = direct
+  return { type: 'txn', timeMs, entityId, compare, then: commands, else: [] }
+}
+
+function withoutOnce(command: Command): Command {
+  if (command.type === 'once') return command.command
+  return 'command' in command ? ({ ...command, command: withoutOnce(command.command) } as Command) : command
+}
+
+/** Runs a command whose operations are independent. */
+export async function runMixedBatch(command: Command, steps: TxnSteps): Promise<CommandResult> {
+  const direct = directOf(command) as BatchCommand | GuardedCommand
+  const { commands, entityId, timeMs } = direct
+  const compare = 'compare' in direct ? direct.compare : []
+  const cachedCompare = compare.filter(isCached)
+  const cachedTxn: TxnCommand = { type: 'txn', timeMs, entityId, compare: cachedCompare, then: [], else: [] }
+  const holds = steps.isRepeated || cachedCompare.length === 0 || (await steps.tryCached(cachedTxn)).holds
+  if (typeof holds !== 'boolean') return holds
+  const partOf = (left: readonly Compare[], included: readonly OperationCommand[]): Command =>
+    withDirect(
+      command,
+      'compare' in direct ? { ...direct, compare: left, commands: included } : { ...direct, commands: included },
+    )
+  const changed = await steps.changeState(partOf(holds ? compare.filter(isOther) : [NEVER], commands.filter(isOther)))
+  if (!changed.ok || changed.succeeded === false || isComplete(commands, changed)) return changed
+  return together(commands, changed, await steps.changeCache(partOf([], commands.filter(isCached))))
+}
+
+/** Whether all operations have been applied together. This is the case if the cache was still in the replicated state. */
+function isComplete(
+  operations: readonly OperationCommand[],
+  { results }: CommandResult & { readonly ok: true },
+): boolean {
+  return results?.length === operations.length
+}
+
+/** The results of both parts, in the order of the operations. */
+function together(
+  operations: readonly OperationCommand[],
+  changed: Extract<CommandResult, { readonly ok: true }>,
+  finished: CommandResult,
+): CommandResult {
+  if (!finished.ok) return finished
+  const results = [changed, finished].map((one) => must(one.results, 'there are results').values())
+  const next = (part: OperationCommand): CommandResult | undefined => results[isCached(part) ? 1 : 0]?.next().value
+  return { ...changed, results: operations.map((part) => must(next(part), 'each operation has a result')) }
+}
+
+function partOf(txn: TxnCommand, isIncluded: (part: Part) => boolean): TxnCommand {
+  const { compare, else: otherwise, then } = txn
+  return {
+    ...txn,
+    compare: compare.filter(isIncluded),
+    then: then.filter(isIncluded),
+    else: otherwise.filter(isIncluded),
+  }
+}
+
+/** The command with another one inside. */
+function withDirect(command: Command, direct: BatchCommand | GuardedCommand | TxnCommand): Command {
+  return 'command' in command ? ({ ...command, command: withDirect(command.command, direct) } as Command) : direct
+}
+
+/** A rejection says which operation of the whole txn has failed. */
+function withPosition(
+  result: Extract<CommandResult, { readonly ok: false }>,
+  txn: TxnCommand,
+  isIncluded: (part: Part) => boolean,
+  branch: 'then' | 'else' = 'then',
+): CommandResult {
+  const position = result.details?.['operation']
+  if (typeof position !== 'number') return result
+  const places = txn[branch].flatMap((part, at) => (isIncluded(part) ? [at] : []))
+  return rejected(result.code, { ...result.details, operation: places[position] ?? position })
+}

@@ -1,0 +1,315 @@
+// The leader's part of the cache. It applies commands in order, and answers them when all complete copies have what they wrote.
+import { must } from '../../base/assert.ts'
+import type { Timer } from '../../base/clock.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { CacheBatch } from '../../peers/service-messages.ts'
+import type { TriedTxn } from '../../state/apply/transactions.ts'
+import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
+import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
+import type { CacheState } from '../cache-state.ts'
+import { HeldEntries } from '../held-entries.ts'
+import type { CacheParts } from '../parts.ts'
+import { CacheCopies } from './copies.ts'
+import type { CopiesDeps } from './copies.ts'
+
+/** Waits for the other copies. */
+interface Waiting {
+  readonly isRead: boolean
+  readonly sinceMs: number
+  readonly settle: (error: InsiError | null) => void
+}
+
+interface Proposal {
+  readonly command: Uint8Array
+  readonly isTrim?: boolean
+  /** It was decided before that it fits into the cache. */
+  readonly isDecided: boolean
+  readonly sinceMs: number
+  readonly resolve: (result: CommandResult) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** A txn that only shows what it would do. */
+interface Trial {
+  readonly txn: TxnCommand
+  readonly sinceMs: number
+  readonly resolve: (tried: TriedTxn) => void
+  readonly reject: (error: unknown) => void
+}
+
+const ENTRIES_PER_BATCH_MAX = 1024
+const OPEN_BYTES_MAX = 64 * 1024 * 1024
+const BATCH_BYTES_MAX = 1024 * 1024
+/** How much of its memory the cache frees at once when it is full. */
+const ROOM_SHARE = 0.01
+const ANSWER_MS_MAX = 5_000
+const POLL_MS = 250
+/** What other members may still need, as a share of the memory for the cache. */
+const RETAINED_SHARE_MAX = 0.25
+/** The same for the remembered results of all entities. */
+const RESULTS_SHARE_MAX = 0.25
+
+export interface CacheLeaderDeps
+  extends
+    Omit<CacheState, 'useOrder' | 'place' | 'gate' | 'storedCache'>,
+    CacheParts<'log'>,
+    Omit<CopiesDeps, 'retainedBytesMax'> {
+  readonly evicts: boolean
+  /** Runs one change of this node's copy at a time. */
+  readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>
+  /** Resolves if there was no later leader at the time of the call. */
+  readonly proveLeadership: () => Promise<void>
+}
+
+export class CacheLeader {
+  readonly #deps: CacheLeaderDeps
+  readonly #copies: CacheCopies
+  /** They run in this order. */
+  #queue: (Proposal | Trial)[] = []
+  /** Size of the commands that have no result yet. */
+  #openBytes = 0
+  #isApplying = false
+  /** Ends when the copies know of all changes that readers can see. */
+  #writing: Promise<void> | null = null
+  readonly #held = new HeldEntries()
+  readonly #waiting = new Set<Waiting>()
+  readonly #timer: Timer
+  isEnded = false
+
+  constructor(deps: CacheLeaderDeps) {
+    this.#deps = deps
+    this.#copies = new CacheCopies({ ...deps, retainedBytesMax: deps.sizeBytesMax * RETAINED_SHARE_MAX })
+    this.#timer = deps.clock.every(POLL_MS, () => this.#poll(), { unref: true })
+  }
+
+  get term(): number {
+    return this.#deps.term
+  }
+
+  get recent(): readonly CacheBatch[] {
+    return this.#copies.recent
+  }
+
+  /** `isHolder`: the command holds its entries. `isDecided`: it also fits into the cache, as was decided before. */
+  async propose(command: Uint8Array, { isHolder = false, isDecided = false } = {}): Promise<CommandResult> {
+    if (this.isEnded) throw noCacheLeader()
+    if (this.#openBytes > OPEN_BYTES_MAX) throw insiError('OVERLOADED')
+    this.#openBytes += command.length
+    try {
+      return await new Promise((resolve, reject) => {
+        const sinceMs = this.#deps.clock.monotonicMs()
+        const start = (): void => this.#enqueue({ command, isDecided, sinceMs, resolve, reject })
+        const waits = isHolder || this.#held.isEmpty ? undefined : decodeCommand(command)
+        if (waits === undefined) start()
+        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noCacheLeader()) })
+      })
+    } finally {
+      this.#openBytes -= command.length
+    }
+  }
+
+  get #overshootBytes(): number {
+    return this.#deps.stores.sizeBytes - this.#deps.sizeBytesMax
+  }
+
+  /** The cache is full and does not make room, so nothing can be added. */
+  get #isFull(): boolean {
+    return !this.#deps.evicts && this.#overshootBytes > 0
+  }
+
+  /** Makes the entity that uses the most memory give some up if the cache is too large. `trimmed`: the result of the previous attempt. */
+  #makeRoom(trimmed: CommandResult | undefined): void {
+    const { clock, evicts, sizeBytesMax, stores } = this.#deps
+    const isOver = this.#overshootBytes > 0 && evicts
+    const entityId = isOver ? stores.largestEntityId : undefined
+    if (entityId === undefined || (trimmed?.ok === true && trimmed.removedCount === 0)) return
+    const sizeBytes = this.#overshootBytes + Math.ceil(sizeBytesMax * ROOM_SHARE)
+    const target = { timeMs: clock.nowMs(), entityId, sizeBytes }
+    const command = encodeCommand({ type: 'cache.trim', ...target })
+    const ignore = (): void => {}
+    const sinceMs = clock.monotonicMs()
+    this.#queue.unshift({ command, isTrim: true, isDecided: false, sinceMs, resolve: ignore, reject: ignore })
+  }
+
+  /**
+   * Resolves when this node's copy has everything that was acknowledged before the call, and nothing that could still be lost. Rejects with
+   * NO_LEADER or READ_TIMEOUT.
+   */
+  async settled(isRead = true): Promise<void> {
+    if (this.isEnded) throw isRead ? noCacheLeader() : unconfirmedWrite()
+    await this.#writing
+    if (this.#copies.isSettled) return
+    await new Promise<void>((resolve, reject) => {
+      const sinceMs = this.#deps.clock.monotonicMs()
+      const waiting: Waiting = {
+        isRead,
+        sinceMs,
+        settle: (error) => {
+          this.#waiting.delete(waiting)
+          if (error === null) resolve()
+          else reject(error)
+        },
+      }
+      this.#waiting.add(waiting)
+      void this.#copies.settled().then(() => waiting.settle(null))
+    })
+    // After a long wait, there may be later changes that could still be lost.
+    if (isRead && !this.#copies.isSettled) await this.settled()
+  }
+
+  /** Nothing is known about what the other copies do not have. */
+  end(): void {
+    if (this.isEnded) return
+    this.isEnded = true
+    this.#timer.cancel()
+    this.#copies.end()
+    for (const { reject } of this.#queue.splice(0)) reject(noCacheLeader())
+    this.#held.drop(Number.POSITIVE_INFINITY)
+    for (const { isRead, settle } of this.#waiting) settle(isRead ? noCacheLeader() : unconfirmedWrite())
+  }
+
+  /** Keeps other commands away from the entries that a txn uses while `work` runs. */
+  async holding<Result>(keys: ReadonlySet<string>, work: () => Promise<Result>): Promise<Result> {
+    const sinceMs = this.#deps.clock.monotonicMs()
+    await new Promise<void>((start, reject) => {
+      this.#held.hold(keys, { sinceMs, start, drop: () => reject(noCacheLeader()) })
+    })
+    try {
+      if (this.isEnded) throw noCacheLeader()
+      return await work()
+    } finally {
+      this.#held.release(keys)
+    }
+  }
+
+  /** What a txn would do, after everything that was proposed before. */
+  try(txn: TxnCommand): Promise<TriedTxn> {
+    if (this.isEnded) return Promise.reject(noCacheLeader())
+    const sinceMs = this.#deps.clock.monotonicMs()
+    return new Promise((resolve, reject) => this.#enqueue({ txn, sinceMs, resolve, reject }))
+  }
+
+  #enqueue(one: Proposal | Trial): void {
+    this.#queue.push(one)
+    this.#start()
+  }
+
+  #start(): void {
+    if (this.#isApplying || this.#queue.length === 0) return
+    this.#isApplying = true
+    this.#deps.channel.schedule(() => void this.#applyQueued())
+  }
+
+  async #applyQueued(): Promise<void> {
+    try {
+      while (this.#queue.length > 0 && !this.isEnded) {
+        await this.#deps.exclusively(() => this.#next())
+        // Everything that arrives in the meantime shares the next messages. Readers come first, because they must not see what can be lost.
+        await this.settled(false).catch(() => {})
+        await new Promise<void>((resolve) => this.#deps.channel.schedule(resolve))
+      }
+    } catch (error) {
+      this.#deps.log.error({ reason: messageOf(error) }, 'the cache failed')
+      this.end()
+      // The state machine does not work anymore. A restart gets a new copy.
+      throw error
+    } finally {
+      this.#isApplying = false
+      this.#start()
+    }
+  }
+
+  async #next(): Promise<void> {
+    const [first] = this.#queue
+    if (first === undefined || this.isEnded) return
+    if (!('txn' in first)) return this.#applyNext()
+    this.#queue.shift()
+    await this.#deps.machine.try(first.txn, this.#deps.clock.nowMs(), this.#isFull).then(first.resolve, first.reject)
+  }
+
+  async #applyNext(): Promise<void> {
+    const { clock, machine, sizeBytesMax, stores, term } = this.#deps
+    const timeMs = clock.nowMs()
+    const resultsBytesMax = sizeBytesMax * RESULTS_SHARE_MAX
+    machine.shareResults(stores.resultsBytes > resultsBytesMax ? resultsBytesMax : null)
+    const taken = this.#take()
+    const first = machine.appliedIndex + 1
+    const entries = taken.map(({ command }, at) => {
+      machine.stamp(command, timeMs)
+      return { index: first + at, term, kind: 'command' as const, data: command }
+    })
+    const { promise, resolve: end } = Promise.withResolvers<void>()
+    this.#writing = promise
+    const isFull = this.#isFull && taken[0]?.isDecided !== true
+    const results = await machine.apply(entries, isFull).catch((error: unknown) => {
+      for (const { reject } of taken) reject(unconfirmedWrite())
+      throw error
+    })
+    const applied = taken.splice(0, results.length)
+    // The state machine may apply only part of a batch.
+    if (this.isEnded) for (const { reject } of taken) reject(noCacheLeader())
+    else this.#queue.unshift(...taken)
+    this.#makeRoom(applied[0]?.isTrim === true ? results[0] : undefined)
+    this.#copies.add({ through: { index: machine.appliedIndex, term }, records: stores.lastOps.map(recordOf) })
+    this.#writing = null
+    end()
+    this.#acknowledged().then(
+      () => applied.forEach(({ resolve }, at) => resolve(must(results[at], 'a command has a result'))),
+      (error: unknown) => applied.forEach(({ reject }) => reject(error)),
+    )
+  }
+
+  /** Resolves when the newest changes can no longer be lost. */
+  async #acknowledged(): Promise<void> {
+    await this.settled(false)
+    if (this.#copies.hasMajority) return
+    await this.#deps.proveLeadership().catch(() => {
+      throw unconfirmedWrite()
+    })
+  }
+
+  /** Takes the next commands out of the queue, as many as fit into a message to the other members. */
+  #take(): Proposal[] {
+    const taken: Proposal[] = []
+    let sizeBytes = 0
+    for (const one of this.#queue) {
+      if ('txn' in one || (taken[0]?.isDecided ?? one.isDecided) !== one.isDecided) break
+      sizeBytes += one.command.length
+      if (taken.length > 0 && (taken.length >= ENTRIES_PER_BATCH_MAX || sizeBytes > BATCH_BYTES_MAX)) break
+      taken.push(one)
+      // Writes could add more than one trim can remove.
+      if (one.isTrim === true && this.#overshootBytes > this.#deps.sizeBytesMax * ROOM_SHARE) break
+    }
+    this.#queue.splice(0, taken.length)
+    return taken
+  }
+
+  #poll(): void {
+    const beforeMs = this.#deps.clock.monotonicMs() - ANSWER_MS_MAX
+    for (const { isRead, settle, sinceMs } of this.#waiting) {
+      if (sinceMs <= beforeMs) settle(isRead ? insiError('READ_TIMEOUT') : unconfirmedWrite())
+    }
+    // Commands that have not been applied in time changed nothing.
+    this.#held.drop(beforeMs)
+    const isLate = ({ sinceMs }: Proposal | Trial): boolean => sinceMs <= beforeMs
+    for (const { reject } of this.#queue.filter(isLate)) reject(noCacheLeader())
+    this.#queue = this.#queue.filter((one) => !isLate(one))
+  }
+}
+
+function recordOf(op: CacheState['stores']['lastOps'][number]): CacheBatch['records'][number] {
+  const { key } = op
+  return op.type === 'put' ? { key, value: op.value, revision: 0 } : { key, value: null, revision: op.revision ?? 0 }
+}
+
+export function noCacheLeader(): InsiError {
+  return new InsiError('NO_LEADER', 'the cache has no leader at the moment. Nothing was changed')
+}
+
+export function unconfirmedWrite(): InsiError {
+  return new InsiError(
+    'OUTCOME_UNKNOWN',
+    'not all copies confirmed the write in time. The write may have been applied or may still be applied',
+  )
+}

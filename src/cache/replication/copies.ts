@@ -1,0 +1,446 @@
+// The copies of the cache on the other members. The replicated state records which copies are complete, and the leader acknowledges a write
+// only when all of them have it. So a new leader always knows where everything is.
+import { must } from '../../base/assert.ts'
+import { delay } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { CacheBatch, CachePoint } from '../../peers/service-messages.ts'
+import type { CacheMachine } from '../cache-machine.ts'
+import type { CacheParts } from '../parts.ts'
+import { isSame, partsOf, sizeOfBatch } from './batches.ts'
+import { sendCopy } from './whole-copy.ts'
+
+interface Member {
+  readonly address: string
+  /** Identifies its process. Null before the first answer. */
+  runId: number | null
+  /** What it has. Null while it does not have the same content as the leader. */
+  point: CachePoint | null
+  /** The first changes that it needs after a complete copy, while that is being sent. */
+  copiedFromIndex: number | null
+  /** How much of the cache all complete copies have, as far as it knows. */
+  announcedIndex: number
+  /** Whether it did not answer the last message. */
+  isLost: boolean
+  answeredMs: number
+  /** It does not count as complete until then, because it was too slow. */
+  slowUntilMs: number
+  /** How long it did not count the last time. */
+  slowMs: number
+  wake: () => void
+}
+
+interface Waiting {
+  readonly index: number
+  readonly sinceMs: number
+  readonly resolve: () => void
+}
+
+export interface CopiesDeps extends CacheParts<'clock'> {
+  readonly channel: PeerChannel
+  readonly machine: CacheMachine
+  readonly term: number
+  /** Identifies this node's copy, which is complete. */
+  readonly runId: number
+  /** The complete copies according to the replicated state. Null if it still has the entries itself, and keeps them until others have them. */
+  readonly recorded: readonly number[] | null
+  /** Records which copies are complete. Resolves with false if that may have failed. */
+  readonly record: (runIds: readonly number[]) => Promise<boolean>
+  /** The latest batches, for members that are a little behind. */
+  readonly recent: readonly CacheBatch[]
+  readonly retainedBytesMax: number
+  /** Called when all complete copies have everything up to the index. */
+  readonly onCommon: (index: number) => void
+}
+
+const POLL_MS = 100
+const RETRY_MS = 100
+const MESSAGE_TIMEOUT_MS = 1_000
+const ANNOUNCE_MS = 10
+const IDLE_MS_MAX = 1_000
+/** A copy that delays writes for longer does not count as complete anymore. */
+const LAG_MS_MAX = 300
+/** For how long it does not. Doubles each time, until the member has kept up for this long. */
+const SLOW_MS_MIN = 1_000
+const SLOW_MS_MAX = 60_000
+/** The same if only a minority has a complete copy then. */
+const ABSENCE_MS_MAX = 4_000
+/** Larger batches are sent in several messages. */
+const MESSAGE_BYTES_MAX = 2 * 1024 * 1024
+const RECENT_BYTES_MIN = 4 * 1024 * 1024
+const RECENT_BYTES_MAX = 5 * 1024 * 1024
+
+export class CacheCopies {
+  readonly #deps: CopiesDeps
+  readonly #members = new Map<string, Member>()
+  /** The changes since some time, oldest first. */
+  #batches: CacheBatch[]
+  #batchesBytes: number
+  /** What came before them. Null if that is not known. */
+  #before: CachePoint | null
+  #last: CachePoint
+  #commonIndex = 0
+  /** Everything up to here may have been acknowledged by earlier leaders. */
+  readonly #firstIndex: number
+  /** Copies that may be recorded as complete. */
+  #recorded: ReadonlySet<number>
+  #proposed: ReadonlySet<number> = new Set()
+  /** Copies that are certainly recorded as complete. */
+  #certain: ReadonlySet<number>
+  #hasFailed = false
+  #isRecording = false
+  #isAnnouncing = false
+  /** What the others should know of `#commonIndex`, even if nothing else changes. */
+  #announcedIndex = 0
+  #isAlone = false
+  #waiting: Waiting[] = []
+  readonly #timer: Timer
+  #isEnded = false
+
+  constructor(deps: CopiesDeps) {
+    const { clock, machine, recent, recorded } = deps
+    this.#deps = deps
+    this.#batches = [...recent]
+    this.#batchesBytes = recent.reduce((sum, batch) => sum + sizeOfBatch(batch), 0)
+    this.#last = { index: machine.appliedIndex, term: machine.appliedTerm }
+    this.#before = recent.length === 0 ? this.#last : null
+    this.#firstIndex = this.#last.index
+    this.#recorded = new Set(recorded ?? [])
+    this.#certain = this.#recorded
+    this.#timer = clock.every(POLL_MS, () => this.#poll(), { unref: true })
+    this.#poll()
+  }
+
+  get recent(): readonly CacheBatch[] {
+    return this.#batches
+  }
+
+  /** Whether a majority of the voters has a complete copy. They reject earlier leaders. */
+  get hasMajority(): boolean {
+    const { addresses, count, isSelfVoter } = this.#deps.channel.voters
+    const others = addresses.filter((address) => this.#isRequired(this.#members.get(address)))
+    return others.length + (isSelfVoter ? 1 : 0) > count / 2
+  }
+
+  /** Each other member has a copy or cannot be reached. */
+  get #hasJoined(): boolean {
+    return [...this.#members.values()].every(({ isLost, point }) => isLost || point !== null)
+  }
+
+  /** Adds changes that the state machine has just written. */
+  add(batch: CacheBatch): void {
+    this.#batches.push(batch)
+    this.#batchesBytes += sizeOfBatch(batch)
+    this.#last = batch.through
+    for (const { wake } of this.#members.values()) wake()
+  }
+
+  /** Resolves when this copy is recorded as complete, and all other complete ones have the same. Never resolves after end(). */
+  settled(): Promise<void> {
+    if (this.isSettled) return Promise.resolve()
+    return new Promise((resolve) => {
+      this.#waiting.push({ index: this.#last.index, sinceMs: this.#deps.clock.monotonicMs(), resolve })
+      this.#advance()
+    })
+  }
+
+  get isSettled(): boolean {
+    return this.#commonIndex === this.#last.index && this.#isSpread
+  }
+
+  /** Whether this copy is recorded as complete, and a majority of all, unless the others did not get one in time. */
+  get #isSpread(): boolean {
+    const hasMajority = this.#certain.size > this.#deps.channel.voters.count / 2
+    if (hasMajority) this.#isAlone = false
+    return this.#certain.has(this.#deps.runId) && (hasMajority || this.#isAlone)
+  }
+
+  end(): void {
+    this.#isEnded = true
+    this.#timer.cancel()
+    for (const { wake } of this.#members.values()) wake()
+  }
+
+  #isRequired(member: Member | undefined): boolean {
+    return member !== undefined && member.runId !== null && this.#mayCount(member.runId)
+  }
+
+  #mayCount(runId: number): boolean {
+    return this.#recorded.has(runId) || this.#proposed.has(runId)
+  }
+
+  /** Resolves what all complete copies have. */
+  #advance(): void {
+    if (this.#isEnded) return
+    if (!this.#isWhole) void this.#updateRecord()
+    const common = this.#findCommon()
+    if (common > this.#commonIndex) {
+      this.#commonIndex = common
+      this.#deps.onCommon(common)
+      this.#announce()
+    }
+    const [first] = this.#waiting
+    if (first !== undefined && this.#deps.clock.monotonicMs() - first.sinceMs > ABSENCE_MS_MAX) this.#isAlone = true
+    if (!this.#isSpread) return
+    const open = this.#waiting.findIndex(({ index }) => index > this.#commonIndex)
+    for (const { resolve } of this.#waiting.splice(0, open === -1 ? this.#waiting.length : open)) resolve()
+    this.#forget()
+  }
+
+  /** Whether all members have a copy that is recorded as complete. Then, the record only changes if one becomes slow. */
+  get #isWhole(): boolean {
+    if (this.#hasFailed || this.#recorded !== this.#certain || this.#certain.size !== this.#members.size + 1)
+      return false
+    for (const { point, runId } of this.#members.values()) {
+      if (point === null || runId === null || !this.#certain.has(runId)) return false
+    }
+    return true
+  }
+
+  #findCommon(): number {
+    let common = this.#last.index
+    for (const runIds of [this.#recorded, this.#proposed]) {
+      for (const runId of runIds) {
+        if (runId !== this.#deps.runId) common = Math.min(common, this.#pointOf(runId)?.index ?? 0)
+      }
+    }
+    return common
+  }
+
+  #pointOf(runId: number): CachePoint | null {
+    for (const member of this.#members.values()) if (member.runId === runId) return member.point
+    return null
+  }
+
+  /** Tells the others soon how much they can show. Usually, the next changes do that. */
+  #announce(): void {
+    if (this.#isAnnouncing) return
+    this.#isAnnouncing = true
+    const tell = (): void => {
+      this.#isAnnouncing = false
+      this.#announcedIndex = this.#commonIndex
+      for (const { wake } of this.#members.values()) wake()
+    }
+    this.#deps.clock.after(ANNOUNCE_MS, tell, { unref: true })
+  }
+
+  /**
+   * Records which copies are complete. Until it is certain that one no longer counts, writes wait for it, so that everything that was
+   * acknowledged is in every copy that a new leader can choose.
+   */
+  async #updateRecord(): Promise<void> {
+    if (this.#isRecording || this.#isEnded) return
+    const next = this.#completeCopies()
+    const isFirst = this.#deps.recorded === null && this.#certain.size === 0
+    if (isFirst && !this.#hasJoined && next.size <= this.#deps.channel.voters.count / 2) return
+    const isSame = next.size === this.#recorded.size && [...next].every((runId) => this.#recorded.has(runId))
+    if (isSame && !this.#hasFailed) return
+    for (const member of this.#members.values()) this.#judge(member, next)
+    this.#isRecording = true
+    this.#proposed = next
+    const isDone = await this.#deps.record([...next])
+    this.#hasFailed = !isDone
+    this.#certain = isDone ? next : new Set([...this.#certain].filter((runId) => next.has(runId)))
+    this.#recorded = isDone ? next : new Set([...this.#recorded, ...next])
+    this.#proposed = new Set()
+    this.#isRecording = false
+    if (isDone) this.#advance()
+  }
+
+  /** A slow member must not delay writes again and again. */
+  #judge(member: Member, next: ReadonlySet<number>): void {
+    const { runId, slowMs, slowUntilMs } = member
+    if (runId === null || next.has(runId) || !this.#recorded.has(runId)) return
+    const nowMs = this.#deps.clock.monotonicMs()
+    member.slowMs = nowMs - slowUntilMs > SLOW_MS_MAX ? SLOW_MS_MIN : Math.min(2 * slowMs, SLOW_MS_MAX)
+    member.slowUntilMs = nowMs + member.slowMs
+  }
+
+  /** Copies that were slow earlier are better than none. Fewer than a majority only count if the others do not come back in time. */
+  #completeCopies(): ReadonlySet<number> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    for (const slowBeforeMs of [nowMs, Number.POSITIVE_INFINITY]) {
+      const soon = this.#copiesAfter(LAG_MS_MAX, nowMs, slowBeforeMs)
+      if (soon.size > this.#deps.channel.voters.count / 2) return soon
+    }
+    return this.#copiesAfter(ABSENCE_MS_MAX, nowMs)
+  }
+
+  /** The complete copies, without those that have delayed writes for `delayMs`, or do not count yet at `slowBeforeMs`. */
+  #copiesAfter(delayMs: number, nowMs: number, slowBeforeMs = nowMs): ReadonlySet<number> {
+    const members = [...this.#members.values()]
+    const [first] = this.#waiting
+    const isLate = first !== undefined && nowMs - first.sinceMs > delayMs
+    const isStrict = delayMs === LAG_MS_MAX
+    const isPresent = ({ answeredMs, point, slowUntilMs }: Member): boolean => {
+      if (point === null || point.index < Math.max(this.#commonIndex, this.#firstIndex)) return false
+      const isBehind = isLate && point.index < first.index
+      return isStrict ? !isBehind && slowBeforeMs >= slowUntilMs : !isBehind || nowMs - answeredMs <= delayMs
+    }
+    const present = members.filter(isPresent).flatMap(({ runId }) => runId ?? [])
+    // Others only have to go if something waits for them, because they may come back with their copy.
+    const areAllKnown = isStrict && members.every(({ isLost, point }) => isLost || point !== null)
+    const isBlocked = first !== undefined && (areAllKnown || isLate)
+    return new Set([this.#deps.runId, ...present, ...(isBlocked ? [] : this.#recorded)])
+  }
+
+  /** Drops changes that no member needs, many at once, because removing them one by one would move all others each time. */
+  #forget(): void {
+    if (this.#batchesBytes < RECENT_BYTES_MAX) return
+    const needed = Math.min(
+      ...[...this.#members.values()].map(({ copiedFromIndex, point }) => point?.index ?? copiedFromIndex ?? Infinity),
+    )
+    let count = 0
+    let sizeBytes = 0
+    for (const batch of this.#batches) {
+      const leftBytes = this.#batchesBytes - sizeBytes
+      const isNeeded =
+        batch.through.index > Math.min(needed, this.#commonIndex) && leftBytes <= this.#deps.retainedBytesMax
+      if (isNeeded || leftBytes <= RECENT_BYTES_MIN) break
+      count += 1
+      sizeBytes += sizeOfBatch(batch)
+    }
+    if (sizeBytes < RECENT_BYTES_MAX - RECENT_BYTES_MIN) return
+    this.#before = this.#batches.splice(0, count).at(-1)?.through ?? this.#before
+    this.#batchesBytes -= sizeBytes
+  }
+
+  #poll(): void {
+    const addresses = new Set(this.#deps.channel.otherAddresses())
+    for (const address of addresses) if (!this.#members.has(address)) this.#follow(address)
+    for (const [address, { wake }] of this.#members) {
+      if (addresses.has(address)) continue
+      this.#members.delete(address)
+      wake()
+    }
+    void this.#updateRecord()
+    this.#advance()
+  }
+
+  #follow(address: string): void {
+    const member: Member = {
+      address,
+      runId: null,
+      point: null,
+      copiedFromIndex: null,
+      announcedIndex: 0,
+      isLost: false,
+      answeredMs: this.#deps.clock.monotonicMs(),
+      slowUntilMs: Number.NEGATIVE_INFINITY,
+      slowMs: SLOW_MS_MIN,
+      wake: () => {},
+    }
+    this.#members.set(address, member)
+    void this.#serve(member)
+  }
+
+  async #serve(member: Member): Promise<void> {
+    const isServed = (): boolean => !this.#isEnded && this.#members.get(member.address) === member
+    while (isServed()) {
+      const isHealthy = member.point === null ? await this.#join(member) : await this.#update(member)
+      if (!isServed()) return
+      this.#advance()
+      if (!isHealthy) await delay(this.#deps.clock, RETRY_MS)
+    }
+  }
+
+  /** Finds out what the member has, and copies everything if the changes do not continue there. */
+  async #join(member: Member): Promise<boolean> {
+    const { channel, clock, term } = this.#deps
+    const answer = await channel.ask(member.address, { type: 'cache-join', term }, MESSAGE_TIMEOUT_MS)
+    member.isLost = answer === null
+    if (answer === null || answer.isLoading) return false
+    member.answeredMs = clock.monotonicMs()
+    member.runId = answer.runId
+    // What follows was never acknowledged, because this copy does not have it.
+    const known = answer.points.findLast((point) => this.#has(point))
+    if (known !== undefined) member.point = known
+    else await this.#copyTo(member)
+    return member.point !== null
+  }
+
+  #has(point: CachePoint): boolean {
+    return this.#next(point) !== null
+  }
+
+  async #copyTo(member: Member): Promise<void> {
+    member.copiedFromIndex = this.#last.index
+    const point = await sendCopy(this.#deps, member.address)
+    // If changes since then were dropped, the copy is already outdated.
+    const isUsable = point !== null && this.#has(point)
+    member.copiedFromIndex = null
+    if (!isUsable) return
+    member.point = point
+    member.answeredMs = this.#deps.clock.monotonicMs()
+  }
+
+  async #update(member: Member): Promise<boolean> {
+    const { channel, clock, term } = this.#deps
+    const after = must(member.point, 'the member has joined')
+    const batches = this.#next(after)
+    if (batches === null) {
+      member.point = null
+      return true
+    }
+    if (batches.length === 0 && member.announcedIndex >= this.#announcedIndex) {
+      await this.#wait(member)
+      // A member that has restarted does not accept the next message.
+      if (clock.monotonicMs() - member.answeredMs < IDLE_MS_MAX) return true
+    }
+    const commonIndex = this.#commonIndex
+    const whole = { type: 'cache-changes', term, after, commonIndex, batches, partCount: 0 } as const
+    const [large] = batches
+    const isLarge = large !== undefined && sizeOfBatch(large) > MESSAGE_BYTES_MAX
+    const message = isLarge ? await this.#sendParts(member, whole, large) : whole
+    const answer = message && (await channel.ask(member.address, message, MESSAGE_TIMEOUT_MS))
+    if (answer?.isAccepted !== true) {
+      member.point = null
+      member.isLost = answer === null
+      return answer !== null
+    }
+    member.answeredMs = clock.monotonicMs()
+    member.announcedIndex = commonIndex
+    member.point = batches.at(-1)?.through ?? after
+    return true
+  }
+
+  /** The changes after a point, as many as fit into a message. Null if they are no longer known. */
+  #next(after: CachePoint): readonly CacheBatch[] | null {
+    if (isSame(after, this.#last)) return []
+    const at = this.#batches.findLastIndex(({ through }) => isSame(through, after))
+    if (at === -1 && (this.#before === null || !isSame(after, this.#before))) return null
+    const batches: CacheBatch[] = []
+    let sizeBytes = 0
+    for (const batch of this.#batches.slice(at + 1)) {
+      sizeBytes += sizeOfBatch(batch)
+      if (batches.length > 0 && sizeBytes > MESSAGE_BYTES_MAX) break
+      batches.push(batch)
+    }
+    return batches
+  }
+
+  /** Sends the records of a batch that is too large for a message. Resolves with the message that completes them. */
+  async #sendParts<Message extends object>(member: Member, message: Message, { records, through }: CacheBatch) {
+    const { channel, term } = this.#deps
+    let part = 0
+    for (const some of partsOf(records, MESSAGE_BYTES_MAX)) {
+      const request = { type: 'cache-part', term, part, records: some } as const
+      const answer = await channel.ask(member.address, request, MESSAGE_TIMEOUT_MS)
+      if (answer?.isAccepted !== true) return null
+      part += 1
+    }
+    return { ...message, batches: [{ through, records: [] }], partCount: part }
+  }
+
+  /** Resolves when there is something new, or after IDLE_MS_MAX. */
+  async #wait(member: Member): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const timer = this.#deps.clock.after(IDLE_MS_MAX, resolve, { unref: true })
+      member.wake = () => {
+        timer.cancel()
+        resolve()
+      }
+    })
+    member.wake = () => {}
+  }
+}

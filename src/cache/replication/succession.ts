@@ -1,0 +1,352 @@
+// Lets this node lead the cache while it leads the cluster: finds a complete copy, waits until the others have the same, and removes what
+// is no longer needed.
+import { delay } from '../../base/clock.ts'
+import { messageOf } from '../../base/errors.ts'
+import { encodeCommand } from '../../state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { Command } from '../../state/commands/commands.ts'
+import type { CacheState } from '../cache-state.ts'
+import type { CacheParts } from '../parts.ts'
+import { StoredCache } from '../stored-cache.ts'
+import type { CacheFollower } from './cache-follower.ts'
+import { CacheLeader } from './cache-leader.ts'
+
+const POLL_MS = 50
+const ASK_MS = 1_000
+const UPGRADE_POLL_MS = 2_000
+/** Members with this version of commands support the cache in memory. */
+export const CACHE_VERSION = 3
+const CLEAN_MS = 250
+const CLEANED_COUNT = 1_000
+/** How long a new leader looks for a complete copy before it begins with an empty cache. */
+const PATIENCE_MS = 4_000
+/** The same if a member is still loading the copy that it has stored before a restart. */
+const LOADING_MS_MAX = 60_000
+/** How long the replicated state keeps the cache after it has refused the record of complete copies. */
+const REFUSED_MS = 600_000
+const FETCH_MS_MAX = 3_600_000
+const FETCH_PAUSE_MS_MAX = 3_000
+/** How often a leader tries to get a copy. */
+const FETCH_COUNT_MAX = 10
+/** Revisions continue here after the cache was lost. They stay greater than all earlier ones with up to 64,000 writes per second. */
+const REVISIONS_PER_MS = 64
+
+export interface CacheGroupDeps extends CacheState, CacheParts<'clock' | 'log' | 'random' | 'reader' | 'replicator'> {
+  /** Whether the cache makes room by itself when it is full. If not, it rejects new data. */
+  readonly evicts: boolean
+}
+
+export class CacheSuccession {
+  readonly #deps: CacheGroupDeps
+  readonly #follower: CacheFollower
+  readonly #onCommon: (index: number) => void
+  readonly #stored: StoredCache
+  #leader: CacheLeader | null = null
+  /** False while the replicated state has old entries, because an earlier release that leads soon would show them. */
+  #isWritable = false
+  /** It becomes the leader when the other copies are ready. */
+  #candidate: CacheLeader | null = null
+  #epoch = -1
+  /** Before, this node does not know what it has. */
+  #isStarted = false
+  /** When this node last had a reason to expect a copy. */
+  #hopefulAtMs = 0
+  /** The term in which this node has received a complete copy, because it leads. */
+  #fetchedTerm = 0
+  #fetchCount = 0
+  /** The replicated state must keep the cache for now. */
+  #isHeldBack = false
+  #isRefusedUntilMs = Number.NEGATIVE_INFINITY
+
+  /** `onCommon`: see CopiesDeps. */
+  constructor(deps: CacheGroupDeps, follower: CacheFollower, onCommon: (index: number) => void) {
+    this.#deps = deps
+    this.#follower = follower
+    this.#onCommon = onCommon
+    this.#stored = new StoredCache(deps)
+  }
+
+  /** Null while another node leads, or while this one is not ready. */
+  get leader(): CacheLeader | null {
+    return this.#leader
+  }
+
+  /** Whether the leader accepts commands. */
+  get isWritable(): boolean {
+    return this.#isWritable
+  }
+
+  get isStarted(): boolean {
+    return this.#isStarted
+  }
+
+  /** This node's copy is ahead of all others. */
+  get isInUse(): boolean {
+    return this.#leader !== null || this.#candidate !== null
+  }
+
+  start(): void {
+    this.#isStarted = true
+    this.#hopefulAtMs = this.#deps.clock.monotonicMs()
+    this.poll()
+  }
+
+  stop(): void {
+    this.#isStarted = false
+    this.#yield()
+  }
+
+  /** Follows changes of the cluster's leader. */
+  poll(): void {
+    const { channel } = this.#deps.replicator
+    const isSupported = this.#leader === null || this.isSupported
+    if (channel.leadershipEpoch === this.#epoch && isSupported) return
+    this.#epoch = channel.leadershipEpoch
+    this.#isHeldBack = false
+    this.#fetchCount = 0
+    this.#yield()
+    if (channel.leadsSinceMs !== null) void this.#lead(this.#epoch)
+  }
+
+  /** Ends this node's leadership if there is a later leader. */
+  yieldTo(term: number): void {
+    if (term > (this.#leader ?? this.#candidate ?? { term }).term) this.#yield()
+  }
+
+  /** Ends this node's leadership. */
+  #yield(): void {
+    this.#candidate?.end()
+    this.#candidate = null
+    if (this.#leader === null) return
+    const leader = this.#leader
+    leader.end()
+    void this.#follower.exclusively(() => this.#follower.startFrom(leader.recent))
+    this.#leader = null
+  }
+
+  async #lead(epoch: number): Promise<void> {
+    const { clock, evicts, log, storedCache, replicator, sizeBytesMax } = this.#deps
+    const isCurrent = (): boolean => this.#isStarted && replicator.channel.leadershipEpoch === epoch
+    while (isCurrent()) {
+      let waitMs = POLL_MS
+      try {
+        // Restores and deletions of entities go on where they have begun.
+        const isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
+        const isRefused = clock.monotonicMs() < this.#isRefusedUntilMs
+        this.#isHeldBack = (storedCache.hasPassing || isTooLarge || isRefused) && storedCache.completeCopies === null
+        if (!this.isSupported) {
+          await this.leaveMemory(isCurrent)
+          waitMs = UPGRADE_POLL_MS
+          continue
+        }
+        this.#deps.gate.isClosed = true
+        // Everything that was already on its way into the log.
+        await replicator.readBarrier()
+        if (this.#candidate === null || this.#candidate.isEnded) {
+          const candidate = await this.#prepare(replicator.term, isCurrent)
+          if (candidate === null) continue
+          if (!isCurrent()) return candidate.end()
+          this.#candidate = candidate
+        }
+        const leader = this.#candidate
+        await leader.settled()
+        if (!isCurrent()) return
+        this.#leader = leader
+        this.#candidate = null
+        this.#isWritable = false
+        return await this.#clean(epoch)
+      } catch (error) {
+        log.info({ reason: messageOf(error) }, 'the cache is not ready yet')
+      } finally {
+        if (this.#leader === null) await delay(clock, waitMs)
+      }
+    }
+  }
+
+  /** Whether the cache can be in memory. Otherwise, it is in the replicated state. */
+  get isSupported(): boolean {
+    return this.#deps.replicator.channel.commandVersion >= CACHE_VERSION && !this.#isHeldBack
+  }
+
+  /** Uses the replicated state, for example because a member does not support the cache in memory. */
+  async leaveMemory(isCurrent = (): boolean => false): Promise<void> {
+    const { gate, storedCache } = this.#deps
+    if (storedCache.completeCopies !== null && isCurrent()) {
+      gate.isClosed = true
+      // If earlier releases have written entries since the move, the others have long been removed.
+      if (!(await storedCache.hasUnmoved())) await this.#stored.removeMoved(isCurrent)
+      await this.#stored.removeRecord(isCurrent)
+    }
+    gate.isClosed = false
+    if (!this.#follower.hasCopy) return
+    this.#deps.log.warn({}, 'the cache is empty, because a member runs an earlier release')
+    await this.#follower.drop()
+  }
+
+  /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */
+  async #prepare(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
+    if (!this.#follower.obeys(term)) return null
+    return (await this.#deps.storedCache.hasUnmoved()) ? this.#import(term, isCurrent) : this.#takeOver(term, isCurrent)
+  }
+
+  /** Copies entries from the replicated state. */
+  #import(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
+    const { evicts, log, machine, storedCache, sizeBytesMax } = this.#deps
+    return this.#follower.exclusivelyIn(term, async () => {
+      this.#follower.disown()
+      const isMoved = await machine.restart(this.#startOf(term), async (state) => {
+        const isWhole = await storedCache.copyTo(state, sizeBytesMax)
+        if (!isWhole && evicts) log.warn({}, 'the memory is too small for all cache entries. The oldest were removed')
+        return isWhole || evicts
+      })
+      if (!isCurrent()) return null
+      return isMoved ? this.#createLeader(term, null) : null
+    })
+  }
+
+  /** Continues with a copy that has everything. Resolves with null if this has to be tried again. */
+  async #takeOver(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
+    const { clock, log, machine, reader, storedCache, replicator } = this.#deps
+    const follower = this.#follower
+    const recorded = storedCache.completeCopies ?? []
+    const isComplete = follower.hasCopy && (this.#fetchedTerm === term || follower.isOneOf(recorded))
+    if (!isComplete && recorded.length > 0 && (await this.#mayFetch(term, recorded))) return null
+    return follower.exclusivelyIn(term, async () => {
+      if (!isCurrent()) return null
+      if (isComplete) {
+        await follower.releaseAll()
+        await machine.reload()
+        if (!isCurrent()) return null
+        return this.#createLeader(term, recorded)
+      }
+      // A lone node always loses it in a crash.
+      const level = replicator.channel.memberCount > 1 ? 'warn' : 'info'
+      if (recorded.length > 0) log[level]({}, 'the cache is empty, because no complete copy is left')
+      follower.disown()
+      const timeMs = clock.nowMs()
+      await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {
+        // The results of requests are lost as well, and a late retry must not bring an old entry back.
+        const row = { sizeBytes: 0, forgottenThroughMs: timeMs }
+        for (const { entityId } of [{ entityId: ROOT_ENTITY_ID }, ...reader.listEntities(0, Infinity)])
+          if (recorded.length > 0) tables.resultMemory.set(tx, entityId, row)
+        return true
+      })
+      if (!isCurrent()) return null
+      return this.#createLeader(term, [])
+    })
+  }
+
+  /** Gets a complete copy from another member. Resolves with false if there is none. */
+  async #mayFetch(term: number, recorded: readonly number[]): Promise<boolean> {
+    const { clock, replicator } = this.#deps
+    const { channel } = replicator
+    const answers = await Promise.all(
+      channel.otherAddresses().map(async (address) => {
+        return { address, answer: await channel.ask(address, { type: 'cache-join', term }, ASK_MS) }
+      }),
+    )
+    const isComplete = ({ answer }: (typeof answers)[number]): boolean =>
+      answer !== null && answer.points.length > 0 && recorded.includes(answer.runId)
+    for (const { address } of answers.filter(isComplete)) {
+      const answer = await this.#fetchFrom(address, term)
+      this.#fetchCount += 1
+      // Otherwise, the cache would wait forever for a copy that never arrives.
+      if (this.#fetchCount <= FETCH_COUNT_MAX) this.#hopefulAtMs = clock.monotonicMs()
+      if (answer?.isDone !== true) continue
+      this.#fetchedTerm = term
+      return true
+    }
+    if (answers.length === 0) return false
+    const isLoading = answers.some(({ answer }) => answer?.isLoading === true)
+    const sinceMs = Math.max(this.#hopefulAtMs, channel.leadsSinceMs ?? 0)
+    return clock.monotonicMs() - sinceMs < (isLoading ? LOADING_MS_MAX : PATIENCE_MS)
+  }
+
+  /** Asks a member to send its copy. Resolves with null if that has stopped. */
+  #fetchFrom(address: string, term: number): Promise<{ readonly isDone: boolean } | null> {
+    const { clock, replicator } = this.#deps
+    const sinceMs = clock.monotonicMs()
+    const fetched = replicator.channel.ask(address, { type: 'cache-fetch', term }, FETCH_MS_MAX)
+    const progress = { isOver: false }
+    void fetched.then(() => (progress.isOver = true))
+    const stopped = async (): Promise<null> => {
+      const isActive = (): boolean =>
+        clock.monotonicMs() - Math.max(sinceMs, this.#follower.receivingMs) < FETCH_PAUSE_MS_MAX
+      while (!progress.isOver && isActive()) await delay(clock, POLL_MS)
+      return null
+    }
+    return Promise.race([fetched, stopped()])
+  }
+
+  #createLeader(term: number, recorded: readonly number[] | null): CacheLeader {
+    const { replicator } = this.#deps
+    const epoch = replicator.channel.leadershipEpoch
+    const isCurrent = (): boolean => replicator.channel.leadershipEpoch === epoch
+    this.#follower.startFrom(this.#follower.recent)
+    return new CacheLeader({
+      ...this.#deps,
+      channel: replicator.channel,
+      exclusively: this.#follower.exclusively.bind(this.#follower),
+      onCommon: this.#onCommon,
+      proveLeadership: () => replicator.readBarrier(),
+      recent: this.#follower.recent,
+      record: (runIds) => this.#record(runIds, isCurrent),
+      recorded,
+      runId: this.#follower.runId,
+      term,
+    })
+  }
+
+  async #record(runIds: readonly number[], isCurrent: () => boolean): Promise<boolean> {
+    const isDone = await this.#stored.record(runIds, isCurrent).catch(() => null)
+    if (isDone === false && this.#deps.storedCache.completeCopies === null) {
+      this.#deps.log.warn({}, 'the cache stays on disk for now, because root cannot store an entry in it')
+      this.#isRefusedUntilMs = this.#deps.clock.monotonicMs() + REFUSED_MS
+      this.#yield()
+    }
+    return isDone === true
+  }
+
+  #startOf(term: number): { index: number; term: number; timeMs: number } {
+    const timeMs = this.#deps.clock.nowMs()
+    return { index: timeMs * REVISIONS_PER_MS, term, timeMs }
+  }
+
+  /** Removes what is not needed: entries that are now in memory, expired ones, and those of deleted entities. */
+  async #clean(epoch: number): Promise<void> {
+    const { clock, log, replicator } = this.#deps
+    while (this.#leader !== null && replicator.channel.leadershipEpoch === epoch) {
+      const leader = this.#leader
+      try {
+        await this.#stored.removeMoved(() => this.#leader === leader)
+        if (this.#leader !== leader) return
+        this.#isWritable = true
+        await this.#sweep(leader)
+      } catch (error) {
+        log.info({ reason: messageOf(error) }, 'removal of old cache entries interrupted')
+      }
+      await delay(clock, CLEAN_MS)
+    }
+  }
+
+  /** Removes a few entries of each entity in turn, so that one with many does not delay the others. */
+  async #sweep(leader: CacheLeader): Promise<void> {
+    const { clock, machine } = this.#deps
+    const timeMs = clock.nowMs()
+    const limits = { timeMs, countMax: CLEANED_COUNT }
+    let open: Command[] = [
+      ...machine.reader.departedEntities.map((entityId) => ({ type: 'entity.purge', entityId, ...limits }) as const),
+      ...machine.reader
+        .expiredEntities(timeMs)
+        .map((entityId) => ({ type: 'expiry.sweep', entityId, ...limits }) as const),
+    ]
+    while (open.length > 0) {
+      const unfinished: Command[] = []
+      for (const command of open) {
+        const result = await leader.propose(encodeCommand(command))
+        if (result.ok && result.done === false) unfinished.push(command)
+      }
+      open = unfinished
+    }
+  }
+}

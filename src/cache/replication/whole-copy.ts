@@ -1,0 +1,100 @@
+// Moves a whole copy of the cache: to another member, or into a file and back while the node restarts.
+import { InsiError } from '../../base/errors.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { CachePoint } from '../../peers/service-messages.ts'
+import type { InstallingSnapshot } from '../../state/snapshots/installing-snapshot.ts'
+import type { CacheMachine } from '../cache-machine.ts'
+
+const CHUNK_BYTES = 1024 * 1024
+const CHUNK_TIMEOUT_MS = 5_000
+/** At the end, the member reads the whole copy. That takes about 10 s per million entries. */
+const END_TIMEOUT_MS = 600_000
+
+interface Source {
+  readonly channel: PeerChannel
+  readonly machine: CacheMachine
+  readonly term: number
+}
+
+/** Resolves with what the member has then, or with null if it has not accepted everything. */
+export async function sendCopy(source: Source, address: string): Promise<CachePoint | null> {
+  try {
+    return await send(source, address)
+  } catch (error) {
+    // The copy on this node was replaced in the meantime.
+    if (error instanceof InsiError && error.code === 'STORAGE_CLOSED') return null
+    throw error
+  }
+}
+
+async function send({ channel, machine, term }: Source, address: string): Promise<CachePoint | null> {
+  const snapshot = await machine.openSnapshot()
+  let part = 0
+  const ask = async (data: Uint8Array): Promise<boolean> => {
+    const timeoutMs = data.length > 0 ? CHUNK_TIMEOUT_MS : END_TIMEOUT_MS
+    const answer = await channel.ask(address, { type: 'cache-copy', term, part, data }, timeoutMs)
+    part += 1
+    return answer?.isAccepted === true
+  }
+  try {
+    for await (const chunk of snapshot.chunks(CHUNK_BYTES)) if (!(await ask(chunk))) return null
+    return (await ask(new Uint8Array(0))) ? { index: snapshot.index, term: snapshot.term } : null
+  } finally {
+    await snapshot.close()
+  }
+}
+
+/** Where a node keeps its copy while it restarts. The file begins with the ID of the copy and the number of the start. */
+export interface SavedCache {
+  read(): AsyncIterable<Buffer>
+  remove(): Promise<void>
+  write(chunks: AsyncIterable<Uint8Array>): Promise<void>
+}
+
+const NUMBER_BYTES = 6
+
+/** Loads and removes the file. Resolves with the ID of the copy, or with null if there is none from the previous start. */
+export async function loadCopy(machine: CacheMachine, saved: SavedCache, startNumber: number): Promise<number | null> {
+  let incoming: InstallingSnapshot | null = null
+  let runId = 0
+  try {
+    for await (const chunk of saved.read()) {
+      if (incoming !== null) await incoming.write(chunk)
+      else {
+        // An earlier release may have run in the meantime.
+        if (chunk.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) !== startNumber - 1) break
+        runId = chunk.readUIntBE(0, NUMBER_BYTES)
+        incoming = await machine.beginInstall()
+        await incoming.write(chunk.subarray(2 * NUMBER_BYTES))
+      }
+    }
+    await saved.remove()
+    if (incoming === null) return null
+    await incoming.verify()
+    await incoming.commitConverted(undefined)
+    return runId
+  } catch (error) {
+    await incoming?.abort()
+    throw error
+  }
+}
+
+export async function saveCopy(
+  machine: CacheMachine,
+  saved: SavedCache,
+  { runId, startNumber }: { readonly runId: number; readonly startNumber: number },
+): Promise<void> {
+  const snapshot = await machine.openSnapshot()
+  const chunks = async function* (): AsyncGenerator<Uint8Array> {
+    const head = Buffer.alloc(2 * NUMBER_BYTES)
+    head.writeUIntBE(runId, 0, NUMBER_BYTES)
+    head.writeUIntBE(startNumber, NUMBER_BYTES, NUMBER_BYTES)
+    yield head
+    yield* snapshot.chunks(CHUNK_BYTES)
+  }
+  try {
+    await saved.write(chunks())
+  } finally {
+    await snapshot.close()
+  }
+}

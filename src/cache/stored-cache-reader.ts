@@ -1,0 +1,108 @@
+// Reads the cache entries in the replicated state while the cache moves into memory or back, and the record of complete copies in memory.
+import { isExpired } from '../base/expiry.ts'
+import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import type { EntityId } from '../state/commands/commands.ts'
+import type { LoadedState } from '../state/loaded-state.ts'
+import type { SalvagedState } from '../state/salvage/salvaged-state.ts'
+import { CACHE_PREFIX, DATA_KEY_OFFSET, dataKey, dataRange, prefixRange } from '../storage/keyspace.ts'
+import { ENTRY_BYTES, memoryOfEntry } from '../storage/memory-store.ts'
+import { entriesOf } from '../storage/ordered-store.ts'
+import type { StoreEntry } from '../storage/ordered-store.ts'
+import { decodeRecord } from '../storage/record.ts'
+import type { RecordContent } from '../storage/record.ts'
+
+/** The cache entry of root that records which copies in memory are complete. No other key has this name, because it is not text. */
+export const CACHE_RECORD_KEY = Buffer.of(0xff)
+
+export class StoredCacheReader {
+  readonly #current: () => LoadedState
+
+  constructor(current: () => LoadedState) {
+    this.#current = current
+  }
+
+  /** Whether an entity that is being restored or deleted has cache entries here. */
+  get hasPassing(): boolean {
+    const { entities, usage } = this.#current().tables
+    const isPassing = (entityId: EntityId): boolean =>
+      usage.committed(entityId).memoryBytes > 0 && entities.activeEntity(entityId) === undefined
+    return usage.entityIds().some(isPassing)
+  }
+
+  /** The run IDs of the copies in memory that have all cache entries. Null if the cache is here. */
+  get completeCopies(): readonly number[] | null {
+    const record = this.#record
+    return record === undefined ? null : (JSON.parse(Buffer.from(record.payload).toString()) as number[])
+  }
+
+  /** Whether the cache is in memory. */
+  get hasRecord(): boolean {
+    return this.#record !== undefined
+  }
+
+  get #record(): RecordContent | undefined {
+    const key = dataKey(CACHE_PREFIX, ROOT_ENTITY_ID, CACHE_RECORD_KEY)
+    const record = this.#current().store.get(key)
+    return record && decodeRecord(key, record)
+  }
+
+  /** How much memory the cache entries here would take up at least. */
+  get sizeBytes(): number {
+    const { cacheCount, usage } = this.#current().tables
+    const entriesBytes = usage.entityIds().reduce((sum, one) => sum + usage.committed(one).memoryBytes, 0)
+    return entriesBytes + (cacheCount.committed ?? 0) * ENTRY_BYTES
+  }
+
+  /** Where there are cache entries here, apart from the record of complete copies. */
+  async next(): Promise<{ readonly entityId: EntityId; readonly prefix: Buffer } | null> {
+    const { store, tables } = this.#current()
+    const owners = tables.usage.entityIds().filter((entityId) => tables.usage.committed(entityId).memoryBytes > 0)
+    const other = owners.find((entityId) => entityId !== ROOT_ENTITY_ID)
+    if (other !== undefined) return { entityId: other, prefix: Buffer.alloc(0) }
+    if (owners.length === 0) return null
+    for await (const { key } of entriesOf(store, dataRange(CACHE_PREFIX, ROOT_ENTITY_ID, Buffer.alloc(0)))) {
+      const prefix = key.subarray(DATA_KEY_OFFSET, DATA_KEY_OFFSET + 1)
+      return prefix.equals(CACHE_RECORD_KEY) ? null : { entityId: ROOT_ENTITY_ID, prefix }
+    }
+    return null
+  }
+
+  /** Whether this state has cache entries that have not been moved into memory. */
+  async hasUnmoved(): Promise<boolean> {
+    for await (const _ of this.#unmoved()) return true
+    return false
+  }
+
+  /**
+   * Copies the cache entries of this state to another state, without those that have already been moved. If they do not fit into
+   * `sizeBytesMax`, only the newest are copied. Returns whether all of them were.
+   */
+  async copyTo(to: SalvagedState, sizeBytesMax: number): Promise<boolean> {
+    const revisions: number[] = []
+    let sizeBytes = 0
+    for await (const { key, record, value } of this.#unmoved()) {
+      revisions.push(record.revision)
+      sizeBytes += memoryOfEntry(key, value, record.expiresAtMs)
+    }
+    const isWhole = sizeBytes <= sizeBytesMax
+    const keptCount = isWhole ? revisions.length : Math.floor((revisions.length * sizeBytesMax) / sizeBytes)
+    const first = isWhole ? 0 : (Float64Array.from(revisions).sort()[revisions.length - keptCount] ?? 0)
+    for await (const { key, record, value } of this.#unmoved()) {
+      if (record.revision >= first) await to.putData(key, value, record)
+    }
+    return isWhole
+  }
+
+  /** The cache entries that have not expired, and were written since the last move into memory began. */
+  async *#unmoved(): AsyncGenerator<StoreEntry & { readonly record: RecordContent }> {
+    const { applied, store } = this.#current()
+    const movedRevision = this.#record?.revision
+    // Entries from a backup can have higher revisions than the log. They were there before a move.
+    const isMoved = (revision: number): boolean =>
+      movedRevision !== undefined && (revision <= movedRevision || revision > applied.index)
+    for await (const { key, value } of entriesOf(store, prefixRange(CACHE_PREFIX))) {
+      const record = decodeRecord(key, value)
+      if (!isMoved(record.revision) && !isExpired(record.expiresAtMs, applied.timeMs)) yield { key, record, value }
+    }
+  }
+}

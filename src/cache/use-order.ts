@@ -1,0 +1,119 @@
+// The order in which the entries of a cache in memory were last used, so that the others are evicted first. It is not part of the state:
+// each node has its own, and only the one that applies commands evicts.
+import type { EntityId } from '../state/commands/commands.ts'
+import type { EvictionOrder } from '../state/tables/tables.ts'
+import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
+import { entriesOf } from '../storage/ordered-store.ts'
+import type { OrderedStore } from '../storage/ordered-store.ts'
+import { decodeRecord } from '../storage/record.ts'
+
+const READ_COUNT_MAX = 10_000
+const GROUP_COUNT = 1_024
+/** This many entries take about a millisecond. */
+const PAUSE_COUNT = 1_000
+/** A search continues where the last one ended, unless this share of the entries has changed since then. */
+const CHANGED_SHARE_MAX = 1 / 16
+
+/** Store keys with one character per byte, those used least recently first. */
+interface Keys {
+  /** They come before all others, because their removal was undone. */
+  readonly first: Set<string>
+  readonly rest: Set<string>
+  /** How far `rest` has been searched. */
+  position: SetIterator<string> | null
+  /** Changes since the last search. */
+  changeCount: number
+}
+
+export class UseOrder implements EvictionOrder {
+  readonly #keys = new Map<EntityId, Keys>()
+  readonly #read = new Set<string>()
+
+  /** Starts again with the entries of a store, roughly in the order in which they were written. */
+  async load(store: OrderedStore): Promise<void> {
+    const found: { readonly key: Buffer; readonly revision: number }[] = []
+    for await (const { key, value } of entriesOf(store, prefixRange(CACHE_PREFIX))) {
+      found.push({ key, revision: decodeRecord(key, value).revision })
+    }
+    this.#keys.clear()
+    // Sorting millions of entries would stop everything else for seconds.
+    const [least, most] = found.reduce(
+      ([low, high], { revision }) => [Math.min(low, revision), Math.max(high, revision)],
+      [Number.POSITIVE_INFINITY, 0],
+    )
+    const groups: Buffer[][] = Array.from({ length: GROUP_COUNT }, () => [])
+    const groupOf = (revision: number): number => Math.floor(((revision - least) / (most - least + 1)) * GROUP_COUNT)
+    for (const { key, revision } of found) groups[groupOf(revision)]?.push(key)
+    for (const keys of groups) {
+      for (const [at, key] of keys.entries()) {
+        if (at % PAUSE_COUNT === 0) await new Promise<void>((resolve) => void setImmediate(resolve))
+        this.note(entityIdOfKey(key), key.toString('latin1'))
+      }
+    }
+  }
+
+  /** Call this when an entry is read. */
+  touch(storeKey: string): void {
+    const entityId = entityIdOfKey(Buffer.from(storeKey.slice(0, DATA_KEY_OFFSET), 'latin1'))
+    const keys = this.#keys.get(entityId)
+    if (keys === undefined || !(keys.rest.has(storeKey) || keys.first.has(storeKey))) return
+    this.note(entityId, storeKey)
+    if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
+  }
+
+  /** The entries that were read since the last call, or some of them if there are many. */
+  takeRead(): string[] {
+    const read = [...this.#read]
+    this.#read.clear()
+    return read
+  }
+
+  /** Call this when an entry is written. */
+  note(entityId: EntityId, storeKey: string): void {
+    const keys = this.#keysOf(entityId)
+    takeOut(keys, storeKey)
+    keys.rest.add(storeKey)
+  }
+
+  /** Undoes remove(), roughly. */
+  putBack(entityId: EntityId, storeKey: string): void {
+    this.#keysOf(entityId).first.add(storeKey)
+  }
+
+  remove(entityId: EntityId, storeKey: string): void {
+    const keys = this.#keys.get(entityId)
+    if (keys === undefined) return
+    takeOut(keys, storeKey)
+    if (keys.first.size + keys.rest.size === 0) this.#keys.delete(entityId)
+  }
+
+  /**
+   * The entry used least recently that is not in `kept`. The next call continues after it, because a new iterator would step over the places
+   * of all entries that have been removed.
+   */
+  oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined {
+    const keys = this.#keys.get(entityId)
+    if (keys === undefined) return undefined
+    for (const key of keys.first) if (!kept.has(key)) return key
+    keys.changeCount = 0
+    for (const isNew of [false, true]) {
+      if (isNew || keys.position === null) keys.position = keys.rest.values()
+      for (const key of keys.position) if (!kept.has(key)) return key
+    }
+    return undefined
+  }
+
+  #keysOf(entityId: EntityId): Keys {
+    const keys = this.#keys.get(entityId) ?? { first: new Set(), rest: new Set(), position: null, changeCount: 0 }
+    this.#keys.set(entityId, keys)
+    return keys
+  }
+}
+
+function takeOut(keys: Keys, storeKey: string): void {
+  keys.first.delete(storeKey)
+  keys.rest.delete(storeKey)
+  keys.changeCount += 1
+  // A set that changes moves to a new table from time to time. An iterator keeps all earlier tables in memory until it is used again.
+  if (keys.changeCount > keys.rest.size * CHANGED_SHARE_MAX) keys.position = null
+}

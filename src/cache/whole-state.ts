@@ -1,0 +1,106 @@
+// Shows the replicated state as if the cache in memory were still part of it. Backups have this form, so a restored cluster finds the
+// entries there and moves them into memory.
+import { must } from '../base/assert.ts'
+import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../state/meta-records.ts'
+import { addToSum, markerChecksum, takeFromSum } from '../state/state-hash.ts'
+import { combinedUsage } from '../state/tables/usage.ts'
+import {
+  CACHE_PREFIX,
+  EVICTION_PREFIX,
+  EXPIRY_PREFIX,
+  USAGE_PREFIX,
+  parseExpiryKey,
+  prefixRange,
+  wholeRange,
+} from '../storage/keyspace.ts'
+import { entriesOf } from '../storage/ordered-store.ts'
+import type { OrderedStore, RangeOptions, StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
+import { recordChecksum } from '../storage/record.ts'
+
+type Source = Pick<OrderedStore, 'snapshot'>
+
+/** The replicated state may still have cache entries that have been moved into memory. Their newest versions are there. */
+const REPLACED_PREFIXES = new Set([CACHE_PREFIX, EVICTION_PREFIX, EXPIRY_PREFIX, USAGE_PREFIX])
+
+function isReplaced(key: Buffer): boolean {
+  const prefix = key[0] ?? 0
+  return prefix === EXPIRY_PREFIX ? isCacheExpiry(key) : REPLACED_PREFIXES.has(prefix)
+}
+
+const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] === CACHE_PREFIX
+
+const checksumOf = ({ key, value }: StoreEntry): number =>
+  value.length === 0 ? markerChecksum(key) : recordChecksum(value)
+
+export async function wholeState(state: Source, cache: Source): Promise<Source> {
+  const values = state.snapshot()
+  const entries = cache.snapshot()
+  const usage = await usageIn(values, entries)
+  const applied = decodeAppliedPoint(must(values.get(APPLIED_KEY), 'a state has an applied point'))
+  let { contentSum } = applied
+  for (const prefix of REPLACED_PREFIXES) {
+    for await (const entry of entriesOf(values, prefixRange(prefix))) {
+      if (isReplaced(entry.key)) contentSum = takeFromSum(contentSum, checksumOf(entry))
+    }
+  }
+  for (const entry of usage) contentSum = addToSum(contentSum, checksumOf(entry))
+  for await (const entry of cacheRecords(entries)) contentSum = addToSum(contentSum, checksumOf(entry))
+  const point = encodeAppliedPoint({ ...applied, contentSum })
+  const records = async function* (): AsyncGenerator<StoreEntry> {
+    yield { key: APPLIED_KEY, value: point }
+    for await (const entry of entriesOf(values, wholeRange())) {
+      if (!entry.key.equals(APPLIED_KEY) && !isReplaced(entry.key)) yield entry
+    }
+    yield* usage
+    yield* cacheRecords(entries)
+  }
+  const close = async (): Promise<void> => void (await Promise.all([values.close(), entries.close()]))
+  const snapshot = (): StoreSnapshot => ({
+    get: (key) => (APPLIED_KEY.equals(key) ? point : values.get(key)),
+    iterate: (range) => (isWhole(range) ? iteratorOf(records(), close) : values.iterate(range)),
+    // The records are only read later.
+    close: async () => {},
+  })
+  return { snapshot }
+}
+
+async function* cacheRecords(entries: StoreSnapshot): AsyncGenerator<StoreEntry> {
+  for (const prefix of [CACHE_PREFIX, EXPIRY_PREFIX]) yield* entriesOf(entries, prefixRange(prefix))
+}
+
+async function usageIn(values: StoreSnapshot, entries: StoreSnapshot): Promise<StoreEntry[]> {
+  const keys = new Map<string, Buffer>()
+  for (const store of [values, entries]) {
+    for await (const { key } of entriesOf(store, { ...prefixRange(USAGE_PREFIX), keysOnly: true })) {
+      keys.set(key.toString('latin1'), key)
+    }
+  }
+  return [...keys.values()].map((key) => ({ key, value: combinedUsage(key, values.get(key), entries.get(key)) }))
+}
+
+function isWhole({ end, start }: RangeOptions): boolean {
+  const whole = wholeRange()
+  return whole.start.equals(start) && whole.end.equals(end)
+}
+
+function iteratorOf(records: AsyncGenerator<StoreEntry>, onClose: () => Promise<void>): StoreIterator {
+  async function next(countMax: number, sizeBytesMax = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> {
+    const found: StoreEntry[] = []
+    let sizeBytes = 0
+    while (found.length < countMax && sizeBytes < sizeBytesMax) {
+      const { done, value } = await records.next()
+      if (done === true) break
+      found.push(value)
+      sizeBytes += value.key.length + value.value.length
+    }
+    return found
+  }
+  return {
+    next,
+    skip: async (countMax) => (await next(countMax)).length,
+    close: async () => {
+      await records.return(undefined)
+      await onClose()
+    },
+  }
+}

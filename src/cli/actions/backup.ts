@@ -1,0 +1,324 @@
+// The commands for backups: make one of the whole cluster without downtime, list and delete them, and restore an entity from one.
+import { createHash } from 'node:crypto'
+import type { Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { ArchiveError, backupName, parseBackupName } from '../../archive/archive.ts'
+import type { Archive, StoredBackup } from '../../archive/archive.ts'
+import { compressor, decompressed } from '../../archive/compression.ts'
+import { IncomingBackup } from '../../archive/incoming-backup.ts'
+import { newestBackup, openLocation, openSource, removeSurplus } from '../../archive/location.ts'
+import type { Location, Source } from '../../archive/location.ts'
+import { systemClock } from '../../base/clock.ts'
+import { durationText } from '../../base/duration-text.ts'
+import { messageOf, InsiError } from '../../base/errors.ts'
+import { Cluster } from '../../client/cluster.ts'
+import type { ClientError } from '../../client/errors.ts'
+import type { BackupManifest } from '../../contract/backup-stream.ts'
+import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
+import type { RestoredEntity } from '../../contract/entity-routes.ts'
+import { OVERVIEW } from '../../contract/node-routes.ts'
+import { integerFlag, textFlag } from '../arguments.ts'
+import { CommandFailure, argument, invalidArgument } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { STDIO } from '../file-input.ts'
+import { showingProgress, orRemark } from '../output.ts'
+import type { Line, Output } from '../output.ts'
+
+const BYTES_PER_MIB = 2 ** 20
+const MS_PER_SECOND = 1_000
+
+interface Running {
+  readonly signal: AbortSignal
+  readonly output: Output
+  readonly estimateBytes: () => Promise<number>
+}
+
+/** The result of a backup. */
+interface Made {
+  readonly name: string
+  readonly backup: IncomingBackup
+  readonly storedSizeBytes: number
+  readonly sha256: string
+  readonly durationMs: number
+  /** Names of the older backups that were deleted. */
+  readonly removed: readonly string[]
+}
+
+export async function backup(context: CommandContext): Promise<void> {
+  const startedMs = systemClock.monotonicMs()
+  const location = await tellBackupFailure(() => openLocation(argument(context, 0)))
+  const keep = keepFlag(context, location)
+  const signal = context.interruption()
+  const made = await tellBackupFailure(async () => {
+    const http = context.http()
+    const estimateBytes = (): Promise<number> =>
+      http.ask(OVERVIEW, {}).then(
+        ({ entities }) => entities.diskBytes + entities.memoryBytes,
+        () => 0,
+      )
+    const body = await new Cluster(http).backup({ signal })
+    return store(body, location, { signal, output: context.output, estimateBytes })
+  })
+  const removed = await prune(made.name, location, keep)
+  const result = { ...made, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
+  const lines = linesOf(result)
+  if (location.type === 'stdio') for (const line of lines) context.output.complain(line)
+  else context.result(lines, jsonOf(result))
+}
+
+/** Null: all of them. */
+function keepFlag(context: CommandContext, location: Location): number | null {
+  const { keep } = context.flags
+  if (typeof keep !== 'number') return null
+  if (keep < 1) throw invalidArgument('--keep must be at least 1')
+  if (location.type === 'stdio' || location.name !== null) {
+    throw invalidArgument('--keep only works with a directory, such as /backups/')
+  }
+  return keep
+}
+
+async function prune(name: string, location: Location, keep: number | null): Promise<readonly string[]> {
+  if (keep === null || location.type === 'stdio') return []
+  const { archive } = location
+  const cluster = parseBackupName(name)?.cluster ?? ''
+  try {
+    // If a backup with a later time appeared in the meantime, the new one must not be removed as the oldest.
+    const stored = (await archive.list()).filter((backup) => backup.name <= name)
+    return await removeSurplus(archive, stored, { cluster, keep })
+  } catch (error) {
+    throw new CommandFailure([`Error: created ${name}, but could not remove older backups: ${messageOf(error)}`])
+  }
+}
+
+async function store(
+  body: AsyncIterable<Uint8Array>,
+  location: Location,
+  run: Running,
+): Promise<Omit<Made, 'durationMs' | 'removed'>> {
+  const incoming = await IncomingBackup.begin(body)
+  if (location.type === 'stdio') {
+    return { name: '-', backup: incoming, ...(await write(incoming, process.stdout, run, { end: false })) }
+  }
+  const name = location.name ?? (await newestName(incoming.manifest, location.archive))
+  const fill = (target: Writable) => write(incoming, target, run, { end: true })
+  return { name, backup: incoming, ...(await location.archive.write(name, fill, run.estimateBytes)) }
+}
+
+/**
+ * Returns a name that comes after those of the cluster's other backups, even if a node whose clock was ahead made one of them. Otherwise,
+ * the next backup with --keep could delete this one as the oldest.
+ */
+async function newestName(manifest: BackupManifest, archive: Archive): Promise<string> {
+  const name = backupName(manifest)
+  const cluster = parseBackupName(name)?.cluster
+  // The directory may not exist yet, and the user may only have permission to write.
+  const stored = await archive.list().catch(() => [])
+  const newest = stored.findLast((backup) => backup.cluster === cluster)
+  if (newest === undefined || newest.name < name) return name
+  const createdAt = new Date(Date.parse(newest.createdAt) + MS_PER_SECOND).toISOString()
+  return backupName({ ...manifest, createdAt })
+}
+
+async function write(
+  incoming: IncomingBackup,
+  target: Writable,
+  { output, signal }: Running,
+  options: { readonly end: boolean },
+): Promise<{ readonly storedSizeBytes: number; readonly sha256: string }> {
+  const hash = createHash('sha256')
+  let storedSizeBytes = 0
+  const counted = async function* (compressed: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of compressed) {
+      hash.update(chunk)
+      storedSizeBytes += chunk.length
+      yield chunk
+    }
+  }
+  const beganAtMs = systemClock.monotonicMs()
+  await showingProgress(
+    output,
+    () => progressText(incoming.sizeBytes, systemClock.monotonicMs() - beganAtMs),
+    () => pipeline(incoming.bytes(), compressor(), counted, target, { signal, end: options.end }),
+  )
+  return { storedSizeBytes, sha256: hash.digest('hex') }
+}
+
+function progressText(sizeBytes: number, elapsedMs: number): string {
+  const mib = sizeBytes / BYTES_PER_MIB
+  return `${mib.toFixed(1)} MiB before compression, ${(mib / (elapsedMs / MS_PER_SECOND)).toFixed(1)} MiB/s`
+}
+
+function lostText(count: number): string {
+  return count === 1
+    ? '1 value was damaged on a disk. The backup contains only its key'
+    : `${count} values were damaged on a disk. The backup contains only their keys`
+}
+
+function linesOf({ name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made): Line[] {
+  const { clusterId, createdAt, index, lostValueCount, nodeId } = made.manifest
+  return [
+    `Backup:   ${name}`,
+    `Cluster:  ${clusterId}, from ${nodeId} at ${createdAt}`,
+    `Index:    ${index}`,
+    `Records:  ${made.recordCount}`,
+    `Size:     ${storedSizeBytes} bytes, ${made.sizeBytes} before compression`,
+    `SHA-256:  ${sha256}`,
+    ...(lostValueCount === 0 ? [] : [{ text: `Lost:     ${lostText(lostValueCount)}`, color: 'yellow' as const }]),
+    `Duration: ${durationMs} ms`,
+    ...removed.map((old) => `Removed:  ${old}`),
+  ]
+}
+
+function jsonOf({ name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made) {
+  const { clusterId, createdAt, index, lostValueCount, nodeId, term, insiVersion } = made.manifest
+  return {
+    name,
+    cluster_id: clusterId,
+    node_id: nodeId,
+    insi_version: insiVersion,
+    created_at: createdAt,
+    index,
+    term,
+    records: made.recordCount,
+    lost_values: lostValueCount,
+    size_bytes: storedSizeBytes,
+    stream_size_bytes: made.sizeBytes,
+    sha256,
+    duration_ms: durationMs,
+    removed,
+  }
+}
+
+const NOT_LISTED = 'nothing was listed'
+
+export async function backups(context: CommandContext): Promise<void> {
+  const place = argument(context, 0)
+  const archive = await archiveAt(place, NOT_LISTED)
+  const found = await tellBackupFailure(() => archive.list(), NOT_LISTED)
+  const nowMs = systemClock.nowMs()
+  const json = found.map(({ name, cluster, createdAt, sizeBytes }) => ({
+    name,
+    cluster,
+    created_at: createdAt,
+    age_seconds: ageSeconds(createdAt, nowMs),
+    size_bytes: sizeBytes,
+  }))
+  context.result(orRemark(linesOfAll(found, nowMs), `${place} has no backups.`), json)
+}
+
+export async function pruneBackups(context: CommandContext): Promise<void> {
+  const place = argument(context, 0)
+  const keep = integerFlag(context, 'keep') ?? 0
+  if (keep < 1) throw invalidArgument('--keep is required and must be at least 1')
+  const outcome = 'not all were removed'
+  const archive = await archiveAt(place, outcome)
+  const removed = await tellBackupFailure(async () => {
+    const found = await archive.list()
+    const newest = newestBackup(found, place, textFlag(context, 'cluster') ?? null)
+    return removeSurplus(archive, found, { cluster: newest.cluster, keep })
+  }, outcome)
+  const lines = removed.map((name) => `Removed: ${name}`)
+  context.result(orRemark(lines, 'Nothing to remove.'), { removed })
+}
+
+async function archiveAt(place: string, outcome: string): Promise<Archive> {
+  const location = await tellBackupFailure(() => openLocation(place), outcome)
+  if (location.type === 'archive' && location.name === null) return location.archive
+  throw invalidArgument(`${place} is not a directory. Give the directory that contains the backups.`)
+}
+
+function linesOfAll(found: readonly StoredBackup[], nowMs: number): string[] {
+  const digits = Math.max(...found.map(({ sizeBytes }) => String(sizeBytes).length))
+  return found.map(({ name, createdAt, sizeBytes }) => {
+    const age = durationText(ageSeconds(createdAt, nowMs) * MS_PER_SECOND)
+    return `${name}  ${String(sizeBytes).padStart(digits)} bytes  made ${createdAt}, ${age} ago`
+  })
+}
+
+const ageSeconds = (createdAt: string, nowMs: number): number =>
+  Math.max(0, Math.round((nowMs - Date.parse(createdAt)) / MS_PER_SECOND))
+
+const NOT_RESTORED = 'nothing was restored'
+
+export async function restoreEntity(context: CommandContext): Promise<void> {
+  const [entity, place] = [argument(context, 0), argument(context, 1)]
+  const as = textFlag(context, 'as')
+  const source = await tellBackupFailure(() => openSource(place, textFlag(context, 'cluster') ?? null), NOT_RESTORED)
+  if (as === undefined && context.flags.yes !== true) await confirm(context, entity, source)
+  const signal = context.interruption()
+  let sentBytes = 0
+  const stream = async function* (): AsyncGenerator<Uint8Array> {
+    sentBytes = 0
+    for await (const chunk of await tellBackupFailure(() => source.open(), NOT_RESTORED)) {
+      yield chunk as Buffer
+      sentBytes += (chunk as Buffer).length
+    }
+  }
+  const restored = await showingProgress(
+    context.output,
+    () => `${(sentBytes / BYTES_PER_MIB).toFixed(1)} MiB of the backup processed`,
+    () =>
+      new Cluster(context.http()).restoreEntity(
+        entity,
+        { size: null, isRepeatable: source.name !== STDIO, stream },
+        { signal, as, into: textFlag(context, 'into') },
+      ),
+  )
+  context.result(restoredLines(restored), ENTITY_RESTORE.output.toWire(restored))
+}
+
+/** Opens the backup to show the user how old it is. */
+async function confirm({ output, input }: CommandContext, entity: string, source: Source): Promise<void> {
+  if (!input.isTerminal || source.name === STDIO) {
+    throw new CommandFailure([
+      `Error: this would replace the data of ${entity}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
+    ])
+  }
+  const createdAt = await tellBackupFailure(async () => {
+    const file = await source.open()
+    try {
+      return (await IncomingBackup.begin(decompressed(file))).manifest.createdAt
+    } finally {
+      file.destroy()
+    }
+  }, NOT_RESTORED)
+  output.complain(
+    `This replaces the data of ${entity} with the backup from ${createdAt}. Everything written since then is lost. Type yes to confirm:`,
+  )
+  if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${NOT_RESTORED}.`])
+}
+
+function restoredLines(restored: RestoredEntity): Line[] {
+  const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
+    restored
+  const warn = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
+  return [
+    `Entity:  ${name}`,
+    ...(key === null ? [] : [{ text: `API Key: ${key}`, color: 'green' as const }]),
+    `Backup:  ${restored.backupCreatedAt}`,
+    `Values:  ${values}`,
+    `Cached:  ${cacheEntries}`,
+    `Files:   ${files}`,
+    `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
+    ...warn(
+      lostValues + lostFiles > 0,
+      `Lost:    values: ${lostValues}, files: ${lostFiles} (damaged before the backup)`,
+    ),
+    ...warn(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
+  ]
+}
+
+/** Runs `work` and turns its errors into a CommandFailure. `outcome` tells the user what was not done. */
+async function tellBackupFailure<Result>(work: () => Promise<Result>, outcome = 'no backup was made'): Promise<Result> {
+  try {
+    return await work()
+  } catch (error) {
+    if (error instanceof ArchiveError) throw new CommandFailure([`Error: ${error.message}`])
+    if ((error as ClientError).code === 'CONNECTION_LOST') {
+      throw new CommandFailure([`Error: the node aborted the backup (see its log): ${outcome}`])
+    }
+    if (error instanceof InsiError) throw new CommandFailure([`Error: ${outcome}: ${error.message}`])
+    if ((error as Error).name === 'AbortError') throw new CommandFailure([`Error: interrupted: ${outcome}`])
+    throw new CommandFailure([`Error: ${outcome}: ${messageOf(error)}`])
+  }
+}

@@ -1,0 +1,165 @@
+// The blob commands.
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import type { Stats } from 'node:fs'
+import { open, realpath, rename, rm, stat } from 'node:fs/promises'
+import path from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { mediaTypeOf } from '../../base/media-type.ts'
+import { systemRandom } from '../../base/random.ts'
+import { Blobs } from '../../client/blobs.ts'
+import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
+import { BLOBS } from '../../contract/blob-routes.ts'
+import { pageOf } from '../arguments.ts'
+import { row } from '../columns.ts'
+import { CommandFailure, argument, invalidArgument, succeed } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { STDIO, fileName, readChunks } from '../file-input.ts'
+import { orRemark } from '../output.ts'
+
+const MIB = 1024 * 1024
+const PROGRESS_INTERVAL_MS = 100
+
+export async function upload(context: CommandContext): Promise<void> {
+  const [key, file] = [argument(context, 0), argument(context, 1)]
+  const overwrite = context.flags.overwrite === true
+  const type = mediaTypeOf(file)
+  const blobs = new Blobs(context.http())
+  const found = file === STDIO ? null : await statOf(file)
+  // The size of a pipe is not known, and files in /proc pretend to be empty.
+  if (found?.isFile() !== true || found.size === 0) {
+    const stream = { ...onceOf(context, file), type }
+    await blobs.set(key, stream, { overwrite })
+    return succeed(context)
+  }
+  // Running the same command again resumes an interrupted upload, unless the file has changed.
+  const identity = [key, path.resolve(file), found.size, found.mtimeMs, found.ino]
+  const upload = createHash('sha256').update(JSON.stringify(identity)).digest('hex')
+  const content = { ...contentOf(context, file, found.size), type }
+  await blobs.set(key, content, { overwrite, upload })
+  succeed(context)
+}
+
+async function statOf(file: string): Promise<Stats> {
+  const found = await stat(file).catch((error: unknown) => {
+    throw notOpened(file, messageOf(error))
+  })
+  if (found.isDirectory()) throw notOpened(file, 'is a directory')
+  return found
+}
+
+/** The file's content up to its current size. */
+function contentOf(context: CommandContext, file: string, fileBytes: number, startBytes = 0): FileBody {
+  const range = { start: startBytes, end: fileBytes - 1 }
+  return {
+    size: fileBytes - startBytes,
+    stream: () => withProgress(context, createReadStream(file, range), { fileBytes, startBytes }),
+    slice: (start) => contentOf(context, file, fileBytes, startBytes + start),
+  }
+}
+
+/** Can only be read once, so the upload cannot be repeated. */
+function onceOf(context: CommandContext, file: string): StreamBody {
+  let isRead = false
+  return {
+    size: null,
+    async *stream() {
+      if (isRead) throw invalidArgument(`${fileName(file)} cannot be read again. Check whether the blob exists`)
+      isRead = true
+      yield* withProgress(context, readChunks(context, file, 'the file'))
+    },
+  }
+}
+
+function notOpened(file: string, reason: string): CommandFailure {
+  const cause = new InsiError('INVALID_ARGUMENT', `open ${file}: ${reason}`)
+  return new CommandFailure([`Error: ${cause.message}`], {
+    cause,
+    log: { level: 'ERROR', message: 'Failed to open file' },
+  })
+}
+
+export async function download(context: CommandContext): Promise<void> {
+  const [key, out] = [argument(context, 0), argument(context, 1)]
+  const content = await new Blobs(context.http()).get(key)
+  if (content === undefined) {
+    const cause = new InsiError('KEY_NOT_FOUND', 'key not found')
+    throw new CommandFailure([`Error: Blob '${key}' not found.`], { cause })
+  }
+  if (out === STDIO) {
+    return pipeline(content, process.stdout, { end: false }).catch((error: NodeJS.ErrnoException) => {
+      // The reader stopped early, as `head` does.
+      if (error.code !== 'EPIPE') throw error
+    })
+  }
+  // A link must not be replaced, not even /dev/stdout, and neither can a pipe or a device.
+  const place = await realpath(out).catch(() => out)
+  const isFile = await stat(place).then(
+    (found) => found.isFile(),
+    () => true,
+  )
+  // Two downloads must never write to the same file.
+  const target = isFile ? path.join(path.dirname(place), `.insic-${systemRandom.uuid()}.part`) : place
+  // Opening a pipe blocks until someone reads it, and cannot be canceled. Ctrl-C then ends the process, as there is no file to clean up.
+  const signal = isFile ? context.interruption() : new AbortController().signal
+  try {
+    const file = await open(target, 'w')
+    await pipeline(withProgress(context, content), file.createWriteStream(), { signal })
+    if (isFile) await rename(target, place)
+  } catch (error) {
+    if (isFile) await rm(target, { force: true })
+    throw signal.aborted ? new CommandFailure(['Error: interrupted']) : error
+  }
+  // The device may be stdout.
+  if (isFile) succeed(context)
+}
+
+export async function remove(context: CommandContext): Promise<void> {
+  await new Blobs(context.http()).delete(argument(context, 0))
+  succeed(context)
+}
+
+export async function iterate(context: CommandContext): Promise<void> {
+  const keys = await new Blobs(context.http()).keys(argument(context, 0), pageOf(context.args.slice(1)))
+  const lines = keys.map((key) => row(key))
+  context.result(orRemark(lines, 'No blob keys found matching prefix.'), { keys })
+}
+
+export async function uploads(context: CommandContext): Promise<void> {
+  const found = await context.http().ask(BLOBS.uploads, { prefix: context.args[0] })
+  const lines = found.map(({ key, receivedBytes, size, upload: id }) =>
+    row(key, id, String(receivedBytes), String(size)),
+  )
+  context.result(orRemark(lines, 'No unfinished uploads found.'), BLOBS.uploads.output.toWire(found))
+}
+
+export async function cancel(context: CommandContext): Promise<void> {
+  await context.http().ask(BLOBS.cancel, { key: argument(context, 0), upload: context.args[1] })
+  succeed(context)
+}
+
+/** Shows on a terminal how much of `source` has been read. */
+async function* withProgress(
+  { output }: CommandContext,
+  source: AsyncIterable<Uint8Array>,
+  { fileBytes, startBytes }: { readonly fileBytes?: number; readonly startBytes: number } = { startBytes: 0 },
+): AsyncGenerator<Uint8Array> {
+  let doneBytes = startBytes
+  let shownAtMs = performance.now()
+  try {
+    for await (const chunk of source) {
+      yield chunk
+      doneBytes += chunk.length
+      if (performance.now() - shownAtMs < PROGRESS_INTERVAL_MS) continue
+      shownAtMs = performance.now()
+      const share =
+        fileBytes === undefined
+          ? ''
+          : ` of ${Math.ceil(fileBytes / MIB)} (${Math.floor((100 * doneBytes) / fileBytes)}%)`
+      output.progress(`${Math.floor(doneBytes / MIB)}${share} MiB`)
+    }
+  } finally {
+    output.progress('')
+  }
+}

@@ -1,0 +1,115 @@
+// Reads the entries of a file for `import`: an export, the output of `iterate entries -o json`, or JSON from another program.
+import { isUtf8 } from 'node:buffer'
+import { messageOf } from '../../base/errors.ts'
+import { memberFinder, unknownMember } from '../../base/member-finder.ts'
+import { decodeBase64 } from '../../contract/encoded-value.ts'
+import { anything, integer, listOf, mapOf, nullable, object, optional, string, time } from '../../contract/shape.ts'
+import type { ValueOf } from '../../contract/shape.ts'
+import { invalidArgument } from '../command.ts'
+import { OBJECT_START, objectsOf } from './json-objects.ts'
+import type { ObjectText } from './json-objects.ts'
+
+/** Keys can be long. */
+const SHOWN_KEY_CHARS_MAX = 100
+
+/** Redis reports this TTL for keys that do not expire. */
+export const REDIS_NEVER_MS = -1
+
+/** A time with its zone. Without one, it would depend on the machine. Captures the day, and its number in the month. */
+const TIME = /^(\d{4}-\d\d-(\d\d))[T ][\d:.]+(?:Z|[+-]\d\d:?\d\d)$/
+
+/** An entry in the file. */
+const ENTRY = object({
+  key: string(),
+  value: string(),
+  encoding: optional(nullable(string())),
+  ttlMs: optional(nullable(integer())),
+  expiresAt: optional(nullable(time)),
+  // Part of a page. It is not imported.
+  revision: optional(anything),
+})
+const MEMBERS = Object.keys(ENTRY.schema['properties'] ?? {})
+
+/** The entries that `iterate entries` prints. */
+const PAGE = listOf(mapOf(anything))
+
+type Members = Readonly<Record<string, unknown>>
+
+/** An entry to store. */
+export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
+  /** Its line and key, for errors. */
+  readonly place: string
+  readonly key: string
+  readonly value: string
+  readonly encoding: 'base64' | undefined
+  readonly ttlMs: number | undefined
+  /** Called if the value is too large for the server. Without it, the import fails. */
+  readonly leaveOut?: () => void
+}
+
+/** The start of a key, for messages. */
+export const shortKey = (key: string): string => key.slice(0, SHOWN_KEY_CHARS_MAX)
+
+/** Leaves out expired entries. */
+export async function* entriesIn(chunks: AsyncIterable<Buffer>, skippedLines: number): AsyncGenerator<ImportedEntry> {
+  for await (const { bytes, line, linesBefore } of objectsOf(chunks, skippedLines)) {
+    for (const json of parseObject(bytes, line)) {
+      const key = memberFinder(json)('key')
+      const place = `line ${line}${typeof key === 'string' ? `: key ${JSON.stringify(shortKey(key))}` : ''}`
+      const fields = parseEntry(json, place)
+      if (fields !== undefined) yield { ...fields, place, linesBefore }
+    }
+  }
+}
+
+/** An entry, or all entries on a page. */
+function parseObject(bytes: Buffer, line: number): readonly Members[] {
+  if (!isUtf8(bytes))
+    throw invalidArgument(`line ${line} is not UTF-8. Write binary values as base64, with "encoding":"base64"`)
+  if (bytes[0] !== OBJECT_START)
+    throw invalidArgument(`line ${line}: not a JSON object. To convert CSV, see "From CSV" in docs/IMPORT.md`)
+  try {
+    const json = JSON.parse(bytes.toString('utf8')) as Members
+    return json['entries'] === undefined ? [json] : PAGE.fromWire(json['entries'])
+  } catch (error) {
+    // The position would be relative to the object.
+    throw invalidArgument(`line ${line}: ${messageOf(error).replace(/ in JSON at position .*/, '')}`)
+  }
+}
+
+/** Undefined if the entry has expired. */
+function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' | 'linesBefore'> | undefined {
+  try {
+    const { key, value, encoding, ttlMs, expiresAt } = parseMembers(json)
+    const entry = { key, value, encoding: parseEncoding(encoding, value) }
+    if (typeof expiresAt !== 'string')
+      return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : (ttlMs ?? undefined) }
+    const leftMs = leftUntil(expiresAt)
+    return leftMs > 0 ? { ...entry, ttlMs: leftMs } : undefined
+  } catch (error) {
+    throw invalidArgument(`${place}: ${messageOf(error)}`)
+  }
+}
+
+/** Accepts the same spellings as the API. A key with a misspelled expiration would never expire, so other members are errors. */
+function parseMembers(json: Members): ValueOf<typeof ENTRY> {
+  const unknown = unknownMember(Object.keys(json), MEMBERS)
+  if (unknown !== undefined) throw new Error(`unknown field '${unknown}'. Valid fields: ${MEMBERS.join(', ')}`)
+  const find = memberFinder(json)
+  return ENTRY.fromWire(Object.fromEntries(MEMBERS.map((name) => [name, find(name)])))
+}
+
+function parseEncoding(encoding: string | null | undefined, value: string): 'base64' | undefined {
+  if (encoding === null || encoding === undefined) return undefined
+  if (encoding !== 'base64') throw new Error('encoding can only be base64. Omit it if the value is text')
+  if (decodeBase64(value) === undefined) throw new Error('value is not base64')
+  return encoding
+}
+
+function leftUntil(expiresAt: string): number {
+  const [, day = '', dayOfMonth] = TIME.exec(expiresAt) ?? []
+  const leftMs = Date.parse(expiresAt) - Date.now()
+  // JavaScript turns February 30 into March 2.
+  if (!Number.isNaN(leftMs) && new Date(day).getUTCDate() === Number(dayOfMonth)) return leftMs
+  throw new Error('expires_at must be an existing date with a time zone, such as 2031-01-02T03:04:05Z')
+}

@@ -1,0 +1,165 @@
+// admin ops, admin insight, api limits and api set-limits: shows what entities use, and changes their limits.
+import { LimitsClient } from '../../client/entities.ts'
+import { Insight } from '../../client/insight.ts'
+import { USAGE_AND_LIMITS } from '../../contract/entity-routes.ts'
+import type { Limits, UsageAndLimits } from '../../contract/entity-routes.ts'
+import { ENTITY, INSIGHT } from '../../contract/insight-routes.ts'
+import type { EntityInsight } from '../../contract/insight-routes.ts'
+import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { pageOf } from '../arguments.ts'
+import { singleLine } from '../columns.ts'
+import { argument, invalidArgument, requireRoot, succeed } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { orRemark, abbreviateKey } from '../output.ts'
+import type { Line } from '../output.ts'
+
+const ENTITIES_LIMIT_DEFAULT = 10
+const SEPARATOR: Line = { text: '--------------------', color: 'green' }
+
+const RATE_COLUMN = 16
+const COUNTER_COLUMN = 23
+const COUNTER_LABELS: Labels = [
+  ['bytes_on_disk', 'Bytes on Disk:'],
+  ['bytes_in_memory', 'Bytes in Memory:'],
+  ['events_emitted', 'Events Emitted:'],
+  ['subscribers', 'Subscribers:'],
+]
+
+export async function operations(context: CommandContext): Promise<void> {
+  const rates = await new Insight(context.http()).operationRates()
+  const labeled = [
+    ['System:', rates.system],
+    ['Value Store:', rates.values],
+    ['Cache:', rates.cache],
+    ['Events:', rates.events],
+    ['Subscribers:', rates.subscribers],
+    ['Blobs:', rates.blobs],
+  ] as const
+  const lines = labeled.map(([label, rate]) => `  ${label}`.padEnd(RATE_COLUMN) + rate.toFixed(2))
+  context.result([{ text: 'Operations Per Second:', color: 'cyan' }, ...lines], rates)
+}
+
+export async function entity(context: CommandContext): Promise<void> {
+  showEntity(context, await new Insight(context.http()).entity(argument(context, 0)))
+}
+
+export async function entityByAlias(context: CommandContext): Promise<void> {
+  showEntity(context, await new Insight(context.http()).entityByAlias(argument(context, 0)))
+}
+
+export async function entities(context: CommandContext): Promise<void> {
+  const { offset = 0, limit = ENTITIES_LIMIT_DEFAULT } = pageOf(context.args)
+  const found = await new Insight(context.http()).entities({ offset, limit })
+  const lines = found.entities.flatMap((one, at) => [...(at === 0 ? [] : [SEPARATOR]), ...entityLines(context, one)])
+  context.result(orRemark(lines, 'No entities found.'), {
+    entities: found.entities.map((one) => ENTITY.toWire(one)),
+    next_offset: found.nextOffset,
+  })
+  if (found.nextOffset !== null) context.inform('There are more entities', { offset: found.nextOffset })
+}
+
+function showEntity(context: CommandContext, found: EntityInsight): void {
+  context.result(entityLines(context, found), INSIGHT.entity.output.toWire({ entity: found }))
+}
+
+function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
+  // Others may see the screen, and the ID of a key is enough for commands that refer to it. Scripts get the key.
+  const shown = (token: string): string => (output.isTerminal ? token.slice(0, KEY_ID_CHARS) : token)
+  const { usage } = ENTITY.toWire(found) as { readonly usage: Readonly<Record<'usage' | 'max_limits', WireCounters>> }
+  const aliases: Line[] =
+    found.aliases.length === 0
+      ? ['  Aliases:         None']
+      : ['  Aliases:', ...found.aliases.map((alias) => `    - ${shown(alias)}`)]
+  return [
+    { text: 'Entity Details:', color: 'cyan' },
+    `  Name:            ${singleLine(found.name)}`,
+    `  Root API Key:    ${shown(found.token)}`,
+    `  Key UUID:        ${found.keyUuid}`,
+    `  Data Scope UUID: ${found.scopeUuid}`,
+    ...aliases,
+    '',
+    '  Maximum Limits:',
+    ...counterLines(usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    '',
+    '  Current Usage:',
+    ...counterLines(usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    '',
+  ]
+}
+
+const NUMBER_COLUMN = 21
+
+/** Keyed by the API's names, which are the same for limits and usage. */
+const LABELS: Labels = [
+  ['bytes_on_disk', 'Bytes on Disk:'],
+  ['bytes_in_memory', 'Bytes in Memory:'],
+  ['events_emitted', 'Events per Day:'],
+  ['subscribers', 'Subscribers:'],
+  ['rate_per_second_data_limit', 'RPS Data Limit:'],
+  ['rate_per_second_event_limit', 'RPS Event Limit:'],
+]
+
+const FLAG_MEMBERS: Readonly<Record<string, keyof Limits>> = {
+  disk: 'diskBytes',
+  mem: 'memoryBytes',
+  events: 'eventsPerDay',
+  subs: 'subscribers',
+  'rps-data': 'dataRequestsPerSecond',
+  'rps-event': 'eventRequestsPerSecond',
+}
+
+/** The value of a flag that is not set. */
+const UNCHANGED = -1
+
+export async function showLimits(context: CommandContext): Promise<void> {
+  const [key] = context.args
+  if (key !== undefined) requireRoot(context.isRoot, 'api limits <key_value>')
+  const client = new LimitsClient(context.http())
+  const found = key === undefined ? await client.own() : await client.of(key)
+  context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
+}
+
+export async function setLimits(context: CommandContext): Promise<void> {
+  const limits = limitFlags(context)
+  await new LimitsClient(context.http()).set(argument(context, 0), limits)
+  succeed(context)
+}
+
+/** The limits that the flags set. */
+export function limitFlags(context: CommandContext): Partial<Record<keyof Limits, number>> {
+  const limits: Partial<Record<keyof Limits, number>> = {}
+  for (const [flag, member] of Object.entries(FLAG_MEMBERS)) {
+    const value = context.flags[flag]
+    if (typeof value === 'number' && value !== UNCHANGED) limits[member] = value
+  }
+  const negative = Object.keys(FLAG_MEMBERS).find((flag) => Number(context.flags[flag]) < UNCHANGED)
+  // Scripts can send any number.
+  if (negative !== undefined && context.output.isTerminal) {
+    throw invalidArgument(`--${negative} must not be negative. 0 allows nothing, and -1 keeps the current limit`)
+  }
+  return limits
+}
+
+function limitLines(found: UsageAndLimits, key: string | undefined): Line[] {
+  const { max_limits: limits, usage } = USAGE_AND_LIMITS.toWire(found) as Readonly<Record<string, WireCounters>>
+  const suffix = key === undefined ? ' (for current key):' : ':'
+  return [
+    ...(key === undefined ? [] : [{ text: `Limits for key ${abbreviateKey(key)}`, color: 'cyan' } as const]),
+    { text: `Maximum Limits${suffix}`, color: 'cyan' },
+    ...counterLines(limits, LABELS, '  ', NUMBER_COLUMN),
+    '',
+    { text: `Current Usage${suffix}`, color: 'cyan' },
+    ...counterLines(usage, LABELS, '  ', NUMBER_COLUMN),
+  ]
+}
+
+type Labels = readonly (readonly [wireName: string, label: string])[]
+type WireCounters = Readonly<Record<string, number>>
+
+/** One line for each counter, with the numbers aligned at `column`. */
+function counterLines(counters: WireCounters = {}, labels: Labels, indent: string, column: number): Line[] {
+  return labels.flatMap(([wireName, label]) => {
+    const value = counters[wireName]
+    return value === undefined ? [] : [(indent + label).padEnd(column) + String(value)]
+  })
+}

@@ -1,0 +1,314 @@
+// The commands for values and the cache. They share all except `bump`, and only the wording differs.
+import { writeFile } from 'node:fs/promises'
+import { must } from '../../base/assert.ts'
+import { durationText } from '../../base/duration-text.ts'
+import { InsiError } from '../../base/errors.ts'
+import { isInt64 } from '../../base/int64.ts'
+import { bytesOf, valueFields } from '../../client/bytes.ts'
+import type { Value } from '../../client/bytes.ts'
+import { KeyValueStore, requireKey } from '../../client/key-values.ts'
+import type { KeyGroup } from '../../client/key-values.ts'
+import { Values } from '../../client/values.ts'
+import type { KeyChange, WatchFrame } from '../../client/watch.ts'
+import { encodeValue } from '../../contract/encoded-value.ts'
+import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
+import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import { programNameOf } from '../../contract/route.ts'
+import type { Route } from '../../contract/route.ts'
+import { durationFlag, parseDuration, textFlag, integerFlag, pageOf } from '../arguments.ts'
+import { row, tableLines } from '../columns.ts'
+import { CommandFailure, argument, succeed, invalidArgument } from '../command.ts'
+import type { CommandContext, Run } from '../command.ts'
+import { STDIO, valueArgument } from '../file-input.ts'
+import { OK_LINE, timeText } from '../output.ts'
+
+interface StoreTexts {
+  readonly missing: (key: string) => string
+  readonly exists: (key: string) => string
+  readonly mismatch: (key: string) => string
+  /** Also print a log line if the key exists. */
+  readonly logsConflicts: boolean
+}
+
+type StoreCommand = (context: CommandContext, store: KeyValueStore) => Promise<void>
+
+/** Commands that do more than send their arguments, keyed by their names in table/data.ts. */
+const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
+  get: async (context, store) => printValue(context, await store.getBytes(argument(context, 0))),
+  async cas(context, store) {
+    const old = argument(context, 1)
+    const newValue = await valueArgument(context, 2)
+    const isByRevision = context.flags['by-revision'] === true
+    const change = isByRevision ? { revision: parseRevision(old), newValue } : { oldValue: old, newValue }
+    await store.cas(argument(context, 0), change, { ttlMs: durationFlag(context, 'ttl') })
+    succeed(context)
+  },
+  async ttl(context, store) {
+    const key = argument(context, 0)
+    const { ttlMs, expiresAt, revision } = found(await store.getEntry(key))
+    const json = { key, ttl_ms: ttlMs, expires_at: expiresAt, revision }
+    context.result([ttlMs === null ? 'never' : durationText(ttlMs)], json)
+  },
+  async expire(context, store) {
+    await store.expire(argument(context, 0), parseDuration(argument(context, 1)))
+    succeed(context)
+  },
+  async persist(context, store) {
+    await store.expire(argument(context, 0), null)
+    succeed(context)
+  },
+  'iterate prefix': printKeys,
+  'iterate entries': printEntries,
+  'delete-range': deleteRange,
+  groups: printGroups,
+  watch: watchKeys,
+  export: async (context, store) => (await import('./export.ts')).exportEntries(context, store),
+  import: async (context, store) => (await import('./import.ts')).importEntries(context, store),
+}
+
+/** Returns a function that looks up a command. Commands that are not listed above call the route with the same name. */
+function storeCommands(routes: StoreRoutes, texts: StoreTexts): (name: string) => Run {
+  const routesByName: Readonly<Record<string, Route>> = routes
+  return (name) => async (context) => {
+    const routeName = programNameOf(name.replaceAll('-', '_'))
+    const command = SPECIAL_COMMANDS[name] ?? operation(must(routesByName[routeName], `${name} is in the contract`))
+    try {
+      await command(context, new KeyValueStore(context.http(), routes))
+    } catch (error) {
+      throw error instanceof InsiError ? explained(error, context, texts) : error
+    }
+  }
+}
+
+/** Calls `route` with --ttl and the arguments, each in the field with the same name. Prints the value or number in the response, or OK. */
+function operation(route: Route): Run {
+  return async (context) => {
+    const values: Record<string, Value> = {}
+    const others: Record<string, string | undefined> = {}
+    for (const [at, { name }] of context.command.args.entries()) {
+      const type = route.fields.find((field) => field.name === name)?.type
+      if (type === 'value') values[programNameOf(name)] = await valueArgument(context, at)
+      else others[programNameOf(name)] = context.args[at]
+      if (type === 'key') requireKey(argument(context, at))
+    }
+    const input = { ...others, ...valueFields(values), ttlMs: durationFlag(context, 'ttl') }
+    const output = await context.http().ask(route, input)
+    if (route.output === undefined) return succeed(context)
+    const json = route.output.toWire(output) as { data: string | number; encoding?: 'base64' }
+    if (typeof json.data === 'string')
+      return printValue(context, bytesOf({ value: json.data, encoding: json.encoding }))
+    context.result(Object.values(json).map(String), json)
+  }
+}
+
+function found<Result>(result: Result | undefined): Result {
+  if (result === undefined) throw new InsiError('KEY_NOT_FOUND', 'key not found')
+  return result
+}
+
+/** Prints a value, or writes it to the file in --file. */
+async function printValue(context: CommandContext, bytes: Uint8Array | undefined): Promise<void> {
+  const { buffer, byteLength, byteOffset } = found(bytes)
+  const value = Buffer.from(buffer, byteOffset, byteLength)
+  const { output, format } = context
+  const file = textFlag(context, 'file')
+  const { text, encoding } = encodeValue(value)
+  if (file !== undefined && file !== STDIO) {
+    await writeFile(file, value)
+    succeed(context)
+  } else if (format === 'json') output.print(JSON.stringify({ key: argument(context, 0), value: text, encoding }))
+  else if (file === STDIO) output.write(value)
+  else if (output.isTerminal) output.print(encoding === undefined ? text : row({ value: text, encoding }))
+  else output.write(Buffer.concat([value, Buffer.from('\n')]))
+}
+
+/** Rewords an error about a key for the value store or the cache. */
+function explained(error: InsiError, context: CommandContext, texts: StoreTexts): Error {
+  const [key = '', old = ''] = context.args
+  switch (error.code) {
+    case 'KEY_NOT_FOUND':
+      return new CommandFailure([texts.missing(key)], { cause: new InsiError('KEY_NOT_FOUND', 'key not found') })
+    case 'KEY_EXISTS': {
+      const log = texts.logsConflicts ? ({ level: 'WARN', message: 'Key already exists' } as const) : undefined
+      return new CommandFailure([texts.exists(key)], { cause: error, log })
+    }
+    case 'CAS_MISMATCH':
+    case 'CAS_KEY_MISSING':
+    case 'REVISION_MISMATCH': {
+      const isByRevision = context.flags['by-revision'] === true
+      return new CommandFailure([isByRevision ? revisionText(key, old) : texts.mismatch(key)], { cause: error })
+    }
+    default:
+      return error
+  }
+}
+
+function revisionText(key: string, revision: string): string {
+  return revision === '0'
+    ? `Conflict: Key '${key}' exists.`
+    : `Conflict: Key '${key}' does not have the revision ${revision} anymore.`
+}
+
+const commandOfValues = storeCommands(VALUES, {
+  missing: (key) => `Error: Key '${key}' not found.`,
+  exists: (key) => `Conflict: Key '${key}' already exists.`,
+  mismatch: (key) =>
+    `Conflict: Compare-and-swap failed for key '${key}'. The current value does not match the expected old value.`,
+  logsConflicts: true,
+})
+
+/** Returns the function that runs a command of the cache. */
+export const cacheCommand = storeCommands(CACHE, {
+  missing: (key) => `Error: Key '${key}' not found in cache.`,
+  exists: (key) => `Conflict: Key '${key}' already exists in cache.`,
+  mismatch: (key) => `Precondition Failed: Cache compare-and-swap failed for key '${key}'.`,
+  logsConflicts: false,
+})
+
+/** Returns the function that runs a command of the value store. */
+export const valueCommand = (name: string): Run => (name === 'bump' ? bump : commandOfValues(name))
+
+async function bump(context: CommandContext): Promise<void> {
+  const key = argument(context, 0)
+  const sum = await new Values(context.http()).bump(key, parseIncrement(argument(context, 1)))
+  // Scripts expect OK.
+  const line = context.output.isTerminal ? String(sum) : OK_LINE
+  context.result([line], { key, value: String(sum) })
+}
+
+function parseRevision(text: string): number {
+  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(value)) return value
+  throw invalidArgument(`Invalid revision '${text}': not a whole number`)
+}
+
+function parseIncrement(text: string): bigint {
+  const value = /^[+-]?\d+$/.test(text) ? BigInt(text) : undefined
+  if (value !== undefined && isInt64(value)) return value
+  const reason = value === undefined ? 'not a decimal integer' : 'it does not fit into 64 bits'
+  throw new CommandFailure([`Error: Value must be an integer: ${reason}`], {
+    code: 'INVALID_ARGUMENT',
+    log: { level: 'ERROR', message: 'Invalid value for bump' },
+  })
+}
+
+/** Maximum number of requests per `delete-range`. Each deletes up to a million keys. */
+const RANGE_REQUESTS_MAX = 1_000
+
+/** Prints keys. A list of more than 10,000 keys takes several requests. */
+async function printKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
+  const prefix = argument(context, 0)
+  if (prefix === '') throw new InsiError('INVALID_ARGUMENT', "prefix cannot be empty: '*' lists all keys")
+  for await (const keys of store.pages(prefix, pageOf(context.args.slice(1)))) {
+    context.result(
+      keys.map((key) => row(key)),
+      { keys },
+    )
+    await context.output.drained()
+  }
+}
+
+/** Prints one page of entries, or all of them with --all. */
+async function printEntries(context: CommandContext, store: KeyValueStore): Promise<void> {
+  const { limit, reverse, all } = context.flags
+  let after = textFlag(context, 'after')
+  for (;;) {
+    const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
+    const { entries, next, asOf } = await store.entries(argument(context, 0), page)
+    const lines = entries.map((entry) => row(entry.key, entry))
+    context.result(lines, { entries: entries.map(entryToWire), next, as_of: asOf })
+    if (next === null) return
+    if (all !== true) {
+      context.inform('There are more keys', { after: next })
+      return
+    }
+    after = next
+    await context.output.drained()
+  }
+}
+
+/** Deletes the keys with a prefix after the user has confirmed it, with --yes or on the terminal. */
+async function deleteRange(context: CommandContext, store: KeyValueStore): Promise<void> {
+  const prefix = argument(context, 0)
+  if (prefix === '') throw invalidArgument("prefix cannot be empty: '*' deletes all keys")
+  const { all: isAllConfirmed, yes: isConfirmed } = context.flags
+  // In a script, an empty variable can turn any prefix into this one.
+  if (prefix === '*' && isConfirmed === true && isAllConfirmed !== true) {
+    throw invalidArgument("to delete all keys, add --all: insic delete-range '*' --yes --all")
+  }
+  if (isConfirmed !== true) await confirm(context, await store.count(prefix))
+  let removed = 0
+  for (let requests = 1; requests <= RANGE_REQUESTS_MAX; requests++) {
+    const step = await store.deleteRange(prefix, prefix === '*' ? { all: true } : {})
+    removed += step.removed
+    if (step.done) break
+  }
+  const text = `Deleted ${removed} ${removed === 1 ? 'key' : 'keys'}.`
+  context.result([{ text, color: 'bright-green' }], { removed })
+}
+
+async function confirm(context: CommandContext, count: number): Promise<void> {
+  if (count === 0) return
+  const what = `${count} ${count === 1 ? 'key' : 'keys'}`
+  if (!context.input.isTerminal) {
+    throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes after the prefix.`])
+  }
+  context.output.complain(`This deletes ${what}. Type yes to confirm:`)
+  const answer = await context.input.readLine()
+  if (answer?.trim() !== 'yes') throw new CommandFailure(['Error: nothing was deleted.'])
+}
+
+/** An entry or a change with the field names of the API. */
+function entryToWire(entry: KeyChange & { readonly revision?: number }): Record<string, unknown> {
+  const { key, value, encoding, revision, expiresAt } = entry
+  return { key, value, encoding, revision, expires_at: expiresAt }
+}
+
+async function printGroups(context: CommandContext, store: KeyValueStore): Promise<void> {
+  let groups: readonly KeyGroup[] = []
+  for await (groups of store.groups(context.args[0] ?? '')) {
+    context.output.progress(`${groups.reduce((sum, { keys }) => sum + keys, 0)} keys …`)
+  }
+  context.output.progress('')
+  const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), row(group)])
+  context.result(tableLines(['KEYS', 'BYTES', 'GROUP'], rows, context.output.columns), { groups })
+}
+
+/** Prints changes until the process is interrupted. The client reconnects automatically. */
+async function watchKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
+  const { output, format } = context
+  const isForPeople = format === 'table' && output.isTerminal
+  const prefix = argument(context, 0)
+  const options = { signal: context.interruption(), since: integerFlag(context, 'since') }
+  const watch = await store.watch(prefix, options)
+  if (isForPeople) output.print({ text: `Waiting for changes to ${prefix}. Ctrl-C ends this.`, color: 'bright-green' })
+  else context.inform('Watching', { since: watch.revision })
+  for await (const frame of watch) printChanges(context, frame)
+  if (isForPeople) output.print(`To continue from here, add --since ${watch.revision}`)
+  else context.inform('The watch ended. Continue with --since', { since: watch.revision })
+}
+
+function printChanges(context: CommandContext, { revision, changes, gap }: WatchFrame): void {
+  const { output, format } = context
+  if (gap !== undefined) {
+    const fields = { missed_after: gap.missedAfter, missed_through: gap.missedThrough }
+    if (format === 'json') output.complain(JSON.stringify({ gap: fields }))
+    else output.log('WARN', 'Some changes were missed. List the keys again', fields)
+  } else if (format === 'json') {
+    output.print(JSON.stringify({ revision, changes: changes.map(entryToWire) }))
+  } else {
+    const time = timeText(new Date(context.http().clock.nowMs()))
+    for (const { key, value, encoding } of changes) {
+      if (output.isTerminal) {
+        output.print(
+          value === null
+            ? { text: `${time}  ${row(key)} was deleted`, color: 'yellow' }
+            : `${time}  ${row(key)} = ${row({ value, encoding })}`,
+        )
+        continue
+      }
+      const what = value === null ? ['delete', key] : ['set', key, { value, encoding }]
+      output.print(row(String(revision), ...what))
+    }
+  }
+}

@@ -1,0 +1,169 @@
+// Creates, lists and deletes API keys: those of entities (api), their aliases (alias), and keys with permissions (key).
+import { buffer } from 'node:stream/consumers'
+import { Entities, LimitsClient, Aliases } from '../../client/entities.ts'
+import { Keys } from '../../client/keys.ts'
+import type { KeyInfo, KeyOptions, NewKey } from '../../client/keys.ts'
+import { secretOf } from '../../config/secret-text.ts'
+import { PING } from '../../contract/entity-routes.ts'
+import { SPACES } from '../../contract/grant.ts'
+import type { Permission, GrantSpace } from '../../contract/grant.ts'
+import { ENTITY_KEYS } from '../../contract/key-routes.ts'
+import { GENERATED_KEY } from '../../contract/key-shapes.ts'
+import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
+import { fixedLines, singleLine, tableLines } from '../columns.ts'
+import { argument, invalidArgument, succeed, CommandFailure } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { errorText } from '../error-text.ts'
+import { readChunks } from '../file-input.ts'
+import { OK_LINE, abbreviateKey, orRemark } from '../output.ts'
+import type { Line } from '../output.ts'
+import { limitFlags } from './insight.ts'
+import { pingLines } from './session.ts'
+
+/** The columns of the list for scripts. */
+const SCRIPT_WIDTHS = [KEY_ID_CHARS, 16, 16, 0]
+
+export async function addKey(context: CommandContext): Promise<void> {
+  const rights = {
+    // If one is unknown, the server lists the valid ones.
+    permissions: listFlag(context, 'allow') as readonly Permission[] | undefined,
+    spaces: listFlag(context, 'spaces') as readonly GrantSpace[] | undefined,
+    keyPrefixes: listFlag(context, 'prefixes'),
+    topics: listFlag(context, 'topics'),
+    requestsPerSecond: integerFlag(context, 'rps'),
+    ttlMs: durationFlag(context, 'ttl'),
+  }
+  const given = Object.fromEntries(Object.entries(rights).filter(([, value]) => value !== undefined)) as KeyOptions
+  print(context, await new Keys(context.http()).create(argument(context, 0), given))
+}
+
+export async function rotateKey(context: CommandContext): Promise<void> {
+  const overlapMs = context.flags.now === true ? 0 : durationFlag(context, 'overlap')
+  print(context, await new Keys(context.http()).rotate(argument(context, 0), { overlapMs }))
+}
+
+export async function deleteKey(context: CommandContext): Promise<void> {
+  await new Keys(context.http()).delete(argument(context, 0))
+  succeed(context)
+}
+
+export async function listApiKeys(context: CommandContext): Promise<void> {
+  const keys = await new Keys(context.http()).list()
+  const rows = keys.map((key) => [key.id, rightsText(key), timeText(key.expiresAt), timeText(key.lastUsedAt)])
+  const headings = ['ID', 'NAME AND RIGHTS', 'EXPIRES', 'LAST USED (HOUR)']
+  const forScripts = ([id = '', ...fields]: readonly string[]): string[] => [id, ...fields.toReversed()]
+  const lines = context.output.isTerminal
+    ? tableLines(headings, rows, context.output.columns)
+    : fixedLines(forScripts(headings), rows.map(forScripts), SCRIPT_WIDTHS)
+  context.result(lines, ENTITY_KEYS.list.output.toWire({ keys }))
+}
+
+function print(context: CommandContext, made: NewKey): void {
+  const keyOnly = context.flags['key-only'] === true
+  const lines = keyOnly
+    ? [made.key]
+    : [`Key ID:  ${made.id}`, { text: `API Key: ${made.key}`, color: 'green' as const }]
+  context.result(lines, { ...made })
+}
+
+/** The parts of a comma-separated flag, if it is set. */
+function listFlag(context: CommandContext, name: string): string[] | undefined {
+  return textFlag(context, name)
+    ?.split(',')
+    .map((part) => part.trim())
+}
+
+function timeText(time: string | null): string {
+  return time === null ? 'never' : time.slice(0, 16).replace('T', ' ')
+}
+
+function rightsText({ keyPrefixes, kind, name, permissions, requestsPerSecond, spaces, topics }: KeyInfo): string {
+  if (permissions === null)
+    return kind === 'entity' ? `${name === '' ? '' : `${name}: `}everything` : 'alias: everything except managing keys'
+  const data = spaces === null || spaces.length === SPACES.length ? '' : `, spaces ${spaces.join(' ') || '(none)'}`
+  const keys = keyPrefixes === null ? '' : `, keys ${keyPrefixes.join(' ')}`
+  const events = topics === null ? '' : `, topics ${topics.join(' ')}`
+  const rate = requestsPerSecond === null ? '' : `, ${requestsPerSecond} requests/s`
+  return singleLine(`${name}: ${permissions.join(' ')}${data}${keys}${events}${rate}`)
+}
+
+const VERIFIED: Line = { text: 'API Key Verified Successfully!', color: 'bright-green' }
+
+export async function addEntity(context: CommandContext): Promise<void> {
+  const { name, key } = await new Entities(context.http()).create(argument(context, 0))
+  const isKeyOnly = context.flags['key-only'] === true
+  if (!isKeyOnly) context.inform('API key created successfully', { name, key: abbreviateKey(key) })
+  const lines: Line[] = isKeyOnly
+    ? [key]
+    : [`API Key Name: ${name}`, { text: `API Key:      ${key}`, color: 'green' }, OK_LINE]
+  context.result(lines, { name, key })
+}
+
+export async function ensureEntity(context: CommandContext): Promise<void> {
+  const declaration = { limits: limitFlags(context), id: textFlag(context, 'id'), apiKey: await chosenKey(context) }
+  const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
+  const { id, key, name, outcome } = ensured
+  const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
+  const lines = [
+    `API Key Name: ${name} (${outcome})`,
+    `Key UUID:     ${id}`,
+    ...(declaration.apiKey ? [] : [keyLine]),
+    OK_LINE,
+  ]
+  context.result(context.flags['key-only'] === true ? [key] : lines, { ...ensured })
+}
+
+/** It is never an argument, because other users could see it in the list of processes. */
+async function chosenKey(context: CommandContext): Promise<string | null | undefined> {
+  const file = textFlag(context, 'key-file')
+  const isRevoked = context.flags['revoke-key'] === true
+  if (file === undefined) return isRevoked ? null : undefined
+  if (isRevoked) throw invalidArgument('--key-file and --revoke-key cannot be combined')
+  return secretOf(String(await buffer(readChunks(context, file, 'the API key'))))
+}
+
+export async function deleteEntity(context: CommandContext): Promise<void> {
+  const key = argument(context, 0)
+  await new Entities(context.http()).delete(key)
+  context.inform('API key deleted successfully', { key: abbreviateKey(key) })
+  succeed(context)
+}
+
+export async function verifyKey(context: CommandContext): Promise<void> {
+  const key = argument(context, 0)
+  context.inform('Verifying API key', { key: abbreviateKey(key) })
+  try {
+    if (key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)) {
+      await new LimitsClient(await context.httpWithKey(await context.rootKey())).of(key)
+      context.result([VERIFIED], { valid: true })
+      return
+    }
+    const answer = await (await context.httpWithKey(key)).ask(PING, {})
+    context.inform('API key verified', { entity: answer.entity })
+    context.result([VERIFIED, ...pingLines(answer)], { valid: true, ping: PING.output.toWire(answer) })
+  } catch (error) {
+    throw new CommandFailure([`Error: API key verification failed. Ping error: ${errorText(error)}`], {
+      log: { level: 'ERROR', message: 'API key verification failed' },
+      outputLines: ['Verification FAILED'],
+      cause: error,
+    })
+  }
+}
+
+export async function addAlias(context: CommandContext): Promise<void> {
+  const alias = await new Aliases(context.http()).add()
+  context.result([{ text: `Alias Key: ${alias}`, color: 'green' }, OK_LINE], { alias })
+}
+
+export async function deleteAlias(context: CommandContext): Promise<void> {
+  await new Aliases(context.http()).delete(argument(context, 0))
+  succeed(context)
+}
+
+export async function listAliases(context: CommandContext): Promise<void> {
+  const aliases = await new Aliases(context.http()).list()
+  const title: Line = { text: 'Aliases:', color: 'cyan' }
+  const lines = aliases.length === 0 ? [] : [title, ...aliases.map((alias) => `  - ${alias}`)]
+  context.result(orRemark(lines, 'No aliases found for the current key.'), { aliases })
+}

@@ -1,0 +1,93 @@
+// requests, audit and log level: shows what nodes have served, and who has changed something.
+import type { LogLevel } from '../../base/log.ts'
+import { Insight } from '../../client/insight.ts'
+import { longestPhases, slowestOf, totalLoad, authorOf, detailsOf } from '../../client/monitoring.ts'
+import { AUDIT } from '../../contract/insight-routes.ts'
+import type { AuditEntry } from '../../contract/insight-routes.ts'
+import { REQUESTS, LOGGING } from '../../contract/node-routes.ts'
+import type { NodeRequests } from '../../contract/node-routes.ts'
+import type { ValueOf } from '../../contract/shape.ts'
+import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
+import { singleLine, tableLines } from '../columns.ts'
+import type { CommandContext } from '../command.ts'
+import type { Line } from '../output.ts'
+
+const STEP_MS = 5 * 60_000
+/** The position of the hours and minutes in an ISO time. */
+const CLOCK_TIME = [11, 16] as const
+const CLOCK_TIME_SECONDS = [11, 19] as const
+
+export async function requests(context: CommandContext): Promise<void> {
+  const { nodes } = await context.http().ask(REQUESTS, {})
+  const { columns, isTerminal } = context.output
+  const rows = Number(context.flags['rows'])
+  const lines = [...loadLines(nodes, isTerminal ? ' ' : '  '), '', ...slowLines(nodes, rows, columns)]
+  context.result(lines, REQUESTS.output.toWire({ nodes }))
+}
+
+function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: number): Line[] {
+  const found = slowestOf(nodes).slice(0, rows)
+  if (found.length === 0) return ['No read or write took longer than 100 ms.']
+  const lines = found.map((request) => {
+    const { durationMs, entity, nodeId, requestId, route, status, time } = request
+    const fields = [time.slice(...CLOCK_TIME_SECONDS), String(Math.round(durationMs)), nodeId, route, String(status)]
+    // Tenants choose these names.
+    return [...fields, singleLine(entity ?? '-'), requestId, longestPhases(request)]
+  })
+  return tableLines(
+    ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS'],
+    lines,
+    lineChars,
+  )
+}
+
+/** Scripts rely on two spaces between the columns, but terminals may be too narrow. */
+function loadLines(nodes: readonly NodeRequests[], space: string): Line[] {
+  const columns = (first: string, ...rest: readonly string[]): string =>
+    [first.padEnd(5), ...rest.map((text) => text.padStart(8))].join(space)
+  const ms = (value: number | undefined): string => (value === undefined ? '-' : String(value))
+  const rows = [...totalLoad(nodes, STEP_MS)].map(([timeMs, { errorsPerSecond, other, reads, writes }]): Line => {
+    const rates = [reads.perSecond, writes.perSecond, other.perSecond, errorsPerSecond].map((rate) => rate.toFixed(1))
+    const time = new Date(timeMs).toISOString().slice(...CLOCK_TIME)
+    const text = columns(time, ...rates, ms(reads.p99Ms), ms(writes.p99Ms))
+    return errorsPerSecond > 0 ? { text, color: 'yellow' } : text
+  })
+  const head = columns('UTC', 'READS/S', 'WRITES/S', 'OTHER/S', 'ERRORS/S', 'READ MS', 'WRITE MS')
+  return [{ text: head, color: 'cyan' }, ...rows]
+}
+
+const HEADINGS = ['TIME (UTC)', 'ACTION', 'ENTITY', 'TARGET', 'BY', 'ADDRESS', 'DETAILS']
+const TIME_CHARS = 19
+
+export async function audit(context: CommandContext): Promise<void> {
+  const page = await new Insight(context.http()).audit({
+    action: textFlag(context, 'action'),
+    entity: textFlag(context, 'entity'),
+    maxAgeMs: durationFlag(context, 'since'),
+    limit: integerFlag(context, 'limit'),
+  })
+  context.result(linesOf(page, context.output.columns), AUDIT.output.toWire(page))
+}
+
+function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, lineChars: number): Line[] {
+  if (records.length === 0) return [{ text: 'No changes found.', color: 'yellow' }]
+  const more: Line[] = next === null ? [] : [{ text: 'There are more. Use --limit to see them.', color: 'yellow' }]
+  return [...tableLines(HEADINGS, records.map(fieldsOf), lineChars), ...more]
+}
+
+function fieldsOf(record: AuditEntry): string[] {
+  const { action, address, entity, target, time } = record
+  const fields = [action, entity ?? '-', target ?? '-', authorOf(record), address ?? '-', detailsOf(record)]
+  // Tenants choose some of these names.
+  return [time.slice(0, TIME_CHARS).replace('T', ' '), ...fields.map(singleLine)]
+}
+
+/** Shows the log level of a node, or changes it. The node rejects invalid levels. */
+export async function logLevel(context: CommandContext): Promise<void> {
+  const http = context.http()
+  const [wanted] = context.args
+  const { level, nodeId } = await (wanted === undefined
+    ? http.ask(LOGGING.get, {})
+    : http.ask(LOGGING.set, { level: wanted as LogLevel }))
+  context.result([`${nodeId}: ${level}`], { node_id: nodeId, level })
+}

@@ -1,0 +1,148 @@
+// top: shows nodes and tenants, and refreshes until the user presses q.
+import { delay } from '../../base/clock.ts'
+import { ClientError } from '../../client/errors.ts'
+import { sizeText } from '../../client/monitoring.ts'
+import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
+import type { Load, NodeRequests, Overview } from '../../contract/node-routes.ts'
+import { fixedLines, singleLine, tableLines } from '../columns.ts'
+import type { CommandContext } from '../command.ts'
+import { cut } from '../output.ts'
+import type { Output, Line } from '../output.ts'
+import { memberRole, memberState } from './cluster.ts'
+
+const INTERVAL_MS = 2_000
+/** For output that is not a terminal. */
+const LINE_CHARS = 79
+
+/** Room for the other columns of the tenants. */
+const USAGE_CHARS = 42
+
+/** The columns for scripts. */
+const NODE_WIDTHS = [20, 8, 7, -9]
+const TENANT_WIDTHS = [26, -9, -9, -9, 0]
+
+const PERCENT = 100
+const NEARLY_FULL = 0.9
+
+export async function top(context: CommandContext): Promise<void> {
+  const { output, flags, format } = context
+  if (format === 'json') {
+    const seen = await context.http().ask(OVERVIEW, {})
+    context.result([], OVERVIEW.output.toWire(seen))
+    return
+  }
+  let lines = await currentLines(context)
+  if (flags.once === true) {
+    for (const line of lines) output.print(line)
+    return
+  }
+  const signal = context.interruption('q')
+  output.redraw(lines)
+  for (;;) {
+    await delay(context.http().clock, INTERVAL_MS, signal).catch(() => {})
+    if (signal.aborted) return
+    lines = await currentLines(context).catch((error: unknown) => {
+      if (!(error instanceof ClientError)) throw error
+      // The previous table stays visible.
+      return [SILENT, ...lines.filter((line) => line !== SILENT)]
+    })
+    output.redraw(lines)
+  }
+}
+
+const SILENT: Line = { text: 'No node is responding. Last response:', color: 'red' }
+
+async function currentLines(context: CommandContext): Promise<Line[]> {
+  const { output, flags } = context
+  const http = context.http()
+  const [seen, { nodes }] = await Promise.all([
+    http.ask(OVERVIEW, {}),
+    http.ask(REQUESTS, {}).catch(() => ({ nodes: [] })),
+  ])
+  return [
+    ...headLines(seen, output),
+    ...problemLines(seen, lineCharsOf(output)),
+    '',
+    ...memberLines(seen, nodes, output),
+    '',
+    ...tenantLines(seen, Number(flags.rows), output),
+  ]
+}
+
+const lineCharsOf = ({ columns }: Output): number => Math.min(columns, LINE_CHARS)
+
+function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerminal }: Output): Line[] {
+  const { cache, events, system, values } = operations
+  const load = `values ${values.toFixed(0)}/s  cache ${cache.toFixed(0)}/s  events ${events.toFixed(0)}/s  system ${system.toFixed(0)}/s`
+  const usage = `tenants ${entities.active}  disk ${sizeText(entities.diskBytes)}  memory ${sizeText(entities.memoryBytes)}`
+  if (cluster === null) return [{ text: `No leader, asked ${nodeId}`, color: 'red' }, load, usage]
+  const { leader, quorum, state, term } = cluster
+  const margin = quorum.margin === null ? 'unknown' : String(quorum.margin)
+  const color = state === 'ok' ? 'bright-green' : state === 'degraded' ? 'yellow' : 'red'
+  const termText = isTerminal ? '' : `  term ${term}`
+  const text = `${state}  leader ${leader ?? 'none'}${termText}  voters ${quorum.voters}  failures tolerated ${margin}`
+  return [{ text, color }, load, usage]
+}
+
+function problemLines({ problems }: Overview, lineChars: number): Line[] {
+  return problems.map(({ check, nodeId, runbook, text }) => {
+    const end = `. See ${runbook}`
+    return { text: cut(singleLine(`${nodeId}, ${check}: ${text}`), lineChars - end.length) + end, color: 'yellow' }
+  })
+}
+
+function memberLines({ cluster }: Overview, nodes: readonly NodeRequests[], output: Output): Line[] {
+  const members = cluster?.members ?? []
+  const rows = members.map((member) => {
+    const { lagEntries, nodeId } = member
+    const { cpuCores = null, diskFreeBytes = null, load = [] } = nodes.find((node) => node.nodeId === nodeId) ?? {}
+    return [
+      nodeId,
+      memberRole(member),
+      memberState(member),
+      latencyText(load.at(-1)?.reads),
+      latencyText(load.at(-1)?.writes),
+      cpuCores === null ? '-' : `${(cpuCores * PERCENT).toFixed(0)}%`,
+      diskFreeBytes === null ? '-' : sizeText(diskFreeBytes),
+      String(lagEntries ?? '-'),
+    ]
+  })
+  const headings = ['NODE', 'ROLE', 'STATE', 'READ', 'WRITE', 'CPU', 'FREE DISK', 'LAG']
+  const forScripts = (fields: readonly string[]): string[] => fields.toSpliced(3, 4)
+  const lines = output.isTerminal
+    ? tableLines(headings, rows, lineCharsOf(output))
+    : fixedLines(forScripts(headings), rows.map(forScripts), NODE_WIDTHS)
+  return colored(lines, 'red', (at) => ['away', 'stuck'].includes(rows[at]?.[2] ?? ''))
+}
+
+const latencyText = (latency: Load['reads'] | undefined): string => (latency ? `${latency.p99Ms} ms` : '-')
+
+function tenantLines({ entities }: Overview, rowsMax: number, output: Output): Line[] {
+  const shown = entities.top.slice(0, rowsMax)
+  const left = entities.active - shown.length
+  const fullest = shown.map(({ quotaUsage }) => fullestOf(quotaUsage))
+  const rows = shown.map(({ diskBytes, memoryBytes, name, requestsPerSecond }, at) => {
+    const { ratio = 0, resource = '' } = fullest[at] ?? {}
+    const limit = resource === '' ? '-' : `${(ratio * PERCENT).toFixed(0)}% ${resource}`
+    // Tenants choose these names.
+    const text = cut(singleLine(name), lineCharsOf(output) - USAGE_CHARS)
+    return [text, requestsPerSecond.toFixed(0), sizeText(diskBytes), sizeText(memoryBytes), limit]
+  })
+  const headings = ['TENANT', 'REQ/S', 'DISK', 'MEMORY']
+  const lines = output.isTerminal
+    ? tableLines([...headings, 'OF LIMIT'], rows, lineCharsOf(output))
+    : fixedLines([...headings, 'FULLEST LIMIT'], rows, TENANT_WIDTHS)
+  const more: Line[] = left > 0 && shown.length > 0 ? [`and ${left} more`] : []
+  return [...colored(lines, 'yellow', (at) => (fullest[at]?.ratio ?? 0) >= NEARLY_FULL), ...more]
+}
+
+/** Colors some rows of a table. The first line has the headings. */
+function colored(lines: readonly Line[], color: 'red' | 'yellow', isColored: (row: number) => boolean): Line[] {
+  return lines.map((line, at) => (typeof line === 'string' && isColored(at - 1) ? { text: line, color } : line))
+}
+
+/** The limit that an entity is closest to, or null if it has no limits. */
+function fullestOf(ratios: Readonly<Record<string, number | null>>): { resource: string; ratio: number } | null {
+  const limited = Object.entries(ratios).flatMap(([resource, ratio]) => (ratio === null ? [] : [{ resource, ratio }]))
+  return limited.toSorted((one, other) => other.ratio - one.ratio)[0] ?? null
+}

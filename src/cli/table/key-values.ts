@@ -1,0 +1,342 @@
+// The commands for an entity's data: values, the cache, transactions and locks. The cache has the same commands as values except `bump`.
+import { commandsOf, failureText, parameter } from '../command.ts'
+import type { CliCommand, CommandDefinition, Run } from '../command.ts'
+import { flag } from '../flags.ts'
+
+const KEY = parameter('<key>', 'The key: 1 byte to 32 KiB of text.', { content: 'key' })
+const FROM_FILE = 'Use - to read it from stdin.'
+const VALUE = parameter('<value>', `The value. May be empty. ${FROM_FILE}`, { orFlag: 'file', content: 'private' })
+const PREFIX = parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.", { content: 'key' })
+
+const ttlFlag = (byDefault: string) =>
+  flag('--ttl <duration>', `Expire after this time, for example 30m. Default: ${byDefault}.`)
+const TTL = ttlFlag('never')
+const CACHE_TTL = ttlFlag('the default cache TTL')
+const SOURCE = flag('--file <path>', 'Read the new value from this file instead, unchanged.')
+const TARGET = flag(
+  '--file <path>',
+  'Write the value to this file, unchanged. Use - for stdout, without a trailing newline.',
+)
+const BY_REVISION = flag('--by-revision', 'OLD is a revision instead of a value. 0 means that the key must not exist.')
+
+/** A command without the parts that are derived from its name. `insic` and `cache` are added to its examples. */
+type StoreDefinition = Pick<CliCommand, 'summary' | 'details' | 'args' | 'flags' | 'isPatient' | 'examples'> & {
+  readonly failure?: string
+}
+
+const VALUES = {
+  get: {
+    summary: 'Print the value of a key.',
+    args: [KEY],
+    flags: [TARGET],
+    examples: {
+      'get user': 'prints only the value',
+      'get avatar --file avatar.png': 'writes the value to a file',
+      '--consistency local get user': 'faster, but may return stale data',
+    },
+  },
+  set: {
+    summary: 'Create or replace a value.',
+    args: [KEY, VALUE],
+    flags: [TTL, SOURCE],
+    examples: {
+      'set user Alice': 'prints OK once a majority of nodes has stored it on disk',
+      'set session:abc user:123 --ttl 30m': 'expires in half an hour',
+      'set avatar --file avatar.png': 'stores a file',
+      'set config - < config.json': 'stores stdin',
+    },
+  },
+  setnx: {
+    summary: 'Create a value only if the key does not exist.',
+    args: [KEY, VALUE],
+    flags: [TTL, SOURCE],
+    failure: 'SetNX failed',
+    examples: { 'setnx lock:deploy "$HOSTNAME"': 'exits with 1 if the key already exists' },
+  },
+  cas: {
+    summary: 'Replace a value only if it still equals OLD (compare-and-swap).',
+    args: [
+      KEY,
+      parameter('<old>', 'The expected current value.', { content: 'private' }),
+      parameter('<new>', `The new value. ${FROM_FILE}`, { orFlag: 'file', content: 'private' }),
+    ],
+    flags: [TTL, BY_REVISION, SOURCE],
+    failure: 'CAS failed',
+    examples: {
+      'cas user Alice Bob': 'exits with 1 if the value is not Alice',
+      'cas user 812 Bob --by-revision': 'only if it is still at revision 812',
+    },
+  },
+  bump: {
+    summary: 'Add to a number. A missing key counts as 0, and a negative result becomes 0.',
+    args: [KEY, parameter('<int>', 'The 64-bit integer to add. May be negative.')],
+    examples: {
+      'bump visits 1': 'adds one; on a terminal, prints the new number',
+      'bump visits -10': 'subtracts ten',
+      '-o json bump visits 1': 'prints the new number in scripts, too',
+    },
+  },
+  delete: {
+    summary: 'Delete a key. Succeeds even if it does not exist.',
+    args: [KEY],
+    examples: { 'delete user': 'prints OK' },
+  },
+  'iterate prefix': {
+    summary: 'List keys in byte order, one per line.',
+    details:
+      'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\. With -o json, keys are printed as JSON.',
+    args: [
+      PREFIX,
+      parameter('[offset]', 'How many to skip (default 0).'),
+      parameter('[limit]', 'Maximum number of keys (default 100). More than 10000 are fetched in pages.'),
+    ],
+    examples: {
+      'iterate prefix user:': 'the first 100',
+      'iterate prefix user: 100 1000': 'the next 1000',
+      "iterate prefix '*' 0 1000000": 'fetches up to a million keys; -o json prints one line per page',
+    },
+  },
+  getdel: {
+    summary: 'Print the value of a key and delete it in one step.',
+    args: [KEY],
+    examples: { 'getdel job:1': 'only one caller gets the value; exits with 1 if it is gone' },
+  },
+  ttl: {
+    summary: "Print a key's remaining TTL.",
+    details:
+      'Prints "never" if the key does not expire. With -o json, also shows the expiration time and the revision.',
+    args: [KEY],
+    examples: { 'ttl session:abc': '29m3s', 'ttl session:abc -o json': 'ttl_ms, expires_at, revision' },
+  },
+  expire: {
+    summary: "Set or change a key's TTL.",
+    args: [KEY, parameter('<duration>', 'The time until it expires, such as 500ms, 30s, 15m or 1h30m.')],
+    examples: { 'expire session:abc 30m': 'expires in half an hour' },
+  },
+  persist: {
+    summary: 'Remove the expiration from a key.',
+    args: [KEY],
+    examples: { 'persist session:abc': 'prints OK' },
+  },
+  'iterate entries': {
+    summary: 'List keys in byte order, each followed by a tab and its value.',
+    details:
+      'Tabs, line breaks and backslashes in keys and values are escaped as \\t, \\n, \\r and \\\\. With -o json, each entry has its revision and expiration. The output also includes "next", for --after, and "as_of", for watch --since.',
+    args: [PREFIX],
+    flags: [
+      flag('--after <key>', 'Start after this key, usually the last one of the previous page.'),
+      flag('--limit <n>', 'Maximum entries per page, up to 10000.', { type: 'integer', defaultText: '100' }),
+      flag('--reverse', 'List in reverse order.'),
+      flag('--all', 'Fetch all pages. With -o json, prints one page per line.'),
+    ],
+    examples: {
+      'iterate entries user:': 'the first 100',
+      'iterate entries user: --after user:42 --limit 10': 'the next ten after user:42',
+      "iterate entries '*' --reverse --all": 'everything in reverse order',
+    },
+  },
+  count: {
+    summary: 'Count the keys with a prefix.',
+    args: [PREFIX],
+    examples: { 'count user:': 'prints a number' },
+  },
+  groups: {
+    summary: 'Show what uses the space.',
+    details:
+      'Prints a line for each group of keys, largest first: the number of keys, their size in bytes, and the group. A group is the part of a key up to the first : or / after the prefix.',
+    args: [parameter('[prefix]', 'Only keys with this prefix.', { content: 'key' })],
+    examples: { groups: 'all keys', 'groups user:': 'the groups within user:' },
+  },
+  'delete-range': {
+    summary: 'Delete all keys with a prefix.',
+    details:
+      'Asks for confirmation in a terminal. Scripts must pass --yes. Keys are deleted 1000 at a time, so if it fails, some may already be gone.',
+    args: [parameter('<prefix>', "The prefix of the keys. '*' deletes all keys.", { content: 'key' })],
+    flags: [
+      flag('--yes', 'Do not ask for confirmation.'),
+      flag('--all', "Confirm that all keys are deleted. Required if the prefix is '*' and --yes is set."),
+    ],
+    isPatient: true,
+    examples: {
+      'delete-range session:': 'shows how many keys match and asks',
+      'delete-range session: --yes': 'prints "Deleted 12 keys."',
+    },
+  },
+  watch: {
+    summary: 'Print changes to keys as they happen.',
+    details:
+      'Runs until you press Ctrl-C. Each line shows the revision, the operation (set or delete), the key and the value. Expired and evicted keys appear as deletes. If the connection is lost, it reconnects and continues where it left off. If changes were missed, a message on stderr says so. With -o json, each line contains all changes made in one revision. Fails if the changes after the --since revision are no longer available.',
+    args: [PREFIX],
+    flags: [
+      flag(
+        '--since <revision>',
+        'Resume after this revision, for example the as_of value from iterate entries. By default, only new changes are printed.',
+        { type: 'integer' },
+      ),
+    ],
+    examples: {
+      'watch user:': 'only new changes',
+      'watch user: --since 812': 'includes everything after revision 812',
+      'watch user: -o json': 'for scripts',
+    },
+  },
+  export: {
+    summary: 'Write all keys, values and expirations to a file.',
+    details:
+      'Each line is a JSON object with key, value and, if needed, encoding and expires_at. If a key changes during the export, the file may contain its old or its new state.',
+    args: [parameter('[file]', 'The file to create. Writes to stdout if omitted or -.', { content: 'path' })],
+    flags: [
+      flag('--prefix <text>', 'Only keys with this prefix.'),
+      flag('--resume', 'Continue an interrupted export after the last key in the file.'),
+      flag('--after <key>', 'Start after this key.'),
+    ],
+    isPatient: true,
+    examples: {
+      'export app.ndjson': 'everything that the API key can read',
+      'export app.ndjson --resume': 'continues after an interruption',
+      'export --prefix user: | gzip > users.ndjson.gz': 'compressed',
+    },
+  },
+  import: {
+    summary: 'Import keys and values from an export or another database.',
+    details:
+      'The file contains JSON objects with key and value, and optionally encoding (base64), ttl_ms or expires_at. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+    args: [
+      parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
+        content: 'path',
+      }),
+      parameter('[prefix...]', 'Import only keys with these prefixes. Only for Redis.'),
+    ],
+    flags: [flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' })],
+    isPatient: true,
+    examples: {
+      'import app.ndjson': 'prints how many entries were imported',
+      'import app.ndjson --skip 1': 'continues after the first line',
+      'import redis://localhost user: team:': 'copies strings with these prefixes from Redis',
+    },
+  },
+} satisfies Readonly<Record<string, StoreDefinition>>
+
+const { bump: _onlyForValues, get, set, delete: remove, setnx, cas, 'iterate prefix': iterate, ...others } = VALUES
+
+const CACHE = {
+  get: {
+    ...get,
+    summary: 'Print a cache entry.',
+    examples: { 'get session:abc': 'prints only the value' },
+  },
+  set: {
+    ...set,
+    summary: 'Create or replace a cache entry. It expires after the default TTL or --ttl.',
+    flags: [CACHE_TTL, SOURCE],
+    examples: {
+      'set session:abc user:123': 'prints OK',
+      'set session:abc user:123 --ttl 30m': 'expires in half an hour',
+    },
+  },
+  delete: {
+    ...remove,
+    summary: 'Delete a cache entry. Succeeds even if it does not exist.',
+    examples: { 'delete session:abc': 'prints OK' },
+  },
+  setnx: {
+    ...setnx,
+    summary: 'Create a cache entry only if the key does not exist.',
+    flags: [CACHE_TTL, SOURCE],
+    failure: 'Cache setnx failed',
+    examples: { 'setnx lease:job1 worker7': 'exits with 1 if the key already exists' },
+  },
+  cas: {
+    ...cas,
+    summary: 'Replace a cache entry only if it still equals OLD (compare-and-swap).',
+    flags: [CACHE_TTL, BY_REVISION, SOURCE],
+    failure: 'Cache cas failed',
+    examples: { 'cas lease:job1 worker7 worker8': 'exits with 1 if the entry is not worker7' },
+  },
+  'iterate prefix': {
+    ...iterate,
+    summary: 'List cache keys in byte order, one per line.',
+    examples: { 'iterate prefix session:': 'the first 100' },
+  },
+  ...others,
+}
+
+export const VALUE_COMMANDS = storeCommands('', VALUES, async (name) =>
+  (await import('../actions/key-values.ts')).valueCommand(name),
+)
+export const CACHE_COMMANDS = storeCommands('cache ', CACHE, async (name) =>
+  (await import('../actions/key-values.ts')).cacheCommand(name),
+)
+
+/** Adds the parts that are derived from the name. `load` returns the function that runs a command. */
+function storeCommands(
+  prefix: string,
+  definitions: Readonly<Record<string, StoreDefinition>>,
+  load: (name: string) => Promise<Run>,
+): readonly CliCommand[] {
+  const entries = Object.entries(definitions).map(([name, { examples, ...definition }]) => {
+    const lines = Object.entries(examples).map(([line, meaning]) => [`insic ${prefix}${line}`, meaning])
+    const entry: CommandDefinition = {
+      failure: failureText(`${prefix}${name.replace(/ .*/, '')}`),
+      ...definition,
+      flagsAround: true,
+      examples: Object.fromEntries(lines) as CliCommand['examples'],
+      load: () => load(name),
+    }
+    return [`${prefix}${name}`, entry] as const
+  })
+  return commandsOf('key', Object.fromEntries(entries))
+}
+
+const FILE = parameter('[file]', 'A JSON file. Reads stdin if omitted or -.', { content: 'path' })
+
+export const TRANSACTION_COMMANDS = commandsOf('key', {
+  batch: {
+    summary: 'Run several operations in one request. Each one succeeds or fails independently.',
+    details:
+      'The file contains a list of operations, or an object with an "operations" field. See "Operations" in docs/API.md. Exits with 1 if any operation was rejected. The others still take effect.',
+    args: [FILE],
+    examples: {
+      'insic batch operations.json': 'prints one line per operation',
+      [`echo '[{"op":"set","key":"a","value":"1"}]' | insic batch`]: 'prints OK  set a',
+    },
+    load: async () => (await import('../actions/transactions.ts')).batch,
+  },
+  txn: {
+    summary: 'Run a transaction: check conditions, then run one of two lists of operations atomically.',
+    details:
+      'The file contains an object with the fields "compare", "then" and "else". See "Operations" in docs/API.md. Exits with 0 if all comparisons succeeded and 3 if not. Exits with 1 if an operation was rejected, in which case nothing was changed.',
+    args: [FILE],
+    examples: {
+      'insic txn transfer.json': 'prints which list was run',
+      [`echo '{"compare":[{"op":"missing","key":"lock"}],"then":[{"op":"set","key":"lock","value":"me"}]}' | insic txn`]:
+        'acquires a lock',
+    },
+    load: async () => (await import('../actions/transactions.ts')).txn,
+  },
+})
+
+export const LOCK_COMMANDS = commandsOf('key', {
+  lock: {
+    summary: 'Run a command while holding a lock, which only one client of the cluster can have at a time.',
+    details:
+      'Waits until the lock is free, and releases it when the command ends. Exits with the exit code of the command. If the lock is lost, for example because no node can be reached, ends the command and exits with 1. Unless it runs in a terminal, this also ends everything that the command has started. If insic itself is killed with SIGKILL, the command continues without the lock. INSI_LOCK_TOKEN contains a number that is higher for each holder.',
+    args: [
+      parameter('<name>', 'The name of the lock. It is a value with this key.', { content: 'key' }),
+      parameter('<command>', 'The command to run.', { content: 'path' }),
+      parameter('[argument...]', 'Its arguments.', { content: 'private' }),
+    ],
+    flagsAround: 'before',
+    flags: [
+      flag('--ttl <duration>', 'How long the lock stays taken if this computer fails. At least 1s.', {
+        defaultText: '30s',
+      }),
+      flag('--wait <duration>', 'Give up if the lock is not free after this time, or at once with 0s. Default: never.'),
+    ],
+    examples: {
+      'insic lock backup ./backup.sh /data': 'only one machine runs the script at a time',
+      'insic lock --wait 0s report ./report.sh': 'exits with 1 if another client has the lock',
+    },
+    load: async () => (await import('../actions/lock.ts')).lock,
+  },
+})

@@ -1,0 +1,247 @@
+// The operations that the value store and the cache share.
+import { InsiError } from '../base/errors.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
+import { ITERATE_LIMIT_MAX, ITERATE_OFFSET_MAX } from '../contract/limits.ts'
+import type { OutputOf } from '../contract/route.ts'
+import { bytesOf, textOf, valueFields } from './bytes.ts'
+import type { EncodedValue, Value } from './bytes.ts'
+import { requireArgument, requireKnown } from './errors.ts'
+import { JsonStore } from './json-store.ts'
+import { keyPages, listKeys } from './key-pages.ts'
+import type { KeysPage } from './key-pages.ts'
+import { liveView } from './live.ts'
+import type { LiveView } from './live.ts'
+import { checked } from './options.ts'
+import type { CallOptions, PageOptions, ReadOptions } from './options.ts'
+import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
+import { Resource } from './transport/http.ts'
+import type { HttpClient } from './transport/http.ts'
+import type { ResumingOptions } from './transport/resuming-stream.ts'
+import { Watch } from './watch.ts'
+import type { WatchOptions } from './watch.ts'
+
+/** What the keys of a group use together. */
+export type KeyGroup = OutputOf<StoreRoutes['groups']>['groups'][number]
+
+/** Stores text or bytes under text keys, which are listed in byte order. Writes return their revision. */
+export class KeyValueStore extends Resource {
+  readonly #routes: StoreRoutes
+
+  constructor(http: HttpClient, routes: StoreRoutes) {
+    super(http)
+    this.#routes = routes
+  }
+
+  /** Returns the value, or undefined if the key does not exist. NOT_TEXT. */
+  async get(key: string, options: ReadOptions = {}): Promise<string | undefined> {
+    return maybe(await this.#read(key, false, options), textOf)
+  }
+
+  /** Returns the values in the order of the keys, and undefined for each key that does not exist. NOT_TEXT. */
+  async getMany(keys: readonly string[], options: ReadOptions = {}): Promise<(string | undefined)[]> {
+    checked(options)
+    return Promise.all(keys.map((key) => this.get(key, options)))
+  }
+
+  /** Returns any value as bytes. */
+  async getBytes(key: string, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+    return maybe(await this.#read(key, false, options), bytesOf)
+  }
+
+  /** Returns the value with its revision and expiration, or undefined if the key does not exist. */
+  async getEntry(key: string, options: ReadOptions = {}): Promise<StoredValue | undefined> {
+    const found = await this.#read(key, true, options)
+    if (found === undefined) return undefined
+    const { data, encoding, revision = 0, expiresAt = null, ttlMs = null } = found
+    return { key, value: data, encoding, revision, expiresAt, ttlMs }
+  }
+
+  async #read(key: string, meta: boolean, options: ReadOptions): Promise<OutputOf<StoreRoutes['get']> | undefined> {
+    requireKey(key)
+    return orMissing(this.http.ask(this.#routes.get, meta ? { key, meta } : { key }, options))
+  }
+
+  /** Creates or replaces a value. */
+  async set(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
+    requireKey(key)
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    return (await this.http.ask(this.#routes.set, { key, ...valueFields({ value }), ttlMs }, others)).revision
+  }
+
+  /** Creates a value. KEY_EXISTS if the key exists. */
+  async setnx(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
+    requireKey(key)
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    return (await this.http.ask(this.#routes.setnx, { key, ...valueFields({ value }), ttlMs }, others)).revision
+  }
+
+  /**
+   * Compare-and-swap: replaces the value only if the key still has `oldValue` or `revision`. A `revision` of 0 means that the key must not
+   * exist. CAS_MISMATCH, CAS_KEY_MISSING, REVISION_MISMATCH.
+   */
+  async cas(key: string, change: CasChange, options: WriteOptions = {}): Promise<number> {
+    requireKey(key)
+    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    requireKnown(change, ['oldValue', 'revision', 'newValue'])
+    const { newValue, oldValue, revision } = change as { newValue: Value; oldValue?: Value; revision?: number }
+    const values = valueFields({ oldValue, newValue })
+    return (await this.http.ask(this.#routes.cas, { key, ...values, revision, ttlMs }, others)).revision
+  }
+
+  /**
+   * Deletes a key and returns its value, or undefined if the key does not exist. Only one caller gets the value. If it is not text, the
+   * call rejects with NOT_TEXT, and the error's `cause` contains the bytes.
+   */
+  async getdel(key: string, options: CallOptions = {}): Promise<string | undefined> {
+    return maybe(await this.#take(key, options), textOf)
+  }
+
+  /** Like getdel(), but returns any value as bytes. */
+  async getdelBytes(key: string, options: CallOptions = {}): Promise<Uint8Array | undefined> {
+    return maybe(await this.#take(key, options), bytesOf)
+  }
+
+  async #take(key: string, options: CallOptions): Promise<OutputOf<StoreRoutes['getdel']> | undefined> {
+    requireKey(key)
+    return orMissing(this.http.ask(this.#routes.getdel, { key }, options))
+  }
+
+  /** Sets a key's TTL. With null, the key never expires. KEY_NOT_FOUND. */
+  async expire(key: string, ttlMs: number | null, options: CallOptions = {}): Promise<number> {
+    requireKey(key)
+    return (await this.http.ask(this.#routes.expire, { key, ttlMs }, options)).revision
+  }
+
+  /** Deletes a key. Succeeds even if the key does not exist. */
+  async delete(key: string, options: CallOptions = {}): Promise<number> {
+    requireKey(key)
+    return (await this.http.ask(this.#routes.delete, { key }, options)).revision
+  }
+
+  /**
+   * Deletes all keys with a prefix. To delete all keys, use the prefix `*` and set `all`. If there are too many for one call, `done` is false.
+   * Call it again in that case.
+   */
+  async deleteRange(
+    prefix: string,
+    options: CallOptions & { readonly all?: boolean } = {},
+  ): Promise<OutputOf<StoreRoutes['deleteRange']>> {
+    requireArgument(prefix !== '', 'prefix cannot be empty')
+    const { all, ...others } = checked(options, 'all')
+    return this.http.ask(this.#routes.deleteRange, { prefix, all }, others)
+  }
+
+  /** Counts the keys with a prefix. An empty prefix matches all keys. */
+  async count(prefix: string, options: ReadOptions = {}): Promise<number> {
+    return (await this.http.ask(this.#routes.count, { prefix }, options)).count
+  }
+
+  /**
+   * Shows what uses the space: yields the number of keys and bytes of each group, largest first, and better numbers until everything is
+   * counted. A group is the part of a key up to the first `:` or `/` after the prefix, or empty for the other keys.
+   */
+  async *groups(prefix: string, options: ReadOptions = {}): AsyncGenerator<readonly KeyGroup[], void> {
+    const groups = new Map<string, KeyGroup>()
+    let after: string | undefined
+    do {
+      const page = await this.http.ask(this.#routes.groups, { prefix, after }, options)
+      for (const { bytes, group, keys } of page.groups) {
+        const before = groups.get(group) ?? { keys: 0, bytes: 0 }
+        groups.set(group, { group, keys: before.keys + keys, bytes: before.bytes + bytes })
+      }
+      after = page.next ?? undefined
+      yield [...groups.values()].toSorted((one, other) => other.bytes - one.bytes)
+    } while (after !== undefined)
+  }
+
+  /**
+   * Lists keys with their values in byte order. In a `for await` loop, it yields all of them, or the first `limit`. With `await`, it returns
+   * one page. For the next one, set `after` to `next`.
+   */
+  entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
+    const read = async (options: EntriesOptions): Promise<EntriesPage> => {
+      const { after, limit, reverse, ...others } = checked(options, 'after', 'limit', 'reverse')
+      return this.http.ask(this.#routes.entries, { prefix, after, limit, reverse }, others)
+    }
+    const first = read(page)
+    async function* all(): AsyncGenerator<StoredEntry, void> {
+      let { limit: rest = Infinity } = page
+      let next: string | null
+      for (
+        let list = await first;
+        ;
+        list = await read({ ...page, after: next, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
+      ) {
+        yield* list.entries
+        next = list.next
+        rest -= list.entries.length
+        if (next === null || rest <= 0) return
+      }
+    }
+    return Object.assign(first, { [Symbol.asyncIterator]: all })
+  }
+
+  /**
+   * Watches all keys with a prefix. An empty prefix matches all keys. Resolves once a node has accepted the watch, which then receives
+   * every change from that moment on. To start with the existing keys, list them with `entries`, and set `since` to the `asOf` of the
+   * first page.
+   */
+  async watch(prefix: string | readonly string[], options: WatchOptions = {}): Promise<Watch> {
+    return new Watch(this.http, this.#routes.watch, prefix, options).open(options)
+  }
+
+  /**
+   * Yields all entries with a prefix, and again after every change, until you leave the loop or `signal` aborts. Reconnects by itself and
+   * misses nothing. `changes` says what is new.
+   */
+  live(prefix: string, options: ResumingOptions = {}): AsyncGenerator<LiveView, void> {
+    return liveView(this, prefix, options)
+  }
+
+  /** Yields all keys with a prefix in byte order. Skips none, even if others are created or deleted in the meantime. */
+  async *keys(prefix: string, page: PageOptions = {}): AsyncGenerator<string, void> {
+    const { limit = ITERATE_OFFSET_MAX } = checked<KeysPage>(page, 'after', 'limit', 'offset')
+    for await (const keys of this.pages(prefix, { ...page, limit })) yield* keys
+  }
+
+  /** Like `keys`, but returns a list of up to `limit` keys (100 by default). */
+  async iterate(prefix: string, page: KeysPage = {}): Promise<readonly string[]> {
+    return listKeys((one) => this.#keysPage(prefix, one), page)
+  }
+
+  /** Like `iterate`, but yields the list in pages. */
+  pages(prefix: string, page: PageOptions = {}): AsyncGenerator<readonly string[], void> {
+    return keyPages((one) => this.#keysPage(prefix, one), page)
+  }
+
+  async #keysPage(prefix: string, { after, limit, offset, ...options }: KeysPage): Promise<readonly string[]> {
+    return this.http.ask(this.#routes.iterate, { prefix, after, offset, limit }, options)
+  }
+
+  /** The same store with JSON instead of text: `get<Poll>(key)` and `set(key, poll)`. */
+  get json(): JsonStore {
+    return new JsonStore(this)
+  }
+}
+
+function maybe<Result>(
+  found: { readonly data: string; readonly encoding?: 'base64' | undefined } | undefined,
+  convert: (value: EncodedValue) => Result,
+): Result | undefined {
+  return found && convert({ value: found.data, encoding: found.encoding })
+}
+
+/** Resolves with undefined instead of rejecting with KEY_NOT_FOUND. */
+export async function orMissing<Output>(answer: Promise<Output>): Promise<Output | undefined> {
+  try {
+    return await answer
+  } catch (error) {
+    if (error instanceof InsiError && error.code === 'KEY_NOT_FOUND') return undefined
+    throw error
+  }
+}
+
+/** Throws INVALID_ARGUMENT for an empty key. */
+export function requireKey(key: string): void {
+  requireArgument(key !== '', 'key cannot be empty')
+}

@@ -1,0 +1,102 @@
+// Reads server-sent events (HTML Living Standard §9.2). A message can have an ID, which is the position from which a later stream can
+// continue. Messages without data only advance the position.
+import { messageOf } from '../../base/errors.ts'
+import type { Shape } from '../../contract/shape.ts'
+import type { StreamEnd } from '../../contract/stream-ends.ts'
+import { ClientError } from '../errors.ts'
+import type { HttpClient } from './http.ts'
+
+/** Requests everything after `since`, or from now on if `since` is absent. */
+export type StreamRequest = (
+  since: number | undefined,
+  options: Parameters<HttpClient['open']>[2],
+) => ReturnType<HttpClient['open']>
+
+/** How to request a stream, and the format of its frames. */
+export interface StreamSource<Frame> {
+  readonly request: StreamRequest
+  /** Returns undefined for frames to ignore. */
+  readonly shape: Pick<Shape<Frame | undefined>, 'fromWire'>
+  /** For JSON.parse. */
+  readonly reviver?: Reviver | undefined
+}
+
+export type Reviver = NonNullable<Parameters<typeof JSON.parse>[1]>
+
+interface StreamMessage<Frame> {
+  /** Null if the message does not change the position. */
+  readonly position: number | null
+  readonly frame?: Frame | undefined
+}
+
+export interface Connection<Frame> {
+  /** The stream delivers everything after this position. */
+  readonly beginsAfter: number
+  /** Returns the reason when the stream ends. The code is 1006 if the connection was lost. */
+  readonly messages: AsyncGenerator<StreamMessage<Frame>, StreamEnd>
+}
+
+export const CLOSED_BY_CLIENT: StreamEnd = { code: 1000, reason: '' }
+const LOST: StreamEnd = { code: 1006, reason: '' }
+
+/** Distinguishes this client from a browser's EventSource, which cannot handle any status but 200. */
+const ACCEPT = 'text/event-stream, application/json'
+
+/** Opens a stream on the first node that accepts it. Rejects with the server's error, or with UNREACHABLE. */
+export async function openStream<Frame>(
+  source: StreamSource<Frame>,
+  since: number | undefined,
+  closing: AbortSignal,
+): Promise<Connection<Frame>> {
+  const messages = parse(await source.request(since, { signal: closing, accept: ACCEPT }), source)
+  for (;;) {
+    const first = await messages.next()
+    if (first.done === true)
+      throw new ClientError('CONNECTION_LOST', `the stream ended before it started: ${first.value.reason}`)
+    if (first.value.position !== null) return { beginsAfter: first.value.position, messages }
+  }
+}
+
+async function* parse<Frame>(
+  body: AsyncIterable<Uint8Array>,
+  source: StreamSource<Frame>,
+): AsyncGenerator<StreamMessage<Frame>, StreamEnd> {
+  const blocks = blocksOf(body)
+  for (;;) {
+    const next = await blocks.next().catch(() => undefined)
+    if (next === undefined || next.done === true) return LOST
+    const fields = next.value.split('\n').map((line) => {
+      const at = line.indexOf(': ')
+      return { name: line.slice(0, at), value: line.slice(at + 2) }
+    })
+    const valueOf = (name: string): string | undefined => fields.find((field) => field.name === name)?.value
+    const data = fields.flatMap(({ name, value }) => (name === 'data' ? [value] : [])).join('\n')
+    if (valueOf('event') === 'close') return JSON.parse(data) as StreamEnd
+    const id = valueOf('id')
+    const position = id === undefined ? null : Number(id)
+    yield data === '' ? { position } : { position, frame: frameOf(data, source) }
+  }
+}
+
+function frameOf<Frame>(data: string, { reviver, shape }: StreamSource<Frame>): Frame | undefined {
+  try {
+    return shape.fromWire(JSON.parse(data, reviver))
+  } catch (error) {
+    throw new ClientError('UNEXPECTED_ANSWER', `a message does not match the API: ${messageOf(error)}`, {}, error)
+  }
+}
+
+/** Splits a stream at the empty lines between its messages. */
+async function* blocksOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string, void> {
+  const decoder = new TextDecoder()
+  let text = ''
+  for await (const chunk of body) {
+    let searchedTo = Math.max(0, text.length - 1)
+    text += decoder.decode(chunk, { stream: true })
+    for (let end = text.indexOf('\n\n', searchedTo); end !== -1; end = text.indexOf('\n\n', searchedTo)) {
+      yield text.slice(0, end)
+      text = text.slice(end + 2)
+      searchedTo = 0
+    }
+  }
+}

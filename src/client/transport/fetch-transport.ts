@@ -1,0 +1,191 @@
+// Sends requests with fetch, for browsers, workers, Node.js, Deno and Bun.
+import type { Clock } from '../../base/clock.ts'
+import { CONSOLE_API_KEY } from '../../contract/route.ts'
+import { ANSWER_BYTES_MAX } from '../options.ts'
+import { TransportFailure, chunksOf, describeFailure, streamOf } from './transport.ts'
+import type { Answer, Exchange, StreamBody, Transport } from './transport.ts'
+
+/**
+ * Error codes and messages that mean that there was no connection, including failed TLS handshakes. Browsers do not say why a request
+ * failed.
+ */
+const REFUSED =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|CONNECT_TIMEOUT|CERT|VERIFY|WRONG_VERSION|ConnectionRefused|\(Connect\)/
+
+/** If a page reads so slowly that this many bytes accumulate, its stream ends and resumes later. */
+const UNREAD_BYTES_MAX = 2 ** 24
+/** Some proxies never answer a WebSocket request. */
+const SOCKET_TIMEOUT_MS = 3_000
+
+export class FetchTransport implements Transport {
+  readonly #clock: Clock
+  readonly #closing = new AbortController()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  async exchange({ body, headers, isStream, method, signal, timeoutMs, url }: Exchange): Promise<Answer> {
+    if (this.#closing.signal.aborted) throw new TransportFailure('closed', 'the client is closed')
+    const slow = new AbortController()
+    const timer = this.#clock.after(timeoutMs, () => {
+      slow.abort(new TransportFailure('timeout', `no answer within ${timeoutMs} ms`))
+    })
+    const stop = AbortSignal.any([slow.signal, this.#closing.signal, ...(signal === undefined ? [] : [signal])])
+    try {
+      stop.throwIfAborted()
+      // Browsers allow six connections per server, shared by all tabs. WebSockets do not count.
+      const isBrowser = 'location' in globalThis
+      const content =
+        typeof body === 'object' && !(body instanceof Blob)
+          ? await contentOf(body, headers, isBrowser)
+          : { body: body ?? null }
+      const init = {
+        method,
+        headers,
+        signal: stop,
+        redirect: 'manual',
+        cache: 'no-store',
+        ...content,
+        ...connectionForFakeTimers(),
+      } as const
+      const { accept, authorization = '' } = headers
+      // The console has a cookie instead of an API key.
+      const isEvents =
+        isBrowser && accept?.startsWith('text/event') === true && !authorization.startsWith(CONSOLE_API_KEY)
+      let response: Response
+      for (let isFirst = isEvents; ; isFirst = false) {
+        const stream = isEvents && (await socketStream(url, authorization, stop, this.#clock).catch(() => false))
+        if (stream instanceof Response) return { status: 200, headers: {}, text: '', body: bodyOf(stream, stop) }
+        // Browsers do not say why a WebSocket failed to open. The response to an ordinary request does.
+        response = await fetch(url, init)
+        if (!isFirst || !response.ok) break
+        // The node has only just started, or a proxy does not support WebSockets.
+        await response.body?.cancel()
+      }
+      const answer = { status: response.status, headers: Object.fromEntries(response.headers) }
+      if (isStream === true && response.ok) return { ...answer, text: '', body: bodyOf(response, stop) }
+      return { ...answer, text: await bodyText(response, stop) }
+    } catch (error) {
+      throw failureOf(error, stop)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  close(): void {
+    // The server may have received the requests in progress.
+    this.#closing.abort(new TransportFailure('lost', 'the client was closed'))
+  }
+}
+
+interface NodeGlobals {
+  readonly setImmediate?: object
+  readonly [dispatcher: symbol]: object | undefined
+}
+
+const { setImmediate: firstSetImmediate } = globalThis as NodeGlobals
+
+/**
+ * Before fetch in Node.js reuses a connection, it waits for the global setImmediate. With the fake timers of a test, that never happens, so
+ * each request then gets a new connection. A proxy or a mock that the application has set up stays in use.
+ */
+function connectionForFakeTimers(): object | undefined {
+  const globals = globalThis as NodeGlobals
+  const { setImmediate } = globals
+  // Fake timers that were installed before this module was loaded have a `clock`.
+  if (setImmediate === firstSetImmediate && !('clock' in Object(setImmediate))) return undefined
+  const Agent = [2, 1]
+    .map((version) => globals[Symbol.for(`undici.globalDispatcher.${version}`)]?.constructor)
+    .find(Boolean) as (new (options: object) => object) | undefined
+  return Agent?.name === 'Agent' ? { dispatcher: new Agent({ pipelining: 0 }) } : undefined
+}
+
+/** Not all browsers can send a stream, so it is read completely there. */
+async function contentOf(
+  body: StreamBody,
+  headers: Exchange['headers'],
+  isBrowser: boolean,
+): Promise<{ readonly body: Blob | ReadableStream }> {
+  const stream = streamOf(body.stream())
+  if (isBrowser) return { body: await new Response(stream).blob() }
+  // Node.js needs `duplex`, which the type of the options does not have.
+  const length = body.size === null ? {} : { 'content-length': String(body.size) }
+  const init = { body: stream, duplex: 'half', headers: { ...headers, ...length } }
+  return init
+}
+
+/** An event stream over a WebSocket. Rejects if it is not accepted within SOCKET_TIMEOUT_MS. */
+async function socketStream({ href }: URL, apiKey: string, stop: AbortSignal, clock: Clock): Promise<Response> {
+  stop.throwIfAborted()
+  const socket = new WebSocket(href.replace('http', 'ws'), ['insi.stream', `insi.bearer.${apiKey.replace(/=+$/, '')}`])
+  const opened = Promise.withResolvers<void>()
+  const ended = new AbortController()
+  const { signal } = ended
+  const end = (): void => {
+    ended.abort()
+    socket.close()
+    opened.reject(new Error('closed'))
+  }
+  const body = new ReadableStream<Uint8Array>(
+    {
+      start(unread) {
+        const encoder = new TextEncoder()
+        const close = (): void => {
+          unread.close()
+          end()
+        }
+        socket.addEventListener('open', () => opened.resolve(), { signal })
+        socket.addEventListener('close', close, { signal })
+        socket.addEventListener(
+          'message',
+          (event) => {
+            unread.enqueue(encoder.encode((event as Event & { readonly data: string }).data))
+            if ((unread.desiredSize ?? 0) < 0) close()
+          },
+          { signal },
+        )
+        stop.addEventListener('abort', close, { signal })
+      },
+      cancel: end,
+    },
+    { highWaterMark: UNREAD_BYTES_MAX, size: ({ length }) => length },
+  )
+  const timer = clock.after(SOCKET_TIMEOUT_MS, end)
+  await opened.promise.finally(() => timer.cancel())
+  return new Response(body)
+}
+
+async function bodyText(response: Response, stop: AbortSignal): Promise<string> {
+  const decoder = new TextDecoder()
+  let text = ''
+  let sizeBytes = 0
+  for await (const chunk of bodyOf(response, stop)) {
+    sizeBytes += chunk.length
+    if (sizeBytes > ANSWER_BYTES_MAX) {
+      throw new TransportFailure('too-large', `the answer is larger than ${ANSWER_BYTES_MAX} bytes`)
+    }
+    text += decoder.decode(chunk, { stream: true })
+  }
+  return text + decoder.decode()
+}
+
+/**
+ * Takes the response, not its body, because Node.js ends the stream without an error if the response is garbage-collected before it has been
+ * read.
+ */
+async function* bodyOf(response: Response, stop: AbortSignal): AsyncGenerator<Uint8Array, void> {
+  try {
+    if (response.body !== null) yield* chunksOf(response.body)
+  } catch (error) {
+    throw failureOf(error, stop)
+  }
+}
+
+function failureOf(error: unknown, stop: AbortSignal): unknown {
+  if (stop.aborted) return stop.reason
+  if (error instanceof TransportFailure) return error
+  const cause = ((error as Error).cause ?? error) as Error & { readonly code?: string }
+  const message = describeFailure(cause)
+  return new TransportFailure(REFUSED.test(`${cause.code} ${message}`) ? 'refused' : 'lost', message, error)
+}

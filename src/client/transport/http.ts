@@ -1,0 +1,410 @@
+// Sends requests to the API. Chooses the endpoint, follows allowed redirects, retries what is safe to retry, and turns every failure
+// into a ClientError. All resources of the client call `ask`.
+import { delay, systemClock } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import { takesIdempotencyKey } from '../../contract/route.ts'
+import type { InputOf, OutputOf, Route } from '../../contract/route.ts'
+import { UnexpectedShape } from '../../contract/shape.ts'
+import { ClientError, requireKnown } from '../errors.ts'
+import {
+  CLIENT_OPTIONS,
+  FIRST_ROUNDS_MAX,
+  REDIRECTS_MAX,
+  RETRY_DEFAULT,
+  TIMEOUT_MS_DEFAULT,
+  TOTAL_TIMEOUT_MS_DEFAULT,
+  checked,
+} from '../options.ts'
+import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryPolicy } from '../options.ts'
+import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
+import type { AskedFor } from './answer.ts'
+import { ApiKeySource, authorizationOf } from './api-key.ts'
+import { CallQueue, operationOf } from './call-queue.ts'
+import type { SharedResults } from './call-queue.ts'
+import { EndpointList, endpointUrl } from './endpoints.ts'
+import type { ParsedEndpoint } from './endpoints.ts'
+import { FetchTransport } from './fetch-transport.ts'
+import { OUTCOME_STATUSES, ServerTime, asOneWrite } from './idempotency-key.ts'
+import { buildRequest, fieldsOf } from './request.ts'
+import type { RequestFields } from './request.ts'
+import { isNodeSpecific, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
+import type { RetryAdvice } from './retry.ts'
+import { TransportFailure, endingOnSilence } from './transport.ts'
+import type { Answer, StreamBody, Transport } from './transport.ts'
+
+const EXPLAIN_HEADER = 'x-insi-explain'
+
+/** Sends requests with one API key. Clients with different keys can share connections (see `withKey`). */
+export class HttpClient {
+  readonly #options: ClientOptions
+  readonly #apiKey: ApiKeySource
+  readonly #clock: Clock
+  readonly #policy: RetryPolicy
+  readonly #endpoints: EndpointList
+  readonly #transport: Transport
+  readonly #serverTime: ServerTime
+  readonly #queue = new CallQueue({
+    enter: (route) => this.#enter(route),
+    leave: (route) => this.#leave(route),
+    share: (route, operations, options) => this.#share(route, operations, options),
+  })
+  /** The routes whose rate limit was reached, until they can be used again. */
+  readonly #pauses = new Map<Route, Promise<void>>()
+
+  constructor(options: ClientOptions, endpoints?: EndpointList) {
+    // The newest functions that the client needs. Without this check, the first call would fail with a message that does not help.
+    if (!('parse' in URL && 'withResolvers' in Promise)) {
+      throw new Error('insi-client needs Node.js 22.1 or newer, or a browser from September 2024')
+    }
+    requireKnown(options, CLIENT_OPTIONS)
+    requireKnown(options.retry ?? {}, Object.keys(RETRY_DEFAULT))
+    this.#options = options
+    this.#clock = options.clock ?? systemClock
+    this.#apiKey = new ApiKeySource(options.apiKey, this.#clock)
+    this.#policy = { ...RETRY_DEFAULT, ...options.retry }
+    this.#endpoints = endpoints ?? new EndpointList(options.endpoints, this.#clock)
+    this.#transport = options.transport ?? new FetchTransport(this.#clock)
+    this.#serverTime = new ServerTime(this.#clock)
+  }
+
+  /** Creates a client with another API key for the same endpoints and connections. Closing one client closes both. */
+  withKey(apiKey: string): HttpClient {
+    return new HttpClient({ ...this.#options, apiKey, transport: this.#transport }, this.#endpoints)
+  }
+
+  get apiKey(): ApiKey {
+    return this.#options.apiKey
+  }
+
+  get clock(): Clock {
+    return this.#clock
+  }
+
+  /**
+   * Sends a request to `route` and returns its output. If `isConclusive` returns false for an output, the client also asks the other
+   * endpoints, and returns that output only if none has a better one. A write is repeated even if its outcome is unknown, but applied only
+   * once. Rejects with a ClientError, or with the signal's abort reason. In that case, a write may have taken effect. Calls made at the same
+   * time can share a request. A read of a key that does not exist can then return undefined instead of rejecting with KEY_NOT_FOUND.
+   */
+  async ask<Of extends Route>(
+    route: Of,
+    input: InputOf<Of>,
+    options: SendOptions = {},
+    isConclusive?: (output: OutputOf<Of>) => boolean,
+  ): Promise<OutputOf<Of>> {
+    if (route.upload !== true) checked(options)
+    const fields = fieldsOf(route, input)
+    const { batching = true, consistency } = this.#options
+    // Local reads can be stale, but also work while writes have to wait for a leader.
+    const isLocal = route.kind === 'read' && (options.consistency ?? consistency) === 'local'
+    return this.#queue.add({
+      ...(batching && !isLocal ? operationOf(route, fields, options.waitForReady !== true) : {}),
+      route,
+      options,
+      send: (signal) => this.#ask(route, fields, { ...options, signal }, isConclusive as (output: unknown) => boolean),
+    }) as Promise<OutputOf<Of>>
+  }
+
+  /** Sends a batch. `operations` is JSON. */
+  #share(route: Route, operations: string, options: CallOptions): Promise<SharedResults> {
+    return this.#ask(route, {}, { ...options, content: `{"operations":[${operations}]}` }) as Promise<SharedResults>
+  }
+
+  async #ask(
+    route: Route,
+    fields: RequestFields,
+    options: SendOptions,
+    isConclusive?: (output: unknown) => boolean,
+  ): Promise<unknown> {
+    const isBatch = typeof options.content === 'string'
+    const send = async (endpoint: ParsedEndpoint, idempotencyKey?: string): Promise<unknown> => {
+      const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, idempotencyKey })
+      const output = outputOf(route, answer, asked)
+      return isBatch ? { ...(output as object), facts: factsOf(answer, asked) } : output
+    }
+    // A pipe can take any amount of time, and its content cannot be sent again.
+    const { size, isRepeatable: canRepeat = size !== null } = (options.content ?? {}) as Partial<StreamBody>
+    const hasKey = takesIdempotencyKey(route) && canRepeat
+    const isRepeatable = hasKey || route.kind !== 'write'
+    // A batch that succeeded has status 200. Any other status says nothing about an earlier attempt.
+    const outcomes = isBatch ? [] : OUTCOME_STATUSES
+    const attempt = hasKey ? asOneWrite(this.#serverTime, send, outcomes) : send
+    return this.#repeat(route, isRepeatable, options, attempt, isConclusive)
+  }
+
+  /** Returns the response body as a stream. Read it in a loop. Leaving the loop closes the stream. Rejects like `ask`. */
+  async open<Of extends Route>(
+    route: Of,
+    input: InputOf<Of>,
+    options: ReadOptions & { readonly accept?: string } = {},
+  ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
+    if (route.stream !== true) checked(options)
+    const fields = fieldsOf(route, input)
+    const silence = new AbortController()
+    const signal = options.signal === undefined ? silence.signal : AbortSignal.any([options.signal, silence.signal])
+    const send = async (endpoint: ParsedEndpoint) => {
+      const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, signal, isStream: true })
+      // A stream that succeeded has a body.
+      const body = answer.body as AsyncIterable<Uint8Array>
+      const chunks = endingOnSilence(body, this.#clock, silence, (failure) => errorOfFailure(failure, asked))
+      return Object.assign(chunks, { headers: answer.headers })
+    }
+    const call = { route, options, send: () => this.#repeat(route, true, options, send) }
+    return this.#queue.add(call) as ReturnType<typeof call.send>
+  }
+
+  /** A URL that works without a header, for a route that accepts a signed token in the query. */
+  linkTo<Of extends Route>(route: Of, input: InputOf<Of>, token: string): string {
+    const url = endpointUrl(this.#endpoints.inOrder()[0], route)
+    for (const [name, value] of Object.entries({ ...input, token })) url.searchParams.set(name, value)
+    return url.href
+  }
+
+  /** The API key, or the current token. If that is `outdated`, gets a new one if possible. */
+  async token(outdated = ''): Promise<string> {
+    this.#apiKey.renew(outdated)
+    return this.#apiKey.get()
+  }
+
+  /** Waits until the rate limit allows requests to `route`, and until a connection is free. */
+  async #enter(route: Route): Promise<void> {
+    const slots = this.#endpoints.slotsFor(route)
+    for (;;) {
+      await this.#pauses.get(route)
+      await slots.take()
+      if (!this.#pauses.has(route)) return
+      slots.release()
+    }
+  }
+
+  /** Frees the connection after #enter. */
+  #leave(route: Route): void {
+    this.#endpoints.slotsFor(route).release()
+  }
+
+  /** Requires a free connection (see #enter), and frees it. `isRepeatable`: see retryAdvice(). */
+  async #repeat<Value>(
+    route: Route,
+    isRepeatable: boolean,
+    options: ReadOptions,
+    send: (endpoint: ParsedEndpoint) => Promise<Value>,
+    isConclusive: (value: Value) => boolean = () => true,
+  ): Promise<Value> {
+    const { signal, waitForReady = false } = options
+    const totalTimeoutMs = waitForReady ? Infinity : (this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT)
+    let deadlineMs = this.#clock.monotonicMs() + totalTimeoutMs
+    for (let round = 1; ; round++) {
+      const outcome = await this.#round(isRepeatable, send, isConclusive, deadlineMs).finally(() => this.#leave(route))
+      if ('value' in outcome) return outcome.value
+      const { error, advice } = outcome
+      const { retryAfterMs = 0 } = error.facts
+      const pauseMs = this.pauseMs(round, error.facts.retryAfterMs)
+      const isTooLong =
+        (round >= this.#roundsMax && !this.#mustSettle(error)) ||
+        retryAfterMs > this.#policy.retryAfterMaxMs ||
+        this.#clock.monotonicMs() + pauseMs >= deadlineMs
+      if (advice === 'never' || (isTooLong && !waitForReady)) throw error
+      if (error.code === 'RATE_LIMITED' && !isTooLong) {
+        // The limit applies to all calls, so further ones would only be rejected, too.
+        round -= 1
+        this.#pauses.set(
+          route,
+          delay(this.#clock, pauseMs).then(() => void this.#pauses.delete(route)),
+        )
+      }
+      await delay(this.#clock, pauseMs, signal)
+      const waitingSinceMs = this.#clock.monotonicMs()
+      await this.#enter(route)
+      deadlineMs += this.#clock.monotonicMs() - waitingSinceMs
+    }
+  }
+
+  /** Until a node has responded, a wrong address is more likely than a restart. */
+  get #roundsMax(): number {
+    const roundsMax = this.#endpoints.hasResponded ? RETRY_DEFAULT.roundsMax : FIRST_ROUNDS_MAX
+    return this.#options.retry?.roundsMax ?? roundsMax
+  }
+
+  /** Callers can do little about an unknown outcome, so this keeps retrying, even while the only node restarts. */
+  #mustSettle({ code, facts: { status = 503 } }: ClientError): boolean {
+    return code === 'OUTCOME_UNKNOWN' && status >= 500 && this.#roundsMax > 1
+  }
+
+  /** How long to wait before retry number `round` (starting at 1). At least as long as the server asked for. */
+  pauseMs(round: number, retryAfterMs: number | undefined): number {
+    return pauseBeforeRound(round, this.#policy, { retryAfterMs, random: this.#options.random ?? quickRandom })
+  }
+
+  /** Closes all connections, including those of clients created with `withKey`. Calls in progress fail. */
+  close(): void {
+    this.#apiKey.close()
+    this.#transport.close()
+  }
+
+  async #round<Value>(
+    isRepeatable: boolean,
+    send: (endpoint: ParsedEndpoint) => Promise<Value>,
+    isConclusive: (value: Value) => boolean,
+    deadlineMs: number,
+  ): Promise<RoundOutcome<Value>> {
+    let outcome: { error: ClientError; advice: RetryAdvice } | undefined
+    let inconclusive: { value: Value } | undefined
+    for (const endpoint of this.#endpoints.inOrder()) {
+      if ((inconclusive ?? outcome) !== undefined && this.#clock.monotonicMs() >= deadlineMs) break
+      try {
+        const value = await send(endpoint)
+        if (isConclusive(value)) {
+          this.#endpoints.succeeded(endpoint)
+          return { value }
+        }
+        this.#endpoints.failed(endpoint)
+        inconclusive ??= { value }
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error
+        const advice = retryAdvice(error, { isRepeatable })
+        const hasAnswered = error.facts.status !== undefined
+        if (hasAnswered && advice !== 'elsewhere' && !isNodeSpecific(error)) this.#endpoints.succeeded(endpoint)
+        // Without a URL, nothing was sent, for example because there was no token.
+        else if (error.facts.url !== undefined) this.#endpoints.failed(endpoint)
+        if (advice !== 'elsewhere') return inconclusive ?? { error, advice }
+        // A response from a node says more than a failed connection to another, unless a write may have taken effect there.
+        const isUnknown = error.code === 'OUTCOME_UNKNOWN'
+        if (isUnknown || hasAnswered || outcome?.error.facts.status === undefined) outcome = { error, advice }
+      }
+    }
+    // There is at least one endpoint.
+    return (inconclusive ?? outcome) as RoundOutcome<Value>
+  }
+
+  async #send(
+    endpoint: ParsedEndpoint,
+    route: Route,
+    fields: RequestFields,
+    options: StreamOptions,
+  ): Promise<{ readonly answer: Answer; readonly asked: AskedFor }> {
+    const request = buildRequest(endpoint, route, fields, options.consistency ?? this.#options.consistency)
+    let url = request.url
+    for (let count = 1; ; count++) {
+      const asked: AskedFor = { method: request.method, url, isRead: route.kind !== 'write' }
+      const answer = await this.#exchange(asked, options.content ?? request.body, options)
+      if (answer.status >= 200 && answer.status < 300) return { answer, asked }
+      // A redirect has status 0 in browsers.
+      if (answer.status >= 400) {
+        // A write may have failed because this computer's clock is wrong.
+        this.#serverTime.learn(String(answer.headers.date))
+        throw errorOfAnswer(answer, asked)
+      }
+      url = this.#redirectTarget(answer, asked)
+      if (count === REDIRECTS_MAX) {
+        throw redirectRefused(`stopped after ${REDIRECTS_MAX} redirects, last URL: ${printableUrl(url)}`, answer, asked)
+      }
+    }
+  }
+
+  async #exchange(
+    asked: AskedFor,
+    body: string | StreamBody | undefined,
+    options: StreamOptions,
+    isRenewed = false,
+  ): Promise<Answer> {
+    const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs ?? TIMEOUT_MS_DEFAULT
+    const { onServerTiming } = this.#options
+    const apiKey = await this.#apiKey.get(options.signal)
+    try {
+      const answer = await this.#transport.exchange({
+        method: asked.method,
+        url: asked.url,
+        headers: {
+          authorization: authorizationOf(apiKey),
+          accept: options.accept ?? 'application/json',
+          'content-type': options.contentType ?? 'application/json',
+          ...(options.idempotencyKey === undefined ? {} : { 'idempotency-key': options.idempotencyKey }),
+          ...(onServerTiming === undefined ? {} : { [EXPLAIN_HEADER]: '1' }),
+        },
+        body,
+        timeoutMs,
+        signal: options.signal,
+        isStream: options.isStream === true,
+      })
+      this.#endpoints.hasResponded = true
+      if (answer.status === 401 && !isRenewed && this.#apiKey.renew(apiKey)) {
+        return await this.#exchange(asked, body, options, true)
+      }
+      const serverTiming = answer.headers['server-timing']
+      if (serverTiming !== undefined) onServerTiming?.(String(serverTiming))
+      return answer
+    } catch (error) {
+      throw errorOfFailure(error, asked)
+    }
+  }
+
+  #redirectTarget(answer: Answer, asked: AskedFor): URL {
+    if (this.#options.followRedirects === false) {
+      const message = `request redirected with status ${answer.status} but redirects are disabled in direct connection mode`
+      throw redirectRefused(message, answer, asked)
+    }
+    const { location } = answer.headers
+    const target = location === undefined ? null : URL.parse(String(location), asked.url)
+    if (target === null) throw redirectRefused(`redirect without a valid Location`, answer, asked)
+    if (!this.#endpoints.includes(target)) {
+      const message = `redirected to ${target.origin}, which is not an endpoint. No API key was sent`
+      throw redirectRefused(message, answer, asked)
+    }
+    return target
+  }
+}
+
+interface SendOptions extends ReadOptions {
+  /** The body of an upload. */
+  readonly content?: string | StreamBody
+  readonly contentType?: string
+}
+
+interface StreamOptions extends SendOptions {
+  readonly isStream?: boolean
+  readonly idempotencyKey?: string | undefined
+  readonly accept?: string
+}
+
+type RoundOutcome<Value> = { readonly value: Value } | { readonly error: ClientError; readonly advice: RetryAdvice }
+
+/** The response's JSON, plus the number from a header if the route has one. */
+function outputOf({ header, output }: Route, answer: Answer, asked: AskedFor): unknown {
+  const json = parseSuccess(answer, asked)
+  try {
+    const value = output?.fromWire(json)
+    if (header === undefined) return value
+    return { ...(value as object | undefined), [header.member]: Number(answer.headers[header.name.toLowerCase()]) }
+  } catch (error) {
+    if (!(error instanceof UnexpectedShape)) throw error
+    const message = `the response does not match the API: ${error.message}`
+    throw new ClientError('UNEXPECTED_ANSWER', message, factsOf(answer, asked), error)
+  }
+}
+
+function redirectRefused(message: string, answer: Answer, asked: AskedFor): ClientError {
+  return new ClientError('REDIRECT_REFUSED', message, factsOf(answer, asked))
+}
+
+/** The error for a request without a complete response. Returns anything but a TransportFailure unchanged, such as an abort reason. */
+function errorOfFailure(failure: unknown, asked: AskedFor): unknown {
+  if (!(failure instanceof TransportFailure)) return failure
+  const facts = { method: asked.method, url: printableUrl(asked.url) }
+  const message = `http request ${facts.method} ${facts.url} failed: ${failure.message}`
+  if (failure.kind === 'closed') return new ClientError('CLIENT_CLOSED', message, facts, failure)
+  if (failure.kind === 'refused') return new ClientError('UNREACHABLE', message, facts, failure)
+  if (!asked.isRead) {
+    return new ClientError('OUTCOME_UNKNOWN', `${message}. The write may have taken effect`, facts, failure)
+  }
+  if (failure.kind === 'too-large') return new ClientError('UNEXPECTED_ANSWER', message, facts, failure)
+  return new ClientError(failure.kind === 'timeout' ? 'TIMED_OUT' : 'CONNECTION_LOST', message, facts, failure)
+}
+
+/** A part of the API, such as blobs or events. */
+export abstract class Resource {
+  protected readonly http: HttpClient
+
+  constructor(http: HttpClient) {
+    this.http = http
+  }
+}

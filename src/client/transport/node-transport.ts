@@ -1,0 +1,187 @@
+// Sends requests with node:http over pooled connections, for our own programs. They start faster without fetch, can trust other certificates,
+// and always know whether the server may have received a request.
+import type * as Http from 'node:http'
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
+import type * as Https from 'node:https'
+import { addAbortSignal, pipeline } from 'node:stream'
+import type { Readable } from 'node:stream'
+import type { Clock } from '../../base/clock.ts'
+import { ANSWER_BYTES_MAX, CONNECT_TIMEOUT_MS_DEFAULT, SOCKETS_PER_ORIGIN_MAX } from '../options.ts'
+import { TransportFailure, describeFailure } from './transport.ts'
+import type { Answer, Exchange, StreamBody, Transport } from './transport.ts'
+
+export interface NodeTransportOptions {
+  readonly clock: Clock
+  /** Whether to accept any TLS certificate. */
+  readonly skipVerify?: boolean | undefined
+  /** PEM certificates to trust instead of the system's. */
+  readonly ca?: readonly string[] | undefined
+  /** The environment whose HTTP_PROXY, HTTPS_PROXY and NO_PROXY to use. By default, there is no proxy. */
+  readonly proxyEnv?: Readonly<Record<string, string | undefined>>
+  /** Timeout for connecting, included in the request timeout. Default 3,000. */
+  readonly connectTimeoutMs?: number | undefined
+}
+
+/** Has separate connection pools for HTTP, HTTPS and streams. */
+export class NodeTransport implements Transport {
+  readonly #options: NodeTransportOptions
+  readonly #agents = new Map<string, Agent>()
+  #isClosed = false
+
+  constructor(options: NodeTransportOptions) {
+    this.#options = options
+  }
+
+  exchange(exchange: Exchange): Promise<Answer> {
+    if (this.#isClosed) return Promise.reject(new TransportFailure('closed', 'the client is closed'))
+    if (exchange.signal?.aborted === true) return Promise.reject(exchange.signal.reason as Error)
+    return send(this.#request(exchange), exchange, this.#options)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const agent of this.#agents.values()) agent.destroy()
+    this.#agents.clear()
+  }
+
+  #request(exchange: Exchange): ClientRequest {
+    const isTls = exchange.url.protocol === 'https:'
+    // Importing node:http as an ES module evaluates all of its lazy exports, including a WebSocket client. That would take longer than a
+    // request to a nearby server, and slow down every insic command.
+    const module: typeof Http | typeof Https = process.getBuiltinModule(isTls ? 'node:https' : 'node:http')
+    // Streams keep their connections busy, so they have a separate pool.
+    const name = exchange.url.protocol + (exchange.isStream === true ? 'streams' : '')
+    let agent = this.#agents.get(name)
+    if (agent === undefined) {
+      agent = new module.Agent({
+        keepAlive: true,
+        proxyEnv: this.#options.proxyEnv,
+        maxSockets: exchange.isStream === true ? Number.POSITIVE_INFINITY : SOCKETS_PER_ORIGIN_MAX,
+        ...(isTls ? { rejectUnauthorized: this.#options.skipVerify !== true } : {}),
+        // Also trust certificates that are not from a certificate authority, such as a node's own certificate.
+        ...(isTls && this.#options.ca !== undefined ? { ca: [...this.#options.ca], allowPartialTrustChain: true } : {}),
+      })
+      this.#agents.set(name, agent)
+    }
+    const { headers, method, url } = exchange
+    // Without this, Node.js would determine a server name even without TLS, which takes a tenth of an insic command's time.
+    const options = { method, headers: { ...headers }, agent, ...(isTls ? {} : { servername: '' }) }
+    return module.request(url, options)
+  }
+}
+
+/** Sends a request. The promise settles exactly once, and then its timers and listeners are removed. */
+function send(
+  request: ClientRequest,
+  { body, isStream = false, signal, timeoutMs, url }: Exchange,
+  { clock, connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT }: NodeTransportOptions,
+): Promise<Answer> {
+  const { promise, reject, resolve } = Promise.withResolvers<Answer>()
+  let isConnected = false
+  let isSettled = false
+  const settle = (act: () => void): void => {
+    if (isSettled) return
+    isSettled = true
+    timer.cancel()
+    connectTimer.cancel()
+    signal?.removeEventListener('abort', onAbort)
+    act()
+  }
+  const fail = (error: Error): void => {
+    settle(() => {
+      reject(error)
+      request.destroy()
+    })
+  }
+  const onAbort = (): void => fail(signal?.reason as Error)
+  const timer = clock.after(timeoutMs, () => {
+    fail(new TransportFailure(isConnected ? 'timeout' : 'refused', `no answer within ${timeoutMs} ms`))
+  })
+  const connectTimer = clock.after(connectTimeoutMs, () => {
+    if (isConnected || request.socket === null) return
+    fail(new TransportFailure('refused', `no connection within ${connectTimeoutMs} ms`))
+  })
+  signal?.addEventListener('abort', onAbort, { once: true })
+  request.once('socket', (socket) => {
+    if (!socket.connecting) isConnected = true
+    else socket.once(url.protocol === 'https:' ? 'secureConnect' : 'connect', () => (isConnected = true))
+  })
+  request.once('response', (response) => {
+    const { statusCode: status = 0, headers } = response
+    const succeed = (rest: Pick<Answer, 'text' | 'body'>): void => settle(() => resolve({ status, headers, ...rest }))
+    if (!isStream || status < 200 || status >= 300) collect(response, (text) => succeed({ text }), fail)
+    else {
+      if (signal !== undefined) addAbortSignal(signal, response)
+      succeed({ text: '', body: chunksOf(response, signal) })
+    }
+  })
+  request.on('error', (error) => {
+    fail(new TransportFailure(isConnected ? 'lost' : 'refused', describeFailure(error), error))
+  })
+  if (typeof body !== 'object') request.end(body)
+  else {
+    if (body.size !== null) request.setHeader('content-length', body.size)
+    // The request reports its own errors.
+    pipeline(bodyOf(body, fail), request, (error) => {
+      if (error && !request.destroyed) fail(error)
+    })
+  }
+  return promise
+}
+
+/** Reads the body. If that fails or the size is wrong, aborts the request, because the server would misinterpret it. */
+async function* bodyOf(body: StreamBody, fail: (error: Error) => void): AsyncGenerator<Uint8Array> {
+  const { size } = body
+  let sizeBytes = 0
+  const check = (isDone: boolean): void => {
+    if (size === null || (isDone ? sizeBytes === size : sizeBytes <= size)) return
+    throw new Error(
+      `The file changed while it was being sent: it has ${isDone ? 'only ' : 'more than '}${isDone ? sizeBytes : size} bytes`,
+    )
+  }
+  try {
+    for await (const chunk of body.stream()) {
+      sizeBytes += chunk.length
+      check(false)
+      yield chunk
+    }
+    check(true)
+  } catch (error) {
+    fail(error as Error)
+    throw error
+  }
+}
+
+/** The body of a stream. Throws a TransportFailure, or the signal's abort reason. */
+async function* chunksOf(response: IncomingMessage, signal?: AbortSignal): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* decoded(response) as AsyncIterable<Buffer>
+  } catch (error) {
+    throw signal?.aborted === true
+      ? signal.reason
+      : new TransportFailure('lost', describeFailure(error as Error), error)
+  }
+}
+
+/** Decompresses files that were stored with a `Content-Encoding`, like fetch. */
+function decoded(response: IncomingMessage): Readable {
+  const { createBrotliDecompress, createGunzip } = process.getBuiltinModule('node:zlib')
+  const encoding = response.headers['content-encoding']
+  const decoder = encoding === 'gzip' ? createGunzip() : encoding === 'br' ? createBrotliDecompress() : null
+  return decoder === null ? response : pipeline(response, decoder, () => {})
+}
+
+/** Calls `done` with the body of a response, or `fail`. */
+function collect(response: IncomingMessage, done: (text: string) => void, fail: (error: Error) => void): void {
+  const chunks: Buffer[] = []
+  let sizeBytes = 0
+  response.on('data', (chunk: Buffer) => {
+    sizeBytes += chunk.length
+    if (sizeBytes > ANSWER_BYTES_MAX) {
+      fail(new TransportFailure('too-large', `the answer is larger than ${ANSWER_BYTES_MAX} bytes`))
+    } else chunks.push(chunk)
+  })
+  response.on('error', (error) => fail(new TransportFailure('lost', describeFailure(error), error)))
+  response.once('close', () => fail(new TransportFailure('lost', 'the connection was lost mid-response')))
+  response.once('end', () => done(chunks.length === 1 ? String(chunks[0]) : Buffer.concat(chunks).toString('utf8')))
+}

@@ -1,0 +1,120 @@
+// How the client sends a single HTTP request. The package for applications uses fetch, and our own programs use node:http.
+import type { Clock } from '../../base/clock.ts'
+
+/** A body that is sent while it is being read. `size` is null if it is not known in advance. */
+export interface StreamBody {
+  readonly size: number | null
+  /** Whether it can be read again from the start. Default: only if its size is known. */
+  readonly isRepeatable?: boolean
+  stream(): AsyncIterable<Uint8Array>
+}
+
+/** A file to send. Every Blob qualifies. */
+export interface FileBody extends StreamBody {
+  readonly size: number
+  /** The content from `startBytes` on. */
+  slice(startBytes: number): FileBody
+}
+
+/** Works in every browser, unlike ReadableStream.from. */
+export function streamOf(source: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array<ArrayBuffer>> {
+  const chunks = source[Symbol.asyncIterator]()
+  return new ReadableStream({
+    pull: async (unread) => {
+      const { done, value } = await chunks.next()
+      if (done === true) unread.close()
+      else unread.enqueue(value as Uint8Array<ArrayBuffer>)
+    },
+    cancel: async () => {
+      await chunks.return?.()
+    },
+  })
+}
+
+/** Not every browser can iterate over a stream. */
+export async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  const reader = stream.getReader()
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value
+  } finally {
+    // Rejects if the connection is already lost.
+    reader.cancel().catch(() => {})
+  }
+}
+
+export interface Exchange {
+  readonly method: string
+  readonly url: URL
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: string | StreamBody | undefined
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
+  /** Return the body of a successful response as a stream. `timeoutMs` then only applies until the headers arrive. */
+  readonly isStream?: boolean
+}
+
+export interface Answer {
+  readonly status: number
+  /** By name, in lowercase. */
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>
+  readonly text: string
+  /** The body of a stream, in place of `text`. Leaving the loop that reads it closes the connection. */
+  readonly body?: AsyncIterable<Uint8Array>
+}
+
+export interface Transport {
+  /** Resolves with the response, whatever its status. Rejects with a TransportFailure, or with the signal's abort reason. */
+  exchange(exchange: Exchange): Promise<Answer>
+  /** Closes all connections. Requests in progress fail. */
+  close(): void
+}
+
+/** `refused`: there was no connection, so nothing was sent. In all other cases, the server may have received the request. */
+export type FailureKind = 'refused' | 'timeout' | 'lost' | 'too-large' | 'closed'
+
+/** There was no complete response. Internal: http.ts turns it into a ClientError. */
+export class TransportFailure extends Error {
+  readonly kind: FailureKind
+
+  constructor(kind: FailureKind, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause })
+    this.kind = kind
+  }
+}
+
+/** If a host name has several addresses and none can be reached, the message is empty, and the causes are in `errors`. */
+export function describeFailure({ errors = [], message }: Error & { readonly errors?: readonly Error[] }): string {
+  return message === '' ? errors.map((error) => error.message).join('; ') : message
+}
+
+/** A working node sends something much more often. */
+export const SILENCE_MAX_MS = 60_000
+
+/**
+ * Detects a connection that has gone silent without closing, so that its reader gets an error instead of waiting forever.
+ * Yields the bytes of `source`. If none arrive for SILENCE_MAX_MS while the reader is waiting, aborts `silence`, which must end `source`. The
+ * time that the reader spends on its own work does not count. Throws the errors of `source` as `errorOf` returns them.
+ */
+export async function* endingOnSilence(
+  source: AsyncIterable<Uint8Array>,
+  clock: Pick<Clock, 'after'>,
+  silence: AbortController,
+  errorOf: (failure: unknown) => unknown,
+): AsyncGenerator<Uint8Array, void> {
+  const wait = () =>
+    clock.after(SILENCE_MAX_MS, () => {
+      silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${SILENCE_MAX_MS / 1000} s`))
+    })
+  let timer = wait()
+  try {
+    for await (const chunk of source) {
+      timer.cancel()
+      yield chunk
+      timer = wait()
+    }
+  } catch (error) {
+    throw errorOf(error)
+  } finally {
+    timer.cancel()
+  }
+}

@@ -1,0 +1,216 @@
+// Reads the current values of a running node, for a scrape of its metrics and for its load report. The catalog in metrics/ explains them.
+import type { Clock } from '../base/clock.ts'
+import type { HttpListeners } from '../http/create-http.ts'
+import { QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
+import { by } from '../metrics/metrics.ts'
+import type { MetricsSources, Readings } from '../metrics/metrics.ts'
+import type { Samples } from '../metrics/plain-reports.ts'
+import type { RedisServer } from '../redis/server.ts'
+import { clusterViewOf } from '../replication/membership/cluster-view.ts'
+import { nodeIdOf } from '../replication/membership/peers.ts'
+import type { Replica } from '../replication/replica/replica.ts'
+import type { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
+import type { MachineLoad } from '../services/observe/node-reports.ts'
+import type { Services } from '../services/services.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import type { StateReader } from '../state/state-reader.ts'
+import { diskSpaceOf } from '../storage/disk-space.ts'
+
+const MS_PER_SECOND = 1_000
+const MICROS_PER_MS = 1_000
+const CPU_PERIOD_MS_MIN = 1_000
+
+export interface NodeParts {
+  readonly clock: Clock
+  readonly replica: Pick<Replica, 'status' | 'raftStatus' | 'load'>
+  readonly state: StateMachine
+  readonly transport: TlsPeerTransport
+  readonly http: HttpListeners
+  readonly redis: RedisServer | null
+  readonly services: Services
+  /** The node's data directory. */
+  readonly directory: string
+}
+
+export function metricsSources(parts: NodeParts): MetricsSources {
+  return {
+    node: async () => ({
+      ...replicaReadings(parts),
+      ...peerReadings(parts),
+      ...storeReadings(parts),
+      ...memoryReadings(parts),
+      ...(await tenantReadings(parts)),
+      ...(await diskReadings(parts)),
+    }),
+    entities: () => entitySamples(parts.services, parts.state.reader),
+  }
+}
+
+/** The entities that use the most, and those that send the most requests to this node. `other` is the total of all others. */
+export async function entitySamples(
+  { operations, usage }: Pick<Services, 'operations' | 'usage'>,
+  reader: Pick<StateReader, 'entity'>,
+): Promise<Samples> {
+  const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ entityId, rejected, requests }) => {
+    const entity = reader.entity(entityId)
+    return entity === undefined ? [] : [{ keyUuid: entity.keyUuid, name: entity.name, requests, rejected }]
+  })
+  const totals = await usage.totals()
+  const { top } = totals
+  const names = new Map([...top, ...traffic, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]))
+  const all = [...top, { keyUuid: 'other', ...totals.others() }]
+  return {
+    insi_entity_info: [...names].map(([entity, name]) => [{ entity, name }, 1]),
+    insi_entity_disk_bytes: all.map((one) => [{ entity: one.keyUuid }, one.diskBytes]),
+    insi_entity_memory_bytes: all.map((one) => [{ entity: one.keyUuid }, one.memoryBytes]),
+    insi_entity_events: all.map((one) => [{ entity: one.keyUuid }, one.events]),
+    insi_entity_subscribers: all.map((one) => [{ entity: one.keyUuid }, one.subscribers]),
+    insi_entity_requests_total: traffic.map((one) => [{ entity: one.keyUuid }, one.requests]),
+    insi_entity_rate_limited_total: traffic.map((one) => [{ entity: one.keyUuid }, one.rejected]),
+    insi_entity_quota_usage_ratio: top.flatMap(({ keyUuid, ratios }) =>
+      QUOTA_RESOURCES.map((resource) => [{ entity: keyUuid, resource }, ratios[resource]]),
+    ),
+  }
+}
+
+export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'replica'>): Readings {
+  const status = replica.status()
+  const load = replica.load()
+  const raft = replica.raftStatus()
+  const view = raft === undefined ? null : clusterViewOf(raft, status.clusterId)
+  const members = view?.members ?? []
+  const voterCount = members.filter((member) => member.role === 'voter').length
+  const peers = (raft?.role === 'leader' ? [...raft.peers] : []).map(
+    ([memberId, peer]) => [{ peer: nodeIdOf(memberId) }, peer] as const,
+  )
+  const { diskBusySinceMs } = status
+  return {
+    insi_raft_role: by('role', Object.fromEntries(ROLES.map((role) => [role, role === status.role]))),
+    insi_raft_is_leader: status.role === 'leader',
+    insi_raft_has_leader: status.leader !== null && raft?.committing === true,
+    insi_raft_term: status.term,
+    insi_raft_commit_index: status.commitIndex,
+    insi_raft_applied_index: status.appliedIndex,
+    insi_raft_last_index: status.lastIndex,
+    insi_raft_membership_index: view?.membershipIndex ?? 0,
+    insi_raft_quarantined: status.quarantined !== null,
+    insi_raft_bootstrap_refused: status.isBootstrapRefused,
+    insi_raft_members: by('role', { voter: voterCount, learner: members.length - voterCount }),
+    insi_raft_quorum_margin: view?.quorum.margin ?? null,
+    insi_raft_peer_lag_entries: peers.map(([peer, { matchIndex }]) => [peer, status.lastIndex - matchIndex]),
+    insi_raft_peer_active: peers.map(([peer, { active }]) => [peer, active]),
+    insi_raft_peer_storing: peers.map(([peer, { storing }]) => [peer, storing]),
+    insi_proposals_pending: load.pendingProposalCount,
+    insi_reads_pending: load.pendingReadCount,
+    insi_log_entries: load.logEntryCount,
+    insi_log_size_bytes: load.logSizeBytes,
+    insi_disk_short: status.diskRoom !== 'ample',
+    insi_disk_writes_rejected: status.areDisksFull,
+    insi_disk_stalled_seconds:
+      diskBusySinceMs === null ? 0 : Math.max(0, clock.monotonicMs() - diskBusySinceMs) / MS_PER_SECOND,
+  }
+}
+
+function peerReadings({ http, redis, transport }: NodeParts): Readings {
+  const { counters } = transport
+  const inSeconds = (durationsMs: ReadonlyMap<string, number>) =>
+    by('peer', Object.fromEntries([...durationsMs].map(([peer, durationMs]) => [peer, durationMs / MS_PER_SECOND])))
+  return {
+    insi_peer_bytes_total: by('direction', { sent: counters.sentBytes, received: counters.receivedBytes }),
+    insi_peer_messages_total: by('direction', { sent: counters.sentFrames, received: counters.receivedFrames }),
+    insi_peer_dials_failed_total: counters.dialsFailed,
+    insi_peer_rtt_seconds: inSeconds(transport.roundTripsMs()),
+    insi_peer_clock_skew_seconds: inSeconds(transport.clockSkewsMs()),
+    insi_peer_refused_total: by('reason', counters.refused),
+    insi_peer_messages_dropped_total: by('reason', {
+      queue_full: counters.droppedQueueFull,
+      unreachable: counters.droppedUnreachable,
+      too_large: counters.droppedTooLarge,
+    }),
+    insi_http_connections: by('listener', {
+      public: http.public.connectionCount,
+      private: http.private.connectionCount,
+      ops: http.ops?.connectionCount ?? 0,
+      redis: redis?.connectionCount ?? 0,
+      raft: counters.connectionsOpen,
+    }),
+  }
+}
+
+function memoryReadings({ services }: NodeParts): Readings {
+  const budgets = Object.entries(services.memory)
+  return {
+    insi_client_memory_bytes: budgets.map(([kind, { totalBytes }]) => [{ kind }, totalBytes]),
+    insi_client_memory_limit_bytes: budgets.map(([kind, { totalBytesMax }]) => [{ kind }, totalBytesMax]),
+  }
+}
+
+function storeReadings({ services, state }: NodeParts): Readings {
+  const { checkedBytes, completedAtMs, lostValueCount } = services.scrubber.status
+  const scrub: Readings = {
+    insi_state_lost_values: lostValueCount,
+    insi_declarations_refused: services.declared.refusedCount,
+    insi_blobs_missing: services.blobs.missingCount,
+    insi_scrub_completed_timestamp_seconds: completedAtMs === null ? null : completedAtMs / MS_PER_SECOND,
+    insi_scrub_bytes_total: by('part', checkedBytes),
+  }
+  const figures = state.figures()
+  if (figures === null) return scrub
+  return {
+    ...scrub,
+    insi_state_tables: figures.tableCount,
+    insi_state_tables_bytes: figures.tablesSizeBytes,
+    insi_state_compaction_seconds_total: figures.compactionSeconds,
+    insi_state_compaction_bytes_total: by('direction', {
+      read: figures.compactionReadBytes,
+      written: figures.compactionWrittenBytes,
+    }),
+  }
+}
+
+export async function tenantReadings({ services, state }: Pick<NodeParts, 'services' | 'state'>): Promise<Readings> {
+  const { cache, events, operations, usage, values } = services
+  const { activeCount, deletingCount, evictions, nearQuotaCount, ratioMax, sums } = await usage.totals()
+  const reads = Object.entries({ value: values.reads, cache: cache.reads })
+  return {
+    insi_event_subscribers: events.hub.count,
+    insi_watchers: services.watches.count,
+    insi_event_applied_total: operations.appliedEventCount,
+    insi_event_frames_sent_total: events.hub.counters.sentFrameCount,
+    insi_event_subscribers_dropped_total: events.hub.counters.slowSubscriberCount,
+    insi_key_reads_total: reads.flatMap(([space, { hits, misses }]) => [
+      [{ space, result: 'hit' }, hits],
+      [{ space, result: 'miss' }, misses],
+    ]),
+    insi_cache_entries: state.reader.cacheEntryCount,
+    insi_cache_evictions: evictions,
+    insi_entities: by('status', { active: activeCount, deleting: deletingCount }),
+    insi_entities_disk_bytes: sums.disk,
+    insi_entities_memory_bytes: sums.memory,
+    insi_entities_events: sums.events,
+    insi_entities_subscribers: sums.subscribers,
+    insi_entity_quota_usage_ratio_max: by('resource', ratioMax),
+    insi_entities_near_quota: by('resource', nearQuotaCount),
+  }
+}
+
+async function diskReadings({ directory }: NodeParts): Promise<Readings> {
+  const space = await diskSpaceOf(directory)
+  return { insi_disk_free_bytes: space?.freeBytes ?? null, insi_disk_size_bytes: space?.sizeBytes ?? null }
+}
+
+/** Returns a function that measures the processor time since it was last called, and the free space on the disk of `directory`. */
+export function machineLoadOf(directory: string, clock: Clock): () => Promise<MachineLoad> {
+  let cpuCores = 0
+  let last = { timeMs: clock.monotonicMs(), cpu: process.cpuUsage() }
+  return async () => {
+    const now = { timeMs: clock.monotonicMs(), cpu: process.cpuUsage() }
+    const periodMs = now.timeMs - last.timeMs
+    if (periodMs >= CPU_PERIOD_MS_MIN) {
+      const { system, user } = process.cpuUsage(last.cpu)
+      cpuCores = Number(((system + user) / MICROS_PER_MS / periodMs).toFixed(2))
+      last = now
+    }
+    return { cpuCores, diskFreeBytes: (await diskSpaceOf(directory))?.freeBytes ?? null }
+  }
+}

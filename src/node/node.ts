@@ -1,0 +1,430 @@
+// Creates and connects all components of a node, and closes them in reverse order. The order is important:
+//   lock       prevents other processes from using the data directory
+//   reserve    frees the space that a node needs to start with a full disk
+//   identity   shows whether this directory has belonged to a member, and therefore whether a missing log is an error
+//   log, state are checked for damage before the node can be reached
+//   listeners  serve health checks while the node is joining or replaying, and report a port conflict immediately
+//   replica    makes the node vote, follow and serve requests
+// On shutdown, the node becomes unready, drains its listeners, hands over the leadership, flushes log and state, and finally releases the
+// lock.
+import path from 'node:path'
+import { formatAddress, isLoopbackHost } from '../base/address.ts'
+import type { Address } from '../base/address.ts'
+import { must } from '../base/assert.ts'
+import { systemClock } from '../base/clock.ts'
+import { InsiError, asError, messageOf } from '../base/errors.ts'
+import type { Log, LogLevelControl } from '../base/log.ts'
+import { systemRandom } from '../base/random.ts'
+import { openCacheState } from '../cache/cache-state.ts'
+import type { Config, NodeConfig } from '../config/config.ts'
+import { heapBytesMax } from '../config/heap-size.ts'
+import { createHttp } from '../http/create-http.ts'
+import type { HttpListeners } from '../http/create-http.ts'
+import { Metrics } from '../metrics/metrics.ts'
+import { freeSpace, openData } from '../recovery/recovery.ts'
+import { RedisServer } from '../redis/server.ts'
+import type { ReplicaObserver } from '../replication/replica-observer.ts'
+import { FIXED_OPTIONS } from '../replication/replica-options.ts'
+import type { ReplicaOptions } from '../replication/replica-options.ts'
+import { Replica } from '../replication/replica/replica.ts'
+import { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
+import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
+import { ClusterHistory } from '../services/observe/cluster-history.ts'
+import type { HealthService } from '../services/observe/health.ts'
+import { createServices } from '../services/services.ts'
+import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
+import { STATE_HASH_INTERVAL } from '../state/state-hash.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import { BlobFiles } from '../storage/blob-files.ts'
+import { ChunkFile } from '../storage/chunk-file.ts'
+import { lockDirectory } from '../storage/directory-lock.ts'
+import type { Disk } from '../storage/disk.ts'
+import { DiskReserve, reservedDisk } from '../storage/disk-reserve.ts'
+import { boundedByDisk, diskSpaceOf } from '../storage/disk-space.ts'
+import type { DiskSpace } from '../storage/disk-space.ts'
+import { markerOf } from '../storage/marker-file.ts'
+import { NodeDisk } from '../storage/node-disk.ts'
+import { endSetAside } from '../storage/set-aside.ts'
+import { reclaimSpace } from '../storage/space-reclaimer.ts'
+import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
+import { CertificateWatch } from '../tls/certificate-watch.ts'
+import type { TlsMaterial } from '../tls/tls-material.ts'
+import { connectionsPerListener, limitConnections, reportLimit } from './connection-limit.ts'
+import { machineLoadOf, metricsSources } from './node-metrics.ts'
+
+export interface StartOptions {
+  readonly log: Log
+  /** Changes the level of `log`. */
+  readonly logLevel: LogLevelControl
+  readonly version: string
+  /** The error that ended the previous run of this node in this process, so that the start can repair its cause. */
+  readonly damage?: Error | null
+}
+
+/** A node that is listening. It is a member of its cluster or is joining it. */
+export interface RunningNode {
+  readonly publicUrl: string
+  readonly privateUrl: string
+  readonly opsUrl: string | null
+  /** Null if the node does not listen for Redis clients. */
+  readonly redisAddress: string | null
+  /** Shuts the node down. Never rejects. */
+  stop(): Promise<void>
+  /** Resolves with an error if the node cannot continue. The process should then stop it and exit with an error. */
+  readonly fatal: Promise<Error>
+}
+
+/** How long services can take to release their slots and finish the current purge. The next start or the leader does the rest. */
+const SERVICES_STOP_MS = 2_000
+
+/** Maximum share of a small disk for the log, and for each of its files. */
+const LOG_DISK_SHARE = 1 / 8
+const SEGMENT_DISK_SHARE = 1 / 32
+
+/** The open components. They are closed in reverse order. */
+class OpenParts {
+  readonly #closers: (readonly [part: string, close: () => Promise<void>])[] = []
+  readonly #log: Log
+
+  constructor(log: Log) {
+    this.#log = log
+  }
+
+  add(part: string, close: () => Promise<void>): void {
+    this.#closers.push([part, close])
+  }
+
+  async close(): Promise<void> {
+    for (const [part, close] of this.#closers.splice(0).toReversed()) {
+      try {
+        await close()
+      } catch (error) {
+        this.#log.error({ part, reason: messageOf(error) }, 'error while shutting down')
+      }
+    }
+  }
+}
+
+/**
+ * Starts the node `nodeId` and resolves when it is listening. It joins its cluster in the background. On an error, closes everything and
+ * rejects with an InsiError or an operating system error.
+ */
+export async function startNode(config: Config, nodeId: string, options: StartOptions): Promise<RunningNode> {
+  const node = must(config.nodes[nodeId], `node ${nodeId} is configured`)
+  const parts = new OpenParts(options.log)
+  try {
+    const connectionsMax = await connectionsPerListener(node.redisBinding !== null)
+    const limited = limitConnections(config, connectionsMax)
+    const running = await start({ config: limited, connectionsMax, node, nodeId, parts, ...options })
+    // Not before, because starting is repeated while another process uses the data.
+    reportLimit(config, connectionsMax, options.log)
+    return running
+  } catch (error) {
+    await parts.close()
+    throw error
+  }
+}
+
+interface StartContext extends StartOptions {
+  readonly config: Config
+  readonly connectionsMax: number
+  readonly node: NodeConfig
+  readonly nodeId: string
+  readonly parts: OpenParts
+}
+
+async function start(context: StartContext): Promise<RunningNode> {
+  const { config, node, nodeId, log, parts, version } = context
+  const directory = path.join(config.insiHome, nodeId)
+  const { disk, reserve } = await openDisk(context, directory)
+  const fatal = Promise.withResolvers<Error>()
+  const metrics = new Metrics({ version, runtimeVersion: process.version, nodeId })
+  const history = new ClusterHistory(systemClock)
+  const observer: ReplicaObserver = {
+    ...observerOf(metrics, history),
+    onJoin: (change) => services.audit.onJoin(change),
+  }
+  const { replica, state, transport } = await openReplica(
+    context,
+    { directory, disk, reserve },
+    observer,
+    fatal.resolve,
+  )
+  const cacheFile = new ChunkFile(path.join(directory, 'cache'))
+  // Another node leads by then, so that writing the file delays no one.
+  parts.add('cache file', async () => services.cacheGroup.save(cacheFile))
+  parts.add('replica', () => replica.stop())
+  parts.add('cache', async () => services.cacheGroup.stop())
+
+  const blobFiles = await BlobFiles.open(directory, (sizeBytes) => reserve.noteWritten(sizeBytes))
+  const heapBytes = heapBytesMax()
+  const services = createServices({
+    config,
+    cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache)),
+    heapBytes,
+    clock: systemClock,
+    random: systemRandom,
+    log,
+    reader: state.reader,
+    replicator: replica,
+    clusterAdmin: replica.admin,
+    snapshots: state,
+    blobFiles,
+    version,
+    machineLoad: machineLoadOf(directory, systemClock),
+    liveMembers: () => liveMembersOf(replica),
+    rateObserver: metrics.rates,
+    history,
+    onDamage: fatal.resolve,
+  })
+  state.setChangeListener(services.changes)
+  state.setDamageListener(fatal.resolve)
+  const tls = await loadCertificate(config, path.join(directory, 'tls'), systemClock)
+  const shared = {
+    config,
+    nodeId,
+    clock: systemClock,
+    random: systemRandom,
+    reader: state.reader,
+    replicator: replica,
+    services,
+    version,
+  }
+  const http = createHttp({
+    ...shared,
+    log: log.child({ part: 'http' }),
+    logLevel: context.logLevel,
+    metrics,
+    tls,
+    runtimeVersion: process.version,
+  })
+  const { redisBinding } = node
+  const redisDeps = { ...shared, log: log.child({ part: 'redis' }), metrics: metrics.redis }
+  const redis = redisBinding === null ? null : new RedisServer(redisDeps, redisBinding, tls)
+  if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
+  metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
+  // After the listeners are closed, so that nothing arrives anymore.
+  parts.add('uploads', () => atMost(SERVICES_STOP_MS, services.blobs.staged.keep()))
+  const urls = await listen(context, http, tls !== null)
+  const redisAddress =
+    redis === null || redisBinding === null ? null : await listenForRedis(context, redis, redisBinding)
+  await replica.start()
+  services.health.start()
+  services.upkeep.start()
+  services.scrubber.start()
+  services.subscriptions.start()
+  await services.cacheGroup.load(cacheFile)
+  services.cacheGroup.start()
+  parts.add('services', async () => {
+    services.health.beginStop()
+    await Promise.all([services.backups.stop(), services.scrubber.stop()])
+    await atMost(SERVICES_STOP_MS, Promise.all([services.subscriptions.stop(), services.upkeep.stop()]))
+    services.health.stop()
+  })
+  return { ...urls, redisAddress, fatal: fatal.promise, stop: () => parts.close() }
+}
+
+/** Uses the certificate files and reloads them when they are renewed. A certificate generated by the node itself is not reloaded. */
+function followCertificate(
+  { config, log, parts }: StartContext,
+  tls: TlsMaterial,
+  { http, redis }: { readonly http: HttpListeners; readonly redis: RedisServer | null },
+  { metrics, health }: { readonly metrics: Metrics; readonly health: HealthService },
+) {
+  const report = (used: TlsMaterial) => [metrics, health].forEach((one) => one.onCertificate(certificateEndMs(used)))
+  report(tls)
+  if (config.tls === null) return
+  const watch = new CertificateWatch({
+    files: config.tls,
+    current: tls,
+    clock: systemClock,
+    log: log.child({ part: 'tls' }),
+    use: (material) => {
+      for (const server of [http.public, http.private, redis]) server?.useCertificate(material)
+      report(material)
+    },
+    onRefused: (isRefused) => metrics.onCertificateRefused(isRefused),
+  })
+  watch.start()
+  parts.add('certificate watch', async () => watch.stop())
+}
+
+/** Waits for `work`, but at most `timeoutMs`. Without a leader, proposals made during the shutdown cannot succeed. */
+async function atMost(timeoutMs: number, work: Promise<unknown>): Promise<void> {
+  const late = Promise.withResolvers<void>()
+  const timer = systemClock.after(timeoutMs, late.resolve)
+  await Promise.race([work, late.promise])
+  timer.cancel()
+}
+
+/** Opens the node's data directory and locks it for this process. */
+async function openDisk(
+  { log, nodeId, parts }: StartContext,
+  directory: string,
+): Promise<{ disk: Disk; reserve: DiskReserve }> {
+  const lock = await lockDirectory(directory, `${nodeId}, process ${process.pid}`)
+  parts.add('lock', () => lock.release())
+  await freeSpace(directory)
+  const disk = new NodeDisk(directory)
+  const reserve = await DiskReserve.open({
+    disk,
+    clock: systemClock,
+    random: systemRandom,
+    log: log.child({ part: 'disk' }),
+  })
+  reserve.start()
+  parts.add('disk reserve', () => reserve.stop())
+  return { disk: reservedDisk(disk, reserve), reserve }
+}
+
+async function openReplica(
+  { config, connectionsMax, damage = null, node, nodeId, log, parts }: StartContext,
+  { directory, disk, reserve }: { directory: string; disk: Disk; reserve: DiskReserve },
+  observer: ReplicaObserver,
+  onFatal: (error: Error) => void,
+): Promise<{ replica: Replica; state: StateMachine; transport: TlsPeerTransport }> {
+  const space = await diskSpaceOf(directory)
+  const {
+    identity,
+    log: durableLog,
+    state,
+  } = await openData({
+    directory,
+    disk,
+    nodeId,
+    raftAddress: formatAddress(node.raftAdvertise),
+    hasPeers: Object.keys(config.nodes).length > 1,
+    segmentSizeBytes: boundedByDisk(config.raft.segmentSizeBytes, space, SEGMENT_DISK_SHARE),
+    logger: log,
+    damage,
+  })
+  parts.add('log', () => durableLog.close())
+  parts.add('state', () => state.close())
+  const reclaiming = reclaimSpace({ clock: systemClock, log, reserve, state })
+  parts.add('space reclaimer', async () => reclaiming.cancel())
+  const { instanceSecret, previousInstanceSecret: previous } = config
+  const secrets = previous === null ? [instanceSecret] : [instanceSecret, previous]
+  const transport = new TlsPeerTransport({
+    listen: node.raftBinding,
+    connectionsMax,
+    secrets,
+    identity: () => ({
+      nodeId,
+      memberId: identity.memberId,
+      clusterId: identity.clusterId,
+      raftAddress: formatAddress(node.raftAdvertise),
+      commandVersion: COMMAND_VERSION,
+      ...(identity.runs === undefined ? {} : { runs: identity.runs }),
+    }),
+    clock: systemClock,
+    random: systemRandom,
+    log: log.child({ part: 'peers' }),
+    onError: (error) => onFatal(asError(error)),
+  })
+  const replica = new Replica(
+    {
+      identity,
+      log: durableLog,
+      state,
+      transport,
+      diskRoom: reserve,
+      clock: systemClock,
+      random: systemRandom,
+      logger: log.child({ part: 'replica' }),
+      observer,
+      schedule: (callback) => void setImmediate(callback),
+      onFatal,
+      onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
+      marker: markerOf(config, nodeId),
+    },
+    replicaOptions(config, nodeId, node, space),
+  )
+  return { replica, state, transport }
+}
+
+/** Forwards the replica's reports to the metrics and the history. The caller adds onJoin(), which needs the services. */
+function observerOf({ replica }: Metrics, history: ClusterHistory): Omit<ReplicaObserver, 'onJoin'> {
+  return {
+    ...replica,
+    onRole: (change) => {
+      replica.onRole(change)
+      history.onRole(change)
+    },
+    onMembership: ({ members }) => history.onMembership(members),
+  }
+}
+
+function replicaOptions(config: Config, nodeId: string, node: NodeConfig, space: DiskSpace | null): ReplicaOptions {
+  const { raft, limits } = config
+  return {
+    ...FIXED_OPTIONS,
+    ...raft,
+    ...limits,
+    logSizeBytesMax: boundedByDisk(raft.logSizeBytesMax, space, LOG_DISK_SHARE),
+    raftAddress: formatAddress(node.raftAdvertise),
+    peers: Object.entries(config.nodes)
+      .filter(([peerId]) => peerId !== nodeId)
+      .map(([peerId, peer]) => ({ nodeId: peerId, raftAddress: formatAddress(peer.raftAdvertise) })),
+    mayBootstrap: nodeId === config.defaultLeader,
+    commandVersion: COMMAND_VERSION,
+    leaderWaitMs: Math.min(FIXED_OPTIONS.leaderWaitMs, limits.proposalTimeoutMs),
+    stateHashIntervalEntries: STATE_HASH_INTERVAL,
+  }
+}
+
+async function listen(
+  { node, parts }: StartContext,
+  http: HttpListeners,
+  isTls: boolean,
+): Promise<{ publicUrl: string; privateUrl: string; opsUrl: string | null }> {
+  const scheme = isTls ? 'https' : 'http'
+  // The listeners are closed in reverse order, so that health checks work until the end.
+  const opsAt =
+    http.ops === null || node.opsBinding === null ? null : await openListener(parts, 'ops', node.opsBinding, http.ops)
+  const privateAt = await openListener(parts, 'private', node.privateBinding, http.private)
+  const publicAt = await openListener(parts, 'public', node.publicBinding, http.public)
+  return {
+    publicUrl: `${scheme}://${publicAt}`,
+    privateUrl: `${scheme}://${privateAt}`,
+    opsUrl: opsAt === null ? null : `http://${opsAt}`,
+  }
+}
+
+/** On a developer's machine, the port may belong to a Redis server. Everything else works without it, so this returns null. */
+async function listenForRedis(
+  { log, parts }: StartContext,
+  redis: RedisServer,
+  address: Address,
+): Promise<string | null> {
+  try {
+    const listening = await openListener(parts, 'redis', address, redis)
+    log.debug({ address: listening }, 'Redis clients can connect')
+    return listening
+  } catch (error) {
+    if (!isLoopbackHost(address.host)) throw error
+    log.warn({ reason: messageOf(error) }, 'Redis clients cannot connect to this node')
+    return null
+  }
+}
+
+/** Resolves with the address on which the listener accepts connections. */
+async function openListener(
+  parts: OpenParts,
+  name: string,
+  address: Address,
+  server: Pick<RedisServer, 'start' | 'stop'>,
+): Promise<string> {
+  const port = await server.start().catch((cause: unknown) => {
+    const message = `the ${name} listener cannot open ${formatAddress(address)}: ${messageOf(cause)}`
+    throw new InsiError('LISTEN_FAILED', message, { cause })
+  })
+  parts.add(`${name} listener`, () => server.stop())
+  return formatAddress({ host: address.host === '' ? '0.0.0.0' : address.host, port })
+}
+
+function liveMembersOf(replica: Replica): ReadonlySet<string> | null {
+  const raft = replica.raftStatus()
+  if (raft === undefined || raft.role !== 'leader') return null
+  const live = [...raft.peers].filter(([, peer]) => peer.active).map(([memberId]) => memberId)
+  return new Set([replica.status().memberId, ...live])
+}

@@ -1,0 +1,67 @@
+// The interface between services and replication. replication/replica/replica.ts implements it.
+import type { AppliedMembers, ReplicaStatus, Voters } from '../contract/replica-status.ts'
+import type { ServiceRequest, ServiceRequestType, ServiceResponder, ServiceResponseTo } from './service-messages.ts'
+
+export interface Replicator {
+  /** Exchanges messages with the services of other nodes. */
+  readonly channel: PeerChannel
+  /**
+   * Replicates an encoded command and resolves with its result once it has been committed and applied on the leader. Rejects with
+   * InsiError NO_LEADER, OVERLOADED, NODE_STOPPING or NODE_QUARANTINED if it was definitely not applied and can be retried safely, or with
+   * OUTCOME_UNKNOWN if it may have been applied or may still be applied. With `isWanted`, only this node can add the command to the log, and
+   * only while the function returns true.
+   */
+  propose(command: Uint8Array, isWanted?: () => boolean): Promise<unknown>
+  /**
+   * Resolves once this node's state contains every write acknowledged before the call. Rejects with NO_LEADER, READ_TIMEOUT, OVERLOADED,
+   * NODE_STOPPING or NODE_QUARANTINED.
+   */
+  readBarrier(): Promise<void>
+  status(): ReplicaStatus
+  /** The node's own state may be missing data, so reads must wait for a barrier. */
+  readonly isRepairing: boolean
+  /** The cluster's clock in milliseconds since the epoch. Null if this node has not received it yet. */
+  readonly clusterTimeMs: number | null
+  /** What the wall clocks of most nodes show. Unlike `clusterTimeMs`, it can go back. Null if it is not known yet. */
+  readonly wallTimeMs: number | null
+  /** The node's durable term. Unlike status(), this is cheap enough for every response. */
+  readonly term: number
+}
+
+/** Lets the services of different nodes communicate. */
+export interface PeerChannel {
+  /**
+   * Monotonic time at which this node became the leader, or null if it is not the leader. -Infinity if it has led since the cluster was
+   * created, so that no other node can have been the leader before.
+   */
+  readonly leadsSinceMs: number | null
+  /** Increases with every change of leader, term or role. */
+  readonly leadershipEpoch: number
+  /** How many times this node has started. */
+  readonly startNumber: number
+  /** Address of the leader. Null if it is unknown or if this node is the leader. */
+  readonly leaderAddress: string | null
+  /** Number of members in the cluster, including this node. */
+  readonly memberCount: number
+  readonly voters: Voters
+  /** The newest version of commands that all members support, apart from those that this node has never heard from. */
+  readonly commandVersion: number
+  /** The newest version of commands that the leader supports. Null if the leader is unknown. */
+  readonly leaderCommandVersion: number | null
+  /** Addresses of the other members. */
+  otherAddresses(): readonly string[]
+  /** The members according to the state that this node has applied. Undefined if it has no state yet. */
+  readonly appliedMembers: AppliedMembers | undefined
+  /** Sends a request to a member. Resolves with the response, or with null after a timeout or a lost connection. Never rejects. */
+  ask<Request extends ServiceRequest>(
+    address: string,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<ServiceResponseTo<Request['type']> | null>
+  /** Sets the function that responds to one type of request from members. `responder` must not reject. */
+  respond<Type extends ServiceRequestType>(type: Type, responder: ServiceResponder<Type>): void
+  /** Sets the function that returns whether this node is still copying content. Until it is done, it does not become a voter. */
+  setCopying(isCopying: () => boolean): void
+  /** Calls `callback` after everything that is ready to run now. */
+  schedule(callback: () => void): void
+}

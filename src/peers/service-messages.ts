@@ -1,0 +1,174 @@
+// Requests between the services of different nodes, and their binary format. They bypass the log, because they are only useful for a moment,
+// and any of them can be lost. Replication only transports them, over its existing connections.
+import { boolean, bytes, choice, double, list, nullable, string, struct, uint } from '../base/binary-fields.ts'
+import type { TaggedValue, ValueOf } from '../base/binary-fields.ts'
+
+const rateSubject = struct({
+  entityId: uint,
+  rateClass: choice(['data', 'events']),
+  /** Null for the entity. */
+  keyUuid: nullable(string),
+})
+
+const tokenDemand = struct({
+  ...rateSubject.fields,
+  /** Number of requests that are waiting for a token. */
+  waiting: uint,
+  /** Additional tokens for future requests. If `whole`, tokens that the request uses as well, but that do not have to be available yet. */
+  extra: uint,
+  /** The `waiting` tokens are for a single request, which needs all of them or none. */
+  whole: boolean,
+})
+
+const tokenGrant = struct({
+  granted: uint,
+  /** If not 0, no more tokens will be available for this many milliseconds. */
+  waitMs: double,
+})
+
+const readyContent = struct({
+  contentId: bytes,
+  sha256: bytes,
+  sizeBytes: uint,
+  /** Guessed from the content. */
+  contentType: string,
+  deadlineMs: uint,
+})
+
+const unfinishedUpload = struct({
+  /** Identifies it among those of the entity. Ends with the ID that the client chose. */
+  upload: string,
+  key: bytes,
+  receivedBytes: uint,
+  sizeBytes: uint,
+})
+
+const cachePoint = struct({ term: uint, index: uint })
+/** The value is null if the record was deleted. Only then is the revision needed. */
+const cacheRecords = list(struct({ key: bytes, value: nullable(bytes), revision: uint }))
+const cacheBatch = struct({ through: cachePoint, records: cacheRecords })
+
+/** New types must be added at the end. */
+export const SERVICE_REQUESTS = {
+  /** Asks the leader for rate limit tokens. */
+  tokens: struct({ demands: list(tokenDemand) }),
+  /** Asks a member for its own operation rates. */
+  operations: struct({}),
+  /** Asks a member to apply everything that was committed before it received the request. */
+  'catch-up': struct({}),
+  /**
+   * Asks for a piece of a blob's content. With a length of 0, asks whether there is any content after `offset`. If the content is
+   * still arriving, the answer can take up to BLOB_POLL_MS.
+   */
+  'blob-read': struct({ contentId: string, offset: uint, length: uint }),
+  /** Asks a member to copy content from the sender, and to keep it until its state's time has passed `untilMs`. */
+  'blob-hold': struct({ contentId: string, untilMs: uint }),
+  /** Tells a member that no blob will have this content. */
+  'blob-drop': struct({ contentId: string }),
+  /**
+   * Asks how much a node has received of an upload that takes several requests. `commitId` identifies the request that turns the upload
+   * into a blob and therefore needs its `content`. Ends any request that is still sending part of the upload. With `isOver`, the node can
+   * forget the upload or, if there is a `commitId`, only that request.
+   */
+  'upload-find': struct({ entityId: uint, upload: string, commitId: nullable(string), isOver: boolean }),
+  /** Ask a member which requests it has served, and which problems it has. See services/observe/node-reports.ts. */
+  requests: struct({}),
+  problems: struct({}),
+  /** See redis/cluster-questions.ts. */
+  redis: struct({ json: string }),
+  /** Asks a member for the unfinished uploads of an entity. */
+  uploads: struct({ entityId: uint }),
+  /** Asks the leader to apply a command to the cache. */
+  'cache-write': struct({ command: bytes }),
+  /** Asks the leader how far the cache's copy on this node must be to contain every acknowledged write. */
+  'cache-read': struct({}),
+  /**
+   * The leader of `term` sends the changes after a point, and how far all complete copies have them. `partCount` is the number of
+   * `cache-part` messages before this one. Their records belong to the only batch.
+   */
+  'cache-changes': struct({
+    term: uint,
+    after: cachePoint,
+    commonIndex: uint,
+    batches: list(cacheBatch),
+    partCount: uint,
+  }),
+  /** Records of a batch that is too large for a single message. */
+  'cache-part': struct({ term: uint, part: uint, records: cacheRecords }),
+  /** The leader of `term` asks what a member has. The member then ignores earlier leaders. */
+  'cache-join': struct({ term: uint }),
+  /** The leader of `term` replaces the member's copy of the cache. `data` is a part of a snapshot, and is empty after the last one. */
+  'cache-copy': struct({ term: uint, part: uint, data: bytes }),
+  /** The new leader of `term` asks a member to send it a complete copy. */
+  'cache-fetch': struct({ term: uint }),
+  /** Tells the leader which entries were read on a member, so that others are evicted first. */
+  'cache-used': struct({ keys: list(bytes) }),
+  /** Asks a member which entities its configuration declares. */
+  declarations: struct({}),
+}
+
+/** The response to each type of request, in the same order. */
+export const SERVICE_RESPONSES = {
+  /** One grant for each demand, in the same order. Empty if the node is not the leader. */
+  tokens: struct({ grants: list(tokenGrant) }),
+  /** `rates`: in the order of OPERATION_KINDS. `entities`: the ones with the most requests. */
+  operations: struct({ rates: list(double), entities: list(struct({ entityId: uint, perSecond: double })) }),
+  /** The member that has caught up. A different incarnation of the node could respond at the same address. */
+  'catch-up': struct({ memberId: string }),
+  /** `availableBytes`: what the node has so far, or all of it if `isWhole`. */
+  'blob-read': struct({ isFound: boolean, isWhole: boolean, availableBytes: uint, data: bytes }),
+  /** `sha256` is null until the member has all of the content on its disk. */
+  'blob-hold': struct({ receivedBytes: uint, sha256: nullable(bytes) }),
+  'blob-drop': struct({}),
+  /** `contentId` is empty if the node does not have the upload. */
+  'upload-find': struct({ contentId: string, receivedBytes: uint, content: nullable(readyContent) }),
+  requests: struct({ json: string }),
+  problems: struct({ json: string }),
+  redis: struct({ json: string }),
+  uploads: struct({ uploads: list(unfinishedUpload) }),
+  /** `result` is only present if the command was `applied`. `log`: it belongs into the log. `errorCode` is empty unless it has failed. */
+  'cache-write': struct({ outcome: choice(['applied', 'failed', 'log']), result: nullable(bytes), errorCode: string }),
+  /** `point` is null if the node is not the leader, or if the cache is not in memory. */
+  'cache-read': struct({ point: nullable(cachePoint), isInMemory: boolean }),
+  /** False if the member has other content, or knows a later leader. */
+  'cache-changes': struct({ isAccepted: boolean }),
+  'cache-part': struct({ isAccepted: boolean }),
+  /**
+   * `points`: what the member has applied, and what it has received since then. Empty without a copy. `runId` identifies the copy.
+   * `isLoading`: the member cannot answer yet.
+   */
+  'cache-join': struct({ points: list(cachePoint), runId: uint, isLoading: boolean }),
+  'cache-copy': struct({ isAccepted: boolean }),
+  'cache-fetch': struct({ isDone: boolean }),
+  'cache-used': struct({}),
+  /** A hash of each declaration. */
+  declarations: struct({ fingerprints: list(string) }),
+}
+
+/** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */
+export type RateSubject = ValueOf<typeof rateSubject>
+/** The kind of request that a token bucket limits. */
+export type RateClass = RateSubject['rateClass']
+/** A demand for rate limit tokens. */
+export type TokenDemand = ValueOf<typeof tokenDemand>
+export type TokenGrant = ValueOf<typeof tokenGrant>
+/** Content that a majority of the voters has on disk. They keep it until the state's time has passed `deadlineMs`. */
+export type ReadyContent = ValueOf<typeof readyContent>
+/** An upload that takes several requests and is not a blob yet. */
+export type UnfinishedUpload = ValueOf<typeof unfinishedUpload>
+/** Identifies the content of the cache by the last command, and the term in which it was applied. */
+export type CachePoint = ValueOf<typeof cachePoint>
+/** Records that were written together. */
+export type CacheBatch = ValueOf<typeof cacheBatch>
+
+export type ServiceRequest = TaggedValue<typeof SERVICE_REQUESTS>
+export type ServiceResponse = TaggedValue<typeof SERVICE_RESPONSES>
+export type ServiceRequestType = ServiceRequest['type']
+export type ServiceRequestOf<Type extends ServiceRequestType> = Extract<ServiceRequest, { readonly type: Type }>
+export type ServiceResponseTo<Type extends ServiceRequestType> = Extract<ServiceResponse, { readonly type: Type }>
+
+/** `address` is the sender's. Returns null to send no response. */
+export type ServiceResponder<Type extends ServiceRequestType> = (
+  request: ServiceRequestOf<Type>,
+  address: string,
+) => ServiceResponseTo<Type> | null | Promise<ServiceResponseTo<Type> | null>

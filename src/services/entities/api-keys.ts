@@ -1,0 +1,237 @@
+// Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
+import { expiryOf } from '../../base/expiry.ts'
+import { insiError } from '../../contract/errors.ts'
+import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import type { Grant } from '../../contract/grant.ts'
+import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
+import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
+import type { Consistency, OutputOf } from '../../contract/route.ts'
+import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
+import { isChosen } from '../../state/tables/entity-table.ts'
+import type { Authenticator } from '../authorization/authenticator.ts'
+import { mayGrant } from '../authorization/grants.ts'
+import type { Revocations } from '../authorization/revocations.ts'
+import type { TokenSecret } from '../authorization/token-secret.ts'
+import { keyIdOf, tokenDigest } from '../authorization/tokens.ts'
+import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
+import type { Caller } from '../caller.ts'
+import { isRepeated, newUuid } from '../idempotency.ts'
+import type { CommonParts } from '../parts.ts'
+
+/** The memory that a key needs in a list. */
+const LISTED_KEY_BYTES = 1024
+
+/** What the services for entities and their keys depend on. */
+export interface ApiKeyParts extends CommonParts {
+  readonly secret: TokenSecret
+  readonly authenticator: Authenticator
+  readonly revocations: Revocations
+}
+
+type NewKey = OutputOf<typeof ENTITY_KEYS.create>
+
+/** Requires the entity's own API key, or one with permission to manage them. */
+export function createApiKeys(deps: ApiKeyParts) {
+  const { clock, authenticator, proposer, random, reader, readGate, replicator, revocations, secret } = deps
+
+  async function begin(caller: Caller): Promise<void> {
+    requireManager(caller)
+    await replicator.readBarrier()
+  }
+
+  return {
+    /** `ttlMs` is null for a key that never expires. Rejects with PERMISSION_DENIED or KEY_LIMIT_REACHED. */
+    async create(caller: Caller, name: string, grant: Grant, ttlMs: number | null): Promise<NewKey> {
+      requireManager(caller)
+      if (!mayGrant(caller, grant)) throw insiError('PERMISSION_DENIED', 'A key cannot create one that has more access')
+      return createKey(deps, caller, { name, grant, ttlMs: ttlMs ?? 0 })
+    },
+
+    /** What the caller may do. */
+    own({ entityId, grants, kind }: Caller): OutputOf<typeof ENTITY_KEYS.own> {
+      const permissions = PERMISSIONS.filter((one) => grants.every((grant) => grant.permissions.includes(one)))
+      // The last grant is the signed token's, which is never broader than its key's.
+      const patterns = (of: 'keyPrefixes' | 'topics') => grants.findLast((grant) => grant[of] !== null)?.[of] ?? null
+      return {
+        kind,
+        entity: kind === 'root' ? 'root' : (reader.entity(entityId)?.name ?? ''),
+        permissions: grants.length === 0 ? null : permissions,
+        spaces: grants.length === 0 ? null : SPACES.filter((one) => grants.every(({ spaces }) => spaces.includes(one))),
+        keyPrefixes: patterns('keyPrefixes'),
+        topics: patterns('topics'),
+      }
+    },
+
+    /** The keys of the entity that the caller may change: its own first, then the others from oldest to newest. */
+    async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof ENTITY_KEYS.list>> {
+      requireManager(caller)
+      return readGate.read(caller, consistency, ['value'], () => {
+        const entity = reader.entity(caller.entityId)
+        const records = (entity?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
+        const own = reader.key(caller.keyUuid)
+        const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
+        readGate.count(caller, ordered.length * LISTED_KEY_BYTES)
+        return { keys: ordered.filter((key) => mayChange(caller, key)).map(described) }
+      })
+    },
+
+    /**
+     * Replaces a key, given as its token or ID, with a new one that has the same rights. The old one is valid for another `overlapMs`, by
+     * default KEY_OVERLAP_MS_DEFAULT. With 0, resolves once no node accepts it anymore. Rejects with API_KEY_NOT_FOUND or PERMISSION_DENIED.
+     */
+    async rotate(caller: Caller, tokenOrId: string, overlapMs: number | null): Promise<NewKey> {
+      await begin(caller)
+      const keyUuid = newUuid(caller, 'key', random)
+      // If the request is repeated, the new key already exists, and the old one may be gone.
+      const made = reader.key(keyUuid)
+      const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key)
+      authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
+      const content = { kind: old.kind, keyUuid }
+      const key = (await secret.needed()).make(content)
+      await proposer.applyFor(caller, {
+        type: 'key.rotate',
+        timeMs: clock.nowMs(),
+        entityId: caller.entityId,
+        keyUuid: old.keyUuid,
+        newKeyUuid: content.keyUuid,
+        tokenDigest: tokenDigest(key),
+        overlapMs: overlapMs ?? KEY_OVERLAP_MS_DEFAULT,
+      })
+      if (overlapMs === 0) await revocations.settle()
+      return { id: keyIdOf(content), key }
+    },
+
+    /** Resolves once no node accepts the key anymore. Rejects with API_KEY_NOT_FOUND, PERMISSION_DENIED or INVALID_TARGET_KEY. */
+    async delete(caller: Caller, tokenOrId: string): Promise<void> {
+      await begin(caller)
+      const target: TokenContent = isRepeated(caller, reader)
+        ? authenticator.identify(tokenOrId)
+        : changeable(caller, authenticator.resolve(tokenOrId).key)
+      const { keyUuid } = target
+      if (keyUuid === caller.keyUuid) {
+        throw insiError('INVALID_TARGET_KEY', "The entity's own key cannot be deleted, but it can be rotated")
+      }
+      await deleteKey(deps, caller, keyUuid)
+    },
+  }
+}
+
+/** Aliases are API keys without restrictions. They share the data and limits of their entity. */
+export function createAliases(deps: ApiKeyParts) {
+  const { authenticator, reader, readGate, replicator, secret } = deps
+
+  function own(caller: Caller, token: string): KeyRecord {
+    const { key } = authenticator.resolveIfKnown(token) ?? {}
+    if (key?.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND')
+    if (key.entityId !== caller.entityId) throw insiError('ALIAS_NOT_OWNED')
+    return key
+  }
+
+  return {
+    /** Returns the token of a new alias. Rejects with ALIAS_OF_ROOT, ALIAS_OF_ALIAS or ALIAS_LIMIT_REACHED. */
+    async create(caller: Caller): Promise<string> {
+      if (caller.kind === 'root') throw insiError('ALIAS_OF_ROOT')
+      if (caller.kind === 'alias') throw insiError('ALIAS_OF_ALIAS')
+      return (await createKey(deps, caller, { name: '', grant: null, ttlMs: 0 })).key
+    },
+
+    /** Resolves once no node accepts the alias anymore. Rejects with ALIAS_DELETE_BY_ALIAS, ALIAS_NOT_OWNED or ALIAS_NOT_FOUND. */
+    async delete(caller: Caller, token: string): Promise<void> {
+      if (caller.kind === 'alias') throw insiError('ALIAS_DELETE_BY_ALIAS')
+      await replicator.readBarrier()
+      const { keyUuid } = isRepeated(caller, reader) ? authenticator.identify(token) : own(caller, token)
+      await deleteKey(deps, caller, keyUuid)
+    },
+
+    /** All aliases of the caller's entity in byte order. Empty for root. */
+    async list(caller: Caller, consistency: Consistency): Promise<string[]> {
+      await readGate.enter(caller, consistency)
+      if (caller.kind === 'root') return []
+      const entity = reader.entity(caller.entityId)
+      return entity === undefined ? [] : aliasTokens(secret, await secret.needed(), entity, reader)
+    },
+  }
+}
+
+/** The tokens of an entity's aliases, in byte order. `codec` is the result of secret.needed(). */
+export function aliasTokens(
+  secret: TokenSecret,
+  codec: TokenCodec,
+  { otherKeyUuids }: EntityRecord,
+  reader: StateReader,
+): string[] {
+  return otherKeyUuids
+    .filter((keyUuid) => reader.key(keyUuid)?.kind === 'alias')
+    .map((keyUuid) => secret.issuedToken(codec, { kind: 'alias', keyUuid }))
+    .sort()
+}
+
+/** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
+function changeable(caller: Caller, key: KeyRecord): KeyRecord {
+  if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
+  if (!mayChange(caller, key)) throw insiError('PERMISSION_DENIED', 'A key cannot change one that has more access')
+  if (isChosen(key)) throw insiError('PERMISSION_DENIED', 'A chosen key can only be changed where it is declared')
+  return key
+}
+
+function mayChange(caller: Caller, { grant }: KeyRecord): boolean {
+  return caller.grants.length === 0 || (grant !== null && mayGrant(caller, grant))
+}
+
+/** Creates another key of the caller's entity. Without a grant, it is an alias. With TTL 0, it never expires. */
+async function createKey(
+  { clock, authenticator, proposer, random, reader, replicator, secret }: ApiKeyParts,
+  caller: Caller,
+  { grant, name, ttlMs }: Pick<KeyRecord, 'grant' | 'name' | 'ttlMs'>,
+): Promise<NewKey> {
+  await replicator.readBarrier()
+  const keyUuid = newUuid(caller, 'key', random)
+  // If the request is repeated, the key already exists.
+  authenticator.requireLifetime(caller, reader.key(keyUuid)?.expiresAtMs ?? expiryOf(ttlMs, clock.nowMs()))
+  const content = { kind: grant === null ? 'alias' : 'key', keyUuid } as const
+  const key = (await secret.needed()).make(content)
+  await proposer.applyFor(caller, {
+    type: 'key.create',
+    timeMs: clock.nowMs(),
+    entityId: caller.entityId,
+    keyUuid,
+    tokenDigest: tokenDigest(key),
+    name,
+    grant,
+    ttlMs,
+  })
+  return { id: keyIdOf(content), key }
+}
+
+async function deleteKey(
+  { clock, proposer, revocations }: ApiKeyParts,
+  caller: Caller,
+  keyUuid: string,
+): Promise<void> {
+  await proposer.applyFor(caller, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid })
+  await revocations.settle()
+}
+
+/** Keys with a grant have already passed a permission check. */
+function requireManager({ kind }: Caller): void {
+  if (kind === 'root')
+    throw insiError('PERMISSION_DENIED', 'The root key belongs to no entity. Use the key of an entity')
+  if (kind === 'alias') throw insiError('PERMISSION_DENIED', 'An alias cannot manage keys. Use the key of the entity')
+}
+
+function described(record: KeyRecord): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
+  const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
+  return {
+    id: keyIdOf(record),
+    kind,
+    name,
+    permissions: grant?.permissions ?? null,
+    spaces: grant?.spaces ?? null,
+    keyPrefixes: grant?.keyPrefixes ?? null,
+    topics: grant?.topics ?? null,
+    requestsPerSecond: grant?.requestsPerSecond ?? null,
+    createdAt: new Date(createdAtMs).toISOString(),
+    expiresAt: expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString(),
+    lastUsedAt: lastUsedAtMs === 0 ? null : new Date(lastUsedAtMs).toISOString(),
+  }
+}

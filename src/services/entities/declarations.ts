@@ -1,0 +1,113 @@
+// Makes sure that an entity exists as it is declared, by a request or by the configuration.
+import { must } from '../../base/assert.ts'
+import type { InsiError } from '../../base/errors.ts'
+import { chosenKeyFault, isReachable } from '../../config/chosen-key.ts'
+import type { Config } from '../../config/config.ts'
+import { secretWeakness } from '../../config/secret-strength.ts'
+import type { ENTITY_ENSURE } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { OutputOf } from '../../contract/route.ts'
+import { planOf } from '../../state/apply/declarations.ts'
+import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
+import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
+import type { Revocations } from '../authorization/revocations.ts'
+import type { TokenSecret } from '../authorization/token-secret.ts'
+import { parseKeyId, tokenDigest } from '../authorization/tokens.ts'
+import { isRepeated, newUuid, once } from '../idempotency.ts'
+import type { Requester } from '../idempotency.ts'
+import type { CommonParts } from '../parts.ts'
+
+/** A declaration as it is written. */
+export interface WantedEntity {
+  readonly name: string
+  /** The key UUID of an existing entity, or the ID of its own key. */
+  readonly id: string | null
+  readonly limits: { readonly [Name in keyof EntityLimits]?: number | null | undefined }
+  /** The chosen key. Null revokes it, and undefined leaves it as it is. */
+  readonly apiKey: string | null | undefined
+}
+
+interface DeclarationsDeps extends CommonParts {
+  readonly secret: TokenSecret
+  readonly revocations: Revocations
+}
+
+export type Declarations = ReturnType<typeof createDeclarations>
+
+/** Number of IDs in a message. */
+const SHOWN_IDS_MAX = 5
+
+export function declarationOf({ apiKey, id, limits, name }: WantedEntity): Declaration {
+  const chosenDigest = typeof apiKey === 'string' ? tokenDigest(apiKey) : apiKey
+  const keyUuid = id === null ? null : (parseKeyId(id)?.keyUuid ?? id.toLowerCase())
+  const set = Object.entries(limits).filter(([, limit]) => limit !== undefined)
+  return { name, id: keyUuid, limits: Object.fromEntries(set), chosenDigest }
+}
+
+export function createDeclarations(deps: DeclarationsDeps, config: Config) {
+  const { clock, proposer, random, reader, replicator, revocations, secret } = deps
+
+  function chosenOf(apiKey: WantedEntity['apiKey'], requester: Requester): CommandOf<'entity.declare'>['chosen'] {
+    if (apiKey === undefined || apiKey === null) return { type: apiKey === null ? 'none' : 'keep' }
+    const weakness = secretWeakness(apiKey)
+    const fault = chosenKeyFault(apiKey, config) ?? (isReachable(config) ? weakness : null)
+    if (fault !== null) throw insiError('INVALID_CHOSEN_KEY', `The API key ${fault}`)
+    const keyUuid = newUuid(requester, 'chosen key', random)
+    return { type: 'set', keyUuid, digest: tokenDigest(apiKey), isGuessable: weakness !== null }
+  }
+
+  /** Resolves when this node's state has the change. Rejects with the errors of ENTITY_ENSURE. */
+  async function apply(wanted: WantedEntity, requester: Requester) {
+    const declaration = declarationOf(wanted)
+    await replicator.readBarrier()
+    const plan = planOf(reader, declaration)
+    if (!isRepeated(requester, reader)) {
+      if (plan.type === 'refused') throw errorOf(plan, declaration)
+      if (plan.type === 'keep') return { entity: plan.entity, outcome: 'unchanged' as const }
+    }
+    const chosen = chosenOf(wanted.apiKey, requester)
+    const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
+    const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
+    const { id, limits, name } = declaration
+    const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
+    const command = { type: 'entity.declare', timeMs: clock.nowMs(), name, id, limits, chosen, ...created } as const
+    const result = await proposer.submit(once(requester, command))
+    await replicator.readBarrier().catch((error: unknown) => {
+      throw result.ok ? insiError('OUTCOME_UNKNOWN') : error
+    })
+    if (!result.ok) {
+      const now = planOf(reader, declaration)
+      throw now.type === 'refused' && now.code === result.code ? errorOf(now, declaration) : insiError(result.code)
+    }
+    const entity = reader.entity(must(result.entityId, 'a declared entity has an ID'))
+    if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The entity was deleted or replaced meanwhile')
+    return { entity, outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const) }
+  }
+
+  return {
+    apply,
+
+    /** Resolves once every node accepts the chosen key, and none accepts the previous one. */
+    async ensure(wanted: WantedEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+      const codec = await secret.needed()
+      const { entity, outcome } = await apply(wanted, requester)
+      const { keyUuid, name } = entity
+      const key = wanted.apiKey ?? secret.issuedToken(secret.codec ?? codec, { kind: 'entity', keyUuid })
+      const mayBeRevoking = wanted.apiKey === null && outcome === 'updated'
+      if (mayBeRevoking || (key === wanted.apiKey && outcome !== 'unchanged')) await revocations.settle()
+      return { name, key, id: keyUuid, outcome }
+    },
+  }
+}
+
+function errorOf({ code, others }: DeclarationPlan & { type: 'refused' }, { name }: Declaration): InsiError {
+  const ids = others.map(({ keyUuid }) => keyUuid).toSorted()
+  const id = ids.slice(0, SHOWN_IDS_MAX).join(' or ')
+  const messages = {
+    ENTITY_NOT_FOUND: 'No entity has this ID. To create a new one, leave out the ID',
+    ENTITY_NOT_DECLARED: `An entity named ${name} was created in another way. To take it over, set the ID to ${id}`,
+    ENTITY_AMBIGUOUS: `The declared entity ${name} has another ID: ${id}`,
+    CHOSEN_KEY_IN_USE: `The API key belongs to the entity ${others[0]?.name}. Choose another key, or rename that entity by setting the ID to ${id}`,
+  }
+  return insiError(code, messages[code])
+}

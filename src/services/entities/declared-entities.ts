@@ -1,0 +1,136 @@
+// Applies the declarations of entities in the configuration, and undoes changes that contradict them. Nodes can have different files, so a
+// declaration counts only while a majority of the voters has it. During a rolling restart, it therefore changes once, whichever node leads.
+import { hash } from 'node:crypto'
+import { InsiError } from '../../base/errors.ts'
+import type { Config } from '../../config/config.ts'
+import { insiError } from '../../contract/errors.ts'
+import { planOf } from '../../state/apply/declarations.ts'
+import { SINCE } from '../../state/commands/command-codec.ts'
+import { ROOT_REQUESTER } from '../idempotency.ts'
+import type { AuditService } from '../observe/audit.ts'
+import type { Parts } from '../parts.ts'
+import { regularWork } from '../regular-work.ts'
+import { declarationOf } from './declarations.ts'
+import type { Declarations } from './declarations.ts'
+
+export const DECLARATIONS_INTERVAL_MS = 1_000
+const ANSWER_WAIT_MS = 1_000
+/** Errors that waiting does not cure. */
+const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|INVALID_CHOSEN_KEY|AUTHENTICATION_FAILED)/
+
+interface DeclaredEntitiesDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
+  readonly audit: AuditService
+  readonly declarations: Declarations
+}
+
+export class DeclaredEntities {
+  readonly #deps: DeclaredEntitiesDeps
+  readonly #entries
+  readonly #namesByDigest = new Map<string, string>()
+  readonly #work
+  /** Why the last round could not apply a declaration, by name. */
+  readonly #failures = new Map<string, Error>()
+  #round: Promise<void> | undefined
+
+  constructor(deps: DeclaredEntitiesDeps, entities: Config['entities']) {
+    this.#deps = deps
+    this.#entries = entities.map((wanted) => {
+      const declaration = declarationOf(wanted)
+      const { chosenDigest, name } = declaration
+      if (chosenDigest) this.#namesByDigest.set(Buffer.from(chosenDigest).toString('hex'), name)
+      return { wanted, declaration, fingerprint: hash('sha256', JSON.stringify(declaration)) }
+    })
+    const fingerprints = this.#entries.map(({ fingerprint }) => fingerprint)
+    deps.replicator.channel.respond('declarations', () => ({ type: 'declarations', fingerprints }))
+    this.#work = regularWork(deps.clock, DECLARATIONS_INTERVAL_MS, () => this.#look())
+  }
+
+  /** Number of declarations that cannot be applied without an operator. */
+  get refusedCount(): number {
+    return [...this.#failures.values()].filter(isLasting).length
+  }
+
+  start(): void {
+    if (this.#entries.length === 0) return
+    this.#work.start()
+    void this.#look()
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#work.stop(), this.#round])
+  }
+
+  /** Whether this node's configuration has a key with this digest. */
+  declares(digest: Buffer): boolean {
+    return this.#namesByDigest.has(digest.toString('hex'))
+  }
+
+  /**
+   * Resolves when a key of this node's configuration is in its state, so that an application can start at the same time as the cluster.
+   * Rejects with AUTHENTICATION_FAILED if the declaration does not count, or with the errors of the replicator.
+   */
+  async awaitKey(digest: Buffer): Promise<void> {
+    await this.#look()
+    const error = this.#failures.get(this.#namesByDigest.get(digest.toString('hex')) ?? '')
+    if (error === undefined) return
+    if (!isRefusal(error)) throw error
+    const reason = "This key is in the node's configuration, but is not in effect. The node's log says why."
+    throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
+  }
+
+  /** Starts a round, unless one is running. Never rejects. */
+  #look(): Promise<void> {
+    return (this.#round ??= this.#applyAll().finally(() => (this.#round = undefined)))
+  }
+
+  async #applyAll(): Promise<void> {
+    const { audit, declarations, reader, replicator } = this.#deps
+    let votes: Promise<(readonly string[] | null)[]> | undefined
+    for (const { declaration, fingerprint, wanted } of this.#entries) {
+      try {
+        if (planOf(reader, declaration).type !== 'keep') {
+          votes ??= replicator.readBarrier().then(() => this.#askVoters())
+          this.#requireMajority(await votes, fingerprint)
+          await declarations.apply(wanted, { ...ROOT_REQUESTER, audit: audit.ownTrail(null) })
+        }
+        this.#failures.delete(wanted.name)
+      } catch (error) {
+        this.#fail(wanted.name, error as Error)
+      }
+    }
+  }
+
+  /** The fingerprints of each of the other voters. Null if it does not answer. */
+  async #askVoters(): Promise<(readonly string[] | null)[]> {
+    const { channel } = this.#deps.replicator
+    if (channel.commandVersion < (SINCE['entity.declare'] ?? 0)) throw insiError('UPGRADE_PENDING')
+    const ask = async (address: string) =>
+      (await channel.ask(address, { type: 'declarations' }, ANSWER_WAIT_MS))?.fingerprints ?? null
+    return Promise.all(channel.voters.addresses.map(ask))
+  }
+
+  #requireMajority(votes: readonly (readonly string[] | null)[], fingerprint: string): void {
+    const { count, isSelfVoter } = this.#deps.replicator.channel.voters
+    const forCount = votes.filter((one) => one?.includes(fingerprint)).length + (isSelfVoter ? 1 : 0)
+    if (forCount > count / 2) return
+    const againstCount = votes.filter((one) => one?.includes(fingerprint) === false).length
+    if (againstCount === 0) throw insiError('NO_LEADER', 'Too few nodes have confirmed the declaration of this entity')
+    throw insiError('AUTHENTICATION_FAILED', 'Most nodes do not have the same declaration. Give all of them one file')
+  }
+
+  #fail(name: string, error: Error): void {
+    const earlier = this.#failures.get(name)
+    this.#failures.set(name, error)
+    if (!isLasting(error) || earlier?.message === error.message) return
+    this.#deps.log.warn({ entity: name, reason: error.message }, 'cannot apply the declaration of an entity')
+  }
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof InsiError && REFUSALS.test(error.code)
+}
+
+/** Whether it takes an operator to cure it. */
+function isLasting(error: unknown): boolean {
+  return isRefusal(error) || (error instanceof InsiError && ['UPGRADE_PENDING', 'DISK_FULL'].includes(error.code))
+}

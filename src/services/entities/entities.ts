@@ -1,0 +1,134 @@
+// The administration of entities: creates and deletes them, and sets and shows their limits.
+import { must } from '../../base/assert.ts'
+import { messageOf } from '../../base/errors.ts'
+import type { UsageAndLimits } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
+import { isIssued } from '../../contract/key-shapes.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
+import type { Consistency } from '../../contract/route.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { EntityId, EntityLimits } from '../../state/commands/commands.ts'
+import { isChosen } from '../../state/tables/entity-table.ts'
+import { tokenDigest } from '../authorization/tokens.ts'
+import type { TokenContent } from '../authorization/tokens.ts'
+import type { Caller } from '../caller.ts'
+import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../idempotency.ts'
+import type { Requester } from '../idempotency.ts'
+import { rejectionErrorForTarget } from '../proposer.ts'
+import type { ApiKeyParts } from './api-keys.ts'
+
+export type EntityService = ReturnType<typeof createEntities>
+
+/** `defaultLimits` are those of new entities. */
+export function createEntities(
+  { clock, authenticator, proposer, random, reader, replicator, revocations, secret }: ApiKeyParts,
+  defaultLimits: EntityLimits,
+) {
+  async function newEntity(name: string, requester: Requester) {
+    const keyUuid = newUuid(requester, 'key', random)
+    const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
+    const scopeUuid = newUuid(requester, 'scope', random)
+    return { token, timeMs: clock.nowMs(), keyUuid, scopeUuid, name, tokenDigest: tokenDigest(token) }
+  }
+
+  /** A chosen key stands for its entity. */
+  function ownKeyFor(token: string): TokenContent {
+    const found = authenticator.resolveIfKnown(token)
+    if (found === undefined || !isChosen(found.key)) return authenticator.identify(token)
+    return { kind: 'entity', keyUuid: found.entity.keyUuid }
+  }
+
+  return {
+    /** Creates an entity and returns its token. Names do not have to be unique. */
+    async create(name: string, requester: Requester = ROOT_REQUESTER): Promise<string> {
+      const { token, ...entity } = await newEntity(name, requester)
+      const command = { type: 'entity.create', ...entity, limits: defaultLimits } as const
+      const { entityId } = await proposer.apply(once(requester, command))
+      must(entityId, 'a created entity has an id')
+      return token
+    },
+
+    /**
+     * Creates a hidden entity for a restore. If an earlier attempt at the same request has already finished, returns its entity and sets
+     * `isRestored`. Rejects with OUTCOME_UNKNOWN while the first request is still restoring, or with RESTORE_FAILED.
+     */
+    async beginRestore(
+      name: string,
+      requester: Requester = ROOT_REQUESTER,
+    ): Promise<{ readonly entityId: EntityId; readonly token: string; readonly isRestored: boolean }> {
+      const { token, ...entity } = await newEntity(name, requester)
+      // Each attempt has its own UUID, which shows which of them created the entity.
+      const scopeUuid = random.uuid()
+      const result = await proposer.apply(once(requester, { type: 'restore.begin', ...entity, scopeUuid }))
+      const entityId = must(result.entityId, 'a created entity has an id')
+      if (requester.idempotency === undefined) return { entityId, token, isRestored: false }
+      await replicator.readBarrier().catch((error: unknown) => {
+        throw insiError('OUTCOME_UNKNOWN', messageOf(error))
+      })
+      const begun = reader.entity(entityId)
+      if (begun?.scopeUuid === scopeUuid) return { entityId, token, isRestored: false }
+      if (begun?.status === 'restoring') throw insiError('OUTCOME_UNKNOWN', 'This restore has not finished yet')
+      if (begun?.status !== 'active') throw insiError('RESTORE_FAILED')
+      return { entityId, token, isRestored: true }
+    },
+
+    /**
+     * Deletes a token's entity, or only the key if it is not the entity's own. Resolves once no node accepts the keys anymore. Calling it
+     * again while the data is still being removed succeeds. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND.
+     */
+    async delete(token: string, requester: Requester = ROOT_REQUESTER): Promise<void> {
+      if (authenticator.isRootKey(token))
+        throw insiError('INVALID_TARGET_KEY', 'Invalid target key: the root key cannot be deleted')
+      await replicator.readBarrier()
+      const timeMs = clock.nowMs()
+      // A retry cannot identify a chosen key, because its entity is gone. Any key gets the remembered result.
+      const isGone = isRepeated(requester, reader) && !isIssued(token)
+      const { kind, keyUuid } = isGone ? ({ kind: 'entity', keyUuid: '' } as const) : ownKeyFor(token)
+      const entityIdOf = (): EntityId =>
+        isRepeated(requester, reader) ? requester.entityId : authenticator.resolve(token).entity.entityId
+      const command =
+        kind === 'entity'
+          ? ({ type: 'entity.delete', timeMs, keyUuid } as const)
+          : ({ type: 'key.delete', timeMs, entityId: entityIdOf(), keyUuid } as const)
+      const result = await proposer.submit(once(requester, command))
+      // Wait even if the key is already gone, because its deletion may not have reached all nodes yet.
+      await revocations.settle()
+      if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
+    },
+  }
+}
+
+/** Limits and usage of the caller or, for root, of any key. */
+export function createLimits({ clock, authenticator, proposer, reader, readGate, replicator }: ApiKeyParts) {
+  function entityIdOf(token: string): EntityId {
+    return authenticator.isRootKey(token) ? ROOT_ENTITY_ID : authenticator.resolve(token).entity.entityId
+  }
+
+  function of(entityId: EntityId): UsageAndLimits {
+    const limits = reader.entity(entityId)?.limits ?? UNLIMITED
+    return { usage: reader.usage(entityId, clock.nowMs()), limits }
+  }
+
+  return {
+    /** Limits and usage of the caller. An alias gets those of its parent. */
+    async own(caller: Caller, consistency: Consistency): Promise<UsageAndLimits> {
+      await readGate.enter(caller, consistency)
+      return of(caller.entityId)
+    },
+
+    /** Limits and usage of the key that `token` refers to. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND. */
+    async get(caller: Caller, token: string, consistency: Consistency): Promise<UsageAndLimits> {
+      await readGate.enter(caller, consistency)
+      return of(entityIdOf(token))
+    },
+
+    /** Changes the given limits of the key that `token` refers to. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND. */
+    async set(token: string, limits: Partial<EntityLimits>, requester: Requester = ROOT_REQUESTER): Promise<void> {
+      await replicator.readBarrier()
+      const entityId = isRepeated(requester, reader) ? requester.entityId : entityIdOf(token)
+      const command = { type: 'limits.set', timeMs: clock.nowMs(), entityId, limits } as const
+      const result = await proposer.submit(once(requester, command))
+      if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
+    },
+  }
+}

@@ -1,0 +1,302 @@
+// Restores a single entity from a backup of the cluster, without downtime. The data goes into a hidden entity, which the last command makes
+// visible. If this node dies before that, the leader removes what was written (purge-driver.ts).
+import { decompressed } from '../../archive/compression.ts'
+import { IncomingBackup } from '../../archive/incoming-backup.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { isExpired } from '../../base/expiry.ts'
+import { decodeContentHead } from '../../contract/backup-stream.ts'
+import type { ContentHead } from '../../contract/backup-stream.ts'
+import type { RestoredEntity } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
+import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
+import type { Frame } from '../../contract/frames.ts'
+import { BACKUP_DURATION_MS_MAX, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
+import type { BackupRecord } from '../../state/snapshots/backup-records.ts'
+import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import type { BlobService } from '../blobs/blobs.ts'
+import type { Caller } from '../caller.ts'
+import { ROOT_REQUESTER, requiringSame } from '../idempotency.ts'
+import type { Requester } from '../idempotency.ts'
+import type { AuditDetails, AuditTrail } from '../observe/audit-note.ts'
+import type { CommonParts } from '../parts.ts'
+import type { EntityService } from './entities.ts'
+
+/** Restored files that other nodes can be copying at a time. */
+const RESTORE_FILES_AT_ONCE_MAX = 8
+
+/** Records and bytes in one command of a restore. Other requests are served between two commands. */
+const RESTORE_BATCH_RECORDS_MAX = 1_000
+const RESTORE_BATCH_BYTES_MAX = 256 * 1024
+
+const TRIES_MAX = 5
+
+export interface EntityRestoreDeps extends CommonParts {
+  readonly entities: EntityService
+  readonly blobs: BlobService
+  /** Whether new cache entries can be evicted. */
+  readonly evict: boolean
+}
+
+export interface RestoreRequest {
+  /** The entity's name in the backup, or its key UUID. */
+  readonly entity: string
+  /** The name of a new entity. Null replaces the live entity's data. */
+  readonly newName: string | null
+  /** The live entity's key UUID. Null means the entity with the same key as in the backup. */
+  readonly replacedKeyUuid: string | null
+}
+
+export class EntityRestoreService {
+  readonly #deps: EntityRestoreDeps
+
+  constructor(deps: EntityRestoreDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Reads a whole backup, compressed or not. If it rejects, nothing has changed, unless the error is OUTCOME_UNKNOWN. Rejects with
+   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, RESTORE_UNDER_WAY, RESTORE_FAILED, or any error of a write.
+   */
+  async restore(
+    request: RestoreRequest,
+    chunks: AsyncIterable<Buffer>,
+    requester: Requester = ROOT_REQUESTER,
+  ): Promise<RestoredEntity> {
+    const bytes = decompressed(chunks)
+    try {
+      const backup = await IncomingBackup.begin(bytes)
+      assertReadable(backup.manifest)
+      const source = new EntityFinder(request.entity)
+      const frames = backup.frames()
+      for await (const { payload, typeCode } of frames) {
+        if (typeCode !== FRAME_TYPES.records) continue
+        const first = source.search(recordsInFrame(payload))
+        if (first !== null) return await this.#restoreFrom(backup, frames, source.found(), request, first, requester)
+      }
+      throw snapshotCorrupt('it has no data')
+    } catch (error) {
+      throw isUnusable(error) ? insiError('BACKUP_UNUSABLE', `${error.message} Nothing was changed`) : error
+    } finally {
+      // Stop reading, because the HTTP layer discards the rest of the body.
+      await bytes.return(undefined)
+    }
+  }
+
+  async #restoreFrom(
+    { manifest }: IncomingBackup,
+    frames: AsyncGenerator<Frame>,
+    source: EntityRecord,
+    request: RestoreRequest,
+    first: readonly BackupRecord[],
+    { audit, ...requester }: Requester,
+  ): Promise<RestoredEntity> {
+    const { entities, log, replicator } = this.#deps
+    const { newName, replacedKeyUuid } = request
+    await replicator.readBarrier()
+    const replaced = newName === null ? this.#liveEntity(source, replacedKeyUuid) : null
+    const name = newName ?? replaced?.name ?? source.name
+    const what = Buffer.from(JSON.stringify([request, manifest]))
+    const { entityId, isRestored, token } = await entities.beginRestore(name, requiringSame(requester, what))
+    const copy = new EntityCopy(this.#deps, source.entityId, isRestored ? null : entityId)
+    try {
+      await copy.fill(first, frames)
+      const { limits } = replaced ?? source
+      await copy.end(
+        replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.entityId },
+        audit,
+        { restored: source.name, key_uuid: source.keyUuid, backup_created_at: manifest.createdAt },
+      )
+      if (!isRestored)
+        log.info({ entityId, replacedId: replaced?.entityId ?? null, ...copy.counts }, 'entity restored from a backup')
+      const { diskBytes, memoryBytes } = copy.counts
+      const isOver = (usedBytes: number, limit: number | null): boolean => limit !== null && usedBytes > limit
+      return {
+        name,
+        key: replaced === null ? token : null,
+        backupCreatedAt: manifest.createdAt,
+        ...copy.counts,
+        exceedsLimits: isOver(diskBytes, limits.diskBytes) || isOver(memoryBytes, limits.memoryBytes),
+      }
+    } catch (error) {
+      await copy.discard(error)
+      throw error
+    }
+  }
+
+  /** The live entity that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
+  #liveEntity({ keyUuid, name }: EntityRecord, wantedUuid: string | null): EntityRecord {
+    const active = this.#deps.reader
+      .listEntities(0, Number.POSITIVE_INFINITY)
+      .filter(({ status }) => status === 'active')
+    const live = active.find((entity) => entity.keyUuid === (wantedUuid ?? keyUuid))
+    if (live !== undefined) return live
+    const similar = active.filter((entity) => entity.name === name).map((entity) => entity.keyUuid)
+    const advice =
+      similar.length === 0 || wantedUuid !== null
+        ? ''
+        : `, or specify the key UUID of the entity that now has this name: ${similar.slice(0, 3).join(' or ')}`
+    throw insiError(
+      'ENTITY_NOT_FOUND',
+      `The entity '${wantedUuid ?? name}' no longer exists in this cluster. Restore it as a new entity${advice}`,
+    )
+  }
+}
+
+/** Copies an entity's data from a backup to a new one. If there is no new entity, the data was copied before and is only counted. */
+class EntityCopy {
+  readonly counts = { values: 0, cacheEntries: 0, files: 0, diskBytes: 0, memoryBytes: 0, lostValues: 0, lostFiles: 0 }
+  readonly #deps: EntityRestoreDeps
+  readonly #sourceId: EntityId
+  readonly #entityId: EntityId | null
+  readonly #files = new Set<Promise<void>>()
+  #batch: RestoredRecord[] = []
+  #batchBytes = 0
+
+  constructor(deps: EntityRestoreDeps, sourceId: EntityId, entityId: EntityId | null) {
+    this.#deps = deps
+    this.#sourceId = sourceId
+    this.#entityId = entityId
+  }
+
+  async fill(first: readonly BackupRecord[], frames: AsyncGenerator<Frame>): Promise<void> {
+    const { clock, log } = this.#deps
+    const endsAtMs = clock.monotonicMs() + BACKUP_DURATION_MS_MAX
+    // Keep the restore alive while a large file is being copied.
+    const signs = clock.every(RESTORE_SIGN_INTERVAL_MS, () => {
+      this.#write([]).catch((error: unknown) => log.info({ reason: messageOf(error) }, 'could not extend a restore'))
+    })
+    try {
+      await this.#addAll(first)
+      for await (const { payload, typeCode } of frames) {
+        if (clock.monotonicMs() > endsAtMs) throw insiError('REQUEST_TIMEOUT', 'The restore took too long')
+        if (typeCode === FRAME_TYPES.records) await this.#addAll(recordsInFrame(payload))
+        if (typeCode !== FRAME_TYPES.content) continue
+        const head = decodeContentHead(payload)
+        if (head.entityId === this.#sourceId) await this.#addFile(head, piecesOf(frames, head.sizeBytes))
+      }
+      await this.#flush()
+      await Promise.all(this.#files)
+    } finally {
+      signs.cancel()
+    }
+  }
+
+  /** `details` are for the audit log. */
+  async end(ending: RestoreEnding, audit?: AuditTrail, details?: AuditDetails): Promise<void> {
+    const { clock, proposer } = this.#deps
+    if (this.#entityId === null) return
+    const command = { type: 'restore.end', timeMs: clock.nowMs(), entityId: this.#entityId, ending } as const
+    await proposer.apply(audit?.audited(command, details) ?? command)
+  }
+
+  /** Removes what was written, unless the copy may have become visible. If this fails, the leader removes the data later. */
+  async discard(reason: unknown): Promise<void> {
+    const { log } = this.#deps
+    log.warn({ entityId: this.#entityId, reason: messageOf(reason) }, 'could not restore an entity')
+    await Promise.allSettled(this.#files)
+    if (reason instanceof InsiError && reason.code === 'OUTCOME_UNKNOWN') return
+    await this.end({ type: 'discard' }).catch(() => {})
+  }
+
+  async #addAll(records: Iterable<BackupRecord>): Promise<void> {
+    for (const one of records) {
+      const record = datumOf(one, this.#sourceId)
+      if (record === null || isExpired(record.expiresAtMs, this.#deps.clock.nowMs())) continue
+      if (record.space === 'blob') this.counts.lostFiles += 1
+      else if (record.isLost) this.counts.lostValues += 1
+      else await this.#add({ ...record, space: record.space, evict: record.space === 'cache' && this.#deps.evict })
+    }
+  }
+
+  async #add(record: RestoredRecord): Promise<void> {
+    const sizeBytes = record.key.length + record.value.length
+    if (this.#batchBytes + sizeBytes > RESTORE_BATCH_BYTES_MAX || this.#batch.length === RESTORE_BATCH_RECORDS_MAX) {
+      await this.#flush()
+    }
+    this.#batch.push(record)
+    this.#batchBytes += sizeBytes
+    this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
+    this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += sizeBytes
+  }
+
+  async #flush(): Promise<void> {
+    const records = this.#batch
+    this.#batch = []
+    this.#batchBytes = 0
+    if (records.length > 0) await this.#write(records)
+  }
+
+  async #write(records: readonly RestoredRecord[]): Promise<void> {
+    const { clock, proposer } = this.#deps
+    if (this.#entityId === null) return
+    const command = { type: 'restore.write', timeMs: clock.nowMs(), entityId: this.#entityId } as const
+    // The cache may not be in the same place as the values. An empty list shows that the restore is still running.
+    const cached = records.filter(({ space }) => space === 'cache')
+    const others = records.filter(({ space }) => space === 'value')
+    if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))
+    await untilKnown(() => proposer.apply({ ...command, records: others }))
+  }
+
+  #countFile(): void {
+    this.counts.files += 1
+    this.counts.lostFiles -= 1
+  }
+
+  /** Resolves when the content has arrived. The other nodes may still be copying it. */
+  async #addFile({ contentType, key, sha256, sizeBytes }: ContentHead, pieces: AsyncIterable<Buffer>): Promise<void> {
+    if (this.#entityId === null) {
+      for await (const { length } of pieces) this.counts.diskBytes += length
+      this.#countFile()
+      return
+    }
+    const received = Promise.withResolvers<void>()
+    const stored = this.#deps.blobs.upload(ownerOf(this.#entityId), async (upload) => {
+      await upload.receive(pieces, sha256)
+      received.resolve()
+      await untilKnown(() => upload.commit({ key: Buffer.from(key), contentType, expected: 'anything' }))
+      this.#files.delete(stored)
+      this.#countFile()
+      this.counts.diskBytes += sizeBytes
+    })
+    this.#files.add(stored)
+    stored.catch(received.reject)
+    await received.promise
+    if (this.#files.size >= RESTORE_FILES_AT_ONCE_MAX) await Promise.race(this.#files)
+  }
+}
+
+/** Repeats a write if its outcome is unknown, for example because the leader has crashed. The write must be idempotent. */
+async function untilKnown(write: () => Promise<unknown>): Promise<void> {
+  for (let triesLeft = TRIES_MAX; ; triesLeft -= 1) {
+    try {
+      await write()
+      return
+    } catch (error) {
+      if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || triesLeft <= 1) throw error
+    }
+  }
+}
+
+/** Root, acting on an entity's data. */
+function ownerOf(entityId: EntityId): Caller {
+  return { kind: 'root', entityId, keyUuid: '', presentedKeyUuid: '', scope: '', grants: [], endsAtMs: null }
+}
+
+async function* piecesOf(frames: AsyncGenerator<Frame>, sizeBytes: number): AsyncGenerator<Buffer> {
+  for (let leftBytes = sizeBytes; leftBytes > 0;) {
+    const { done, value } = await frames.next()
+    if (done === true) throw snapshotCorrupt('it is incomplete')
+    leftBytes -= value.payload.length
+    yield value.payload
+  }
+}
+
+const UNUSABLE: ReadonlySet<string> = new Set(['SNAPSHOT_CORRUPT', 'RECORD_CORRUPT', 'RESTORE_REFUSED'])
+
+function isUnusable(error: unknown): error is InsiError {
+  return error instanceof InsiError && UNUSABLE.has(error.code)
+}

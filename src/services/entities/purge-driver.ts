@@ -1,0 +1,171 @@
+// Removes the data of deleted entities and of interrupted restores, expired records, and old audit records. Only the leader does this. The
+// remaining work can be seen in the replicated state, so it continues after a restart or a change of leader.
+import { messageOf } from '../../base/errors.ts'
+import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import type { CommonParts } from '../parts.ts'
+import { regularWork } from '../regular-work.ts'
+import type { RegularWork } from '../regular-work.ts'
+
+/** How often the leader removes old audit records, and how many at a time. */
+export const AUDIT_SWEEP_INTERVAL_MS = 60_000
+const AUDIT_RECORDS_PER_SWEEP = 1_000
+/** Expired records removed per round, shared between all entities that have any. */
+const EXPIRED_RECORDS_PER_ROUND = 2_000
+const EXPIRED_RECORDS_PER_COMMAND_MIN = 16
+const EXPIRY_COMMANDS_AT_ONCE_MAX = 100
+/** Records deleted by one purge command, and how often the node checks for entities to purge. */
+const PURGE_RECORDS_PER_COMMAND = 1_000
+export const PURGE_POLL_INTERVAL_MS = 500
+
+export class PurgeDriver {
+  readonly #deps: CommonParts
+  readonly #auditRetainMs: number
+  readonly #tasks: readonly RegularWork[]
+  /** Deleted entities that still have data. */
+  #deleted: readonly EntityId[] = []
+  /** There was nothing to do at this index, so there is no need to check again until it changes. */
+  #idleAtIndex = -1
+
+  constructor(deps: CommonParts, options: { readonly auditRetainMs: number }) {
+    this.#deps = deps
+    this.#auditRetainMs = options.auditRetainMs
+    this.#tasks = [
+      leaderTask(deps, {
+        name: 'purge of deleted entities',
+        intervalMs: PURGE_POLL_INTERVAL_MS,
+        isDue: () => this.#deleted.length > 0 || deps.reader.appliedIndex !== this.#idleAtIndex,
+        step: () => this.#purgeSome(),
+      }),
+      leaderTask(deps, {
+        name: 'removal of expired records',
+        intervalMs: EXPIRY_POLL_INTERVAL_MS,
+        isDue: () => this.#expiredEntities().length > 0,
+        step: () => this.#removeExpired(this.#expiredEntities()),
+      }),
+      leaderTask(deps, {
+        name: 'removal of old audit records',
+        intervalMs: AUDIT_SWEEP_INTERVAL_MS,
+        isDue: () => (deps.reader.oldestAuditMs ?? Number.POSITIVE_INFINITY) < this.#auditedSinceMs(),
+        step: () => this.#removeOldAudit(),
+      }),
+    ]
+  }
+
+  start(): void {
+    for (const task of this.#tasks) task.start()
+  }
+
+  /** Resolves when no command is in progress. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.stop()))
+  }
+
+  async #purgeSome(): Promise<boolean> {
+    const { clock, log, proposer } = this.#deps
+    if (this.#deleted.length === 0) await this.#findUnfinished()
+    const [entityId, ...others] = this.#deleted
+    if (entityId === undefined) return true
+    const limits = { timeMs: clock.nowMs(), countMax: PURGE_RECORDS_PER_COMMAND }
+    const result = await proposer.submit({ type: 'entity.purge', entityId, ...limits })
+    if (result.ok && result.done !== true) return false
+    log.info({ entityId }, 'deleted entity purged')
+    this.#deleted = others
+    return others.length === 0
+  }
+
+  /** Finds deleted entities and ends abandoned restores. */
+  async #findUnfinished(): Promise<void> {
+    const { reader } = this.#deps
+    const index = reader.appliedIndex
+    const unfinished: EntityRecord[] = []
+    for (let offset = 0, isLast = false; !isLast; offset += ENTITIES_PER_PAGE_MAX) {
+      const page = reader.listEntities(offset, ENTITIES_PER_PAGE_MAX)
+      unfinished.push(...page.filter(({ status }) => status !== 'active'))
+      isLast = page.length < ENTITIES_PER_PAGE_MAX
+    }
+    if (unfinished.length === 0) this.#idleAtIndex = index
+    this.#deleted = unfinished.filter(({ status }) => status === 'deleting').map(({ entityId }) => entityId)
+    for (const entity of unfinished) if (entity.status === 'restoring') await this.#endSilentRestore(entity)
+  }
+
+  /** The node that restores the entity may have died. */
+  async #endSilentRestore({ createdAtMs, entityId }: EntityRecord): Promise<void> {
+    const { clock, log, proposer } = this.#deps
+    const timeMs = clock.nowMs()
+    if (timeMs < createdAtMs + RESTORE_SILENCE_MS_MAX) return
+    await proposer.submit({ type: 'restore.end', timeMs, entityId, ending: { type: 'discard' } })
+    log.warn({ entityId }, 'the restore of an entity was interrupted, so its data will be removed')
+  }
+
+  /** Removes a few records of each entity, so that one entity's backlog does not delay the others. */
+  async #removeExpired(entityIds: readonly EntityId[]): Promise<boolean> {
+    const countMax = Math.max(EXPIRED_RECORDS_PER_COMMAND_MIN, Math.floor(EXPIRED_RECORDS_PER_ROUND / entityIds.length))
+    let isDone = true
+    for (let from = 0; from < entityIds.length; from += EXPIRY_COMMANDS_AT_ONCE_MAX) {
+      const sweeps = entityIds
+        .slice(from, from + EXPIRY_COMMANDS_AT_ONCE_MAX)
+        .map((entityId) => this.#sweepEntity(entityId, countMax))
+      for (const isSwept of await Promise.all(sweeps)) isDone &&= isSwept
+    }
+    return isDone
+  }
+
+  async #sweepEntity(entityId: EntityId, countMax: number): Promise<boolean> {
+    const { clock, proposer } = this.#deps
+    const result = await proposer.submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId, countMax })
+    return !result.ok || result.done === true
+  }
+
+  #expiredEntities(): EntityId[] {
+    const { clock, reader } = this.#deps
+    return reader.expiredEntities(clock.nowMs())
+  }
+
+  async #removeOldAudit(): Promise<boolean> {
+    const { clock, proposer } = this.#deps
+    const limits = { beforeMs: this.#auditedSinceMs(), countMax: AUDIT_RECORDS_PER_SWEEP }
+    const result = await proposer.apply({ type: 'audit.sweep', timeMs: clock.nowMs(), ...limits })
+    return result.done === true
+  }
+
+  /** By the state's time, because a new leader's own clock may be wrong. */
+  #auditedSinceMs(): number {
+    return this.#deps.reader.timeMs - this.#auditRetainMs
+  }
+}
+
+interface LeaderTaskOptions {
+  /** The task's name in log messages. */
+  readonly name: string
+  readonly intervalMs: number
+  readonly isDue: () => boolean
+  /** Does a limited amount of work. Resolves with true if nothing is left. */
+  readonly step: () => Promise<boolean>
+}
+
+/** Work that only the leader does. Each round begins when there is something to do. */
+function leaderTask(
+  { clock, log, replicator }: CommonParts,
+  { intervalMs, isDue, name, step }: LeaderTaskOptions,
+): RegularWork {
+  let isStopping = false
+  const mayContinue = (): boolean => !isStopping && replicator.status().role === 'leader'
+  const run = async (): Promise<void> => {
+    try {
+      while (mayContinue() && !(await step()));
+    } catch (error) {
+      // This can be a leader change, overload or an unknown outcome. The next round checks the state again.
+      log.info({ reason: messageOf(error) }, `${name} interrupted`)
+    }
+  }
+  const { start, stop } = regularWork(clock, intervalMs, () => (mayContinue() && isDue() ? run() : undefined))
+  return {
+    start,
+    stop: () => {
+      isStopping = true
+      return stop()
+    },
+  }
+}

@@ -1,0 +1,42 @@
+// Divides the memory of a node between the things that clients can make it hold. docs/MEMORY.md lists them.
+import { insiError } from '../../contract/errors.ts'
+import {
+  ARRIVING_BYTES_MAX,
+  ARRIVING_BYTES_PER_ENTITY_MAX,
+  UNREAD_BYTES_MAX,
+  UNREAD_BYTES_PER_ENTITY_MAX,
+} from '../../contract/limits.ts'
+import { ByteBudget } from './byte-budget.ts'
+
+/** The rest is for the node itself, for buffers of a fixed size, and for a second copy of the cache while one is sent or received. */
+export const HEAP_SHARES = {
+  cache: 1 / 4,
+  requests: 1 / 4,
+  streams: 1 / 16,
+  /** For each HTTP listener. */
+  pipelined: 1 / 16,
+  unfinishedHeaders: 1 / 64,
+} as const
+
+/** A listener accepts one connection for this much heap. An idle one needs less than a tenth of it. */
+export const HEAP_BYTES_PER_CONNECTION = 60 * 1024
+
+export type ClientMemory = ReturnType<typeof createClientMemory>
+
+/** All listeners share these budgets. `heapBytes` is the limit of the heap. */
+export function createClientMemory(heapBytes: number) {
+  return {
+    /** Requests and commands in progress, and what connections and streams keep between them. */
+    requests: new ByteBudget(heapBytes * HEAP_SHARES.requests),
+    /** Events and changes that subscribers and watchers have not received yet, without their content. */
+    streams: new ByteBudget(heapBytes * HEAP_SHARES.streams),
+    /** Outside the heap: bodies and commands that have not been processed yet. */
+    arriving: new ByteBudget(ARRIVING_BYTES_MAX, ARRIVING_BYTES_PER_ENTITY_MAX),
+    /** Outside the heap: responses that clients have not read yet. */
+    unread: new ByteBudget(UNREAD_BYTES_MAX, UNREAD_BYTES_PER_ENTITY_MAX),
+  }
+}
+
+export function outOfClientMemory(): Error {
+  return insiError('OVERLOADED', 'Your requests and connections use too much memory on this node. Nothing was changed')
+}

@@ -1,0 +1,74 @@
+// Lets each entity do a limited amount of work at a time. The rest is queued.
+import type { Clock } from '../../base/clock.ts'
+import { Fifo } from '../../base/fifo.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+
+interface Line {
+  /** Total weight of the running work. */
+  running: number
+  readonly waiting: Fifo<{ readonly weight: number; readonly begin: () => void }>
+}
+
+/** How long work may wait. After that, its client may have given up and would not expect it to take effect. */
+interface Patience {
+  readonly clock: Clock
+  readonly waitMsMax: number
+}
+
+interface TurnLimits {
+  readonly runningMax: number
+  readonly waitingMax: number
+  readonly patience?: Patience
+}
+
+export class Turns {
+  readonly #limits: TurnLimits
+  /** Only contains entities that have work. */
+  readonly #lines = new Map<EntityId, Line>()
+
+  constructor(limits: TurnLimits) {
+    this.#limits = limits
+  }
+
+  /**
+   * Runs `work` when it is its caller's turn. Work heavier than the limit runs alone. Rejects with OVERLOADED if too many are waiting, or
+   * if its turn comes too late. In both cases, `work` does not run.
+   */
+  async run<Result>(entityId: EntityId, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
+    const { patience, waitingMax } = this.#limits
+    const weight = Math.max(1, requestedWeight)
+    const sinceMs = patience?.clock.monotonicMs() ?? 0
+    const line = this.#lines.get(entityId) ?? { running: 0, waiting: new Fifo() }
+    this.#lines.set(entityId, line)
+    if (line.waiting.length === 0 && this.#fits(line, weight)) line.running += weight
+    else if (line.waiting.length >= waitingMax) throw insiError('OVERLOADED')
+    else await new Promise<void>((begin) => line.waiting.push({ weight, begin }))
+    try {
+      if (patience !== undefined && patience.clock.monotonicMs() - sinceMs > patience.waitMsMax) {
+        throw insiError('OVERLOADED', 'This API key has too many large requests in progress. Nothing was changed')
+      }
+      return await work()
+    } finally {
+      line.running -= weight
+      this.#beginNext(entityId, line)
+    }
+  }
+
+  #fits({ running }: Line, weight: number): boolean {
+    return running === 0 || running + weight <= this.#limits.runningMax
+  }
+
+  #beginNext(entityId: EntityId, line: Line): void {
+    for (
+      let next = line.waiting.first;
+      next !== undefined && this.#fits(line, next.weight);
+      next = line.waiting.first
+    ) {
+      line.waiting.shift()
+      line.running += next.weight
+      next.begin()
+    }
+    if (line.running === 0) this.#lines.delete(entityId)
+  }
+}

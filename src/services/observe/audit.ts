@@ -1,0 +1,207 @@
+// The audit log: describes the changes of a request for it, lists its records, and writes them to the log of the node that handled the
+// request.
+import { messageOf } from '../../base/errors.ts'
+import { LineBudget } from '../../base/log.ts'
+import { LIMIT_CHANGES } from '../../contract/entity-routes.ts'
+import type { AUDIT, AuditEntry } from '../../contract/insight-routes.ts'
+import { ITERATE_LIMIT_DEFAULT, REVISION_MAX } from '../../contract/limits.ts'
+import type { ParsedInputOf } from '../../contract/parsed-input.ts'
+import type { Consistency, OutputOf } from '../../contract/route.ts'
+import { shownKey } from '../../state/apply/records.ts'
+import type { Change, ChangeListener } from '../../state/changes.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { DirectCommand, EntityId } from '../../state/commands/commands.ts'
+import type { StateReader } from '../../state/state-reader.ts'
+import type { AuditRecord } from '../../state/tables/audit-table.ts'
+import { keyIdOf } from '../authorization/tokens.ts'
+import type { Caller } from '../caller.ts'
+import type { CommonParts } from '../parts.ts'
+import { VALUES_DELETED, encodeAuditNote } from './audit-note.ts'
+import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from './audit-note.ts'
+
+/** Log lines per second for audit records caused by tenants. Those caused by root are always logged. */
+const AUDIT_LINES_PER_SECOND_MAX = 100
+
+const KEY_ID_PREFIX = 'insi_'
+
+export class AuditService implements ChangeListener {
+  readonly #deps: CommonParts
+  readonly #tenantLines = new LineBudget(AUDIT_LINES_PER_SECOND_MAX)
+
+  constructor(deps: CommonParts) {
+    this.#deps = deps
+  }
+
+  /** Describes the changes of a request. */
+  trailOf(caller: Caller, origin: AuditOrigin): AuditTrail {
+    return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
+  }
+
+  /** Describes the changes that this node makes without a request. */
+  ownTrail(address: string | null): AuditTrail {
+    const { nodeId } = this.#deps.replicator.status()
+    return requestTrail(this.#deps, ROOT_ENTITY_ID, { by: null, address, requestId: null, nodeId })
+  }
+
+  /** Records that the leader has added or removed a member because a node asked to join. */
+  onJoin({ memberId, raftAddress, type }: { type: 'add' | 'remove'; memberId: string; raftAddress: string }): void {
+    void this.ownTrail(raftAddress).note({ action: `cluster.${type}`, entity: null, target: memberId, details: {} })
+  }
+
+  /** One page, newest first. */
+  async list(
+    caller: Caller,
+    { action, after, entity, limit, maxAgeMs }: ParsedInputOf<typeof AUDIT>,
+    consistency: Consistency,
+  ): Promise<OutputOf<typeof AUDIT>> {
+    const { clock, readGate, reader } = this.#deps
+    await readGate.enter(caller, consistency)
+    const sinceMs = maxAgeMs === null ? 0 : clock.nowMs() - maxAgeMs
+    const countMax = limit ?? ITERATE_LIMIT_DEFAULT
+    const records: AuditEntry[] = []
+    let next: number | null = null
+    await reader.eachAuditRecord(after ?? REVISION_MAX, (record) => {
+      if (record.timeMs < sinceMs) return false
+      const entry = entryOf(record)
+      if (entity !== null && entry.entity !== entity) return true
+      if (action !== null && !`${entry.action}.`.startsWith(`${action}.`)) return true
+      if (records.length === countMax) next = records.at(-1)?.id ?? null
+      else records.push(entry)
+      return next === null
+    })
+    return { records, next }
+  }
+
+  onApplied(changes: readonly Change[]): void {
+    for (const change of changes) if (change.type === 'audit') this.#log(change.record, change.isComplete)
+  }
+
+  /**
+   * The log redacts everything that looks like a token, so IDs of API keys are written without their beginning, which is always the same.
+   * Prefixes of deleted values are left out, because they are data.
+   */
+  #log(record: AuditRecord, isComplete: boolean): void {
+    const { clock, log, replicator } = this.#deps
+    const { by, details, nodeId, target, time: _time, ...rest } = entryOf(record)
+    if (nodeId !== replicator.status().nodeId) return
+    const skipped = by === null || by.kind === 'root' ? 0 : this.#tenantLines.take(clock.monotonicMs())
+    if (skipped === null) return
+    const { removed, ...others } = details
+    const isPrivate = rest.action === VALUES_DELETED || target === details['key_id']
+    const fields = {
+      ...rest,
+      target: isPrivate ? null : target,
+      by: by === null ? null : withShortIds(by),
+      details: withShortIds(isComplete && removed !== undefined ? { ...others, removed } : others),
+    }
+    log.info(skipped === 0 ? fields : { ...fields, skipped }, 'audit')
+  }
+}
+
+function entryOf({ note, removedCount, revision, timeMs }: AuditRecord): AuditEntry {
+  const { details, ...rest } = JSON.parse(Buffer.from(note).toString('utf8')) as AuditNote
+  return {
+    ...rest,
+    id: revision,
+    time: new Date(timeMs).toISOString(),
+    details: removedCount === 0 ? details : { ...details, removed: removedCount },
+  }
+}
+
+function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => {
+      const isId = /^keyId$|key_id$/.test(name) && typeof value === 'string'
+      return [name, isId ? value.slice(KEY_ID_PREFIX.length) : value]
+    }),
+  )
+}
+
+/** For a later step of a bulk deletion, `continues` is the log index of the first one. */
+function requestTrail(
+  deps: CommonParts,
+  entityId: EntityId,
+  origin: AuditOrigin & Pick<AuditNote, 'by'>,
+  continues = 0,
+): AuditTrail {
+  const noteOf = (change: AuditChange): Buffer => encodeAuditNote({ ...change, ...origin })
+  return {
+    audited(command, details) {
+      const change = changeOf(command, deps.reader)
+      const note = noteOf({ ...change, details: { ...change.details, ...details } })
+      return { type: 'audited', timeMs: command.timeMs, entityId, note, continues, command }
+    },
+    continuing: (revision) => requestTrail(deps, entityId, origin, revision),
+    async note(change) {
+      const { clock, log, proposer } = deps
+      const note = noteOf(change)
+      try {
+        await proposer.apply({ type: 'audit.note', timeMs: clock.nowMs(), entityId, note })
+      } catch (error) {
+        log.error({ ...change, ...origin, reason: messageOf(error) }, 'could not record a change in the audit log')
+      }
+    },
+  }
+}
+
+/** Who sent a request. */
+function senderOf({ entityId, kind, presentedKeyUuid }: Caller, reader: StateReader): AuditNote['by'] {
+  if (kind === 'root') return { kind, entity: 'root', key: '', keyId: null }
+  const keyId = keyIdOf({ kind, keyUuid: presentedKeyUuid })
+  return { kind, entity: nameOf(entityId, reader), key: reader.key(presentedKeyUuid)?.name ?? '', keyId }
+}
+
+function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
+  const entity = 'entityId' in command ? nameOf(command.entityId, reader) : null
+  const change = { action: command.type, entity, target: null, details: {} }
+  switch (command.type) {
+    case 'entity.create':
+      return { ...change, entity: command.name, details: { key_id: keyIdOf({ ...command, kind: 'entity' }) } }
+    case 'entity.declare': {
+      const { chosen, id, limits, name } = command
+      const details = { ...(LIMIT_CHANGES.toWire(limits) as AuditChange['details']), chosen_key: chosen.type }
+      return { ...change, entity: name, target: id, details }
+    }
+    case 'entity.delete':
+      return deletionOf(command.keyUuid, reader)
+    case 'key.create': {
+      const { grant, name, ttlMs } = command
+      const keyId = keyIdOf({ ...command, kind: grant === null ? 'alias' : 'key' })
+      const details = { key_id: keyId, permissions: grant?.permissions ?? null, ttl_ms: ttlMs === 0 ? null : ttlMs }
+      return { ...change, target: name === '' ? keyId : name, details }
+    }
+    case 'key.rotate': {
+      const { kind = 'key' } = reader.key(command.keyUuid) ?? {}
+      const newKeyId = keyIdOf({ kind, keyUuid: command.newKeyUuid })
+      return { ...change, ...keyOf(command.keyUuid, reader, { new_key_id: newKeyId, overlap_ms: command.overlapMs }) }
+    }
+    case 'key.delete':
+      return { ...change, ...keyOf(command.keyUuid, reader) }
+    case 'limits.set':
+      return { ...change, details: LIMIT_CHANGES.toWire(command.limits) as AuditChange['details'] }
+    case 'restore.end':
+      return { ...change, action: 'entity.restore', details: { data_replaced: command.ending.type === 'replace' } }
+    case 'kv.delete-range':
+      return { ...change, action: VALUES_DELETED, target: shownKey(command.prefix) }
+    default:
+      return change
+  }
+}
+
+/** Deleting a key that its entity has replaced does not delete the entity. */
+function deletionOf(keyUuid: string, reader: StateReader): AuditChange {
+  const key = reader.key(keyUuid)
+  const entity = key === undefined ? undefined : reader.entity(key.entityId)
+  const action = entity === undefined || entity.keyUuid === keyUuid ? 'entity.delete' : 'key.delete'
+  return { action, entity: entity?.name ?? null, ...keyOf(keyUuid, reader) }
+}
+
+function keyOf(keyUuid: string, reader: StateReader, more: AuditChange['details'] = {}) {
+  const key = reader.key(keyUuid)
+  const keyId = key === undefined ? null : keyIdOf(key)
+  return { target: key === undefined || key.name === '' ? keyId : key.name, details: { key_id: keyId, ...more } }
+}
+
+function nameOf(entityId: EntityId, reader: StateReader): string {
+  return entityId === ROOT_ENTITY_ID ? 'root' : (reader.entity(entityId)?.name ?? '')
+}

@@ -1,0 +1,262 @@
+// Readiness and liveness of this node, and what to do about its problems. Liveness never depends on other nodes.
+import type { Timer } from '../../base/clock.ts'
+import type { NodeProblems } from '../../contract/node-routes.ts'
+import type { ReplicaStatus } from '../../contract/replica-status.ts'
+import type { Parts } from '../parts.ts'
+import type { ScrubStatus, Scrubber } from '../scrubber.ts'
+
+/** How long one disk operation can take before the node is no longer ready, and before it is no longer live. */
+const READINESS_DISK_STALL_MS = 5_000
+const LIVENESS_DISK_STALL_MS = 30_000
+
+/** A ready node can have at most this many committed entries left to apply. */
+const READINESS_LAG_ENTRIES_MAX = 1_000
+
+/** How often the node checks whether there is a leader, for the grace period above. */
+const READINESS_SAMPLE_INTERVAL_MS = 500
+
+/** How long a node stays ready without a leader or without applying new entries, so that an election does not take it out of service. */
+const READINESS_GRACE_MS = 5_000
+
+interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
+  readonly scrubber: Pick<Scrubber, 'status'>
+  /** `isReady` is false while the node is getting its copy of the cache. */
+  readonly cacheGroup: { readonly isReady: boolean }
+  readonly declared: { readonly refusedCount: number }
+}
+
+interface HealthCheck {
+  readonly name:
+    'serving' | 'intact' | 'disk' | 'clock' | 'certificate' | 'entities' | 'member' | 'leader' | 'caught-up'
+  readonly ok: boolean
+  /** Why the check fails, or additional information if it passes. */
+  readonly text: string
+  /** Helps if the check fails, or if the text is about a problem. */
+  readonly runbook?: Runbook | undefined
+}
+
+export interface Readiness {
+  readonly ready: boolean
+  readonly checks: readonly HealthCheck[]
+}
+
+export class HealthService {
+  readonly #deps: HealthServiceDeps
+  #started = false
+  #stopping = false
+  /** Whether the node was unready at the last sample although others may be ready. Without a leader, none of them is. */
+  isWorseThanOthers = false
+  #leaderSeenMs = Number.NEGATIVE_INFINITY
+  /** The index that this node had applied at the last sample, and when it last made progress or had nothing to apply. */
+  #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
+  #timer: Timer | undefined
+  /** When the current problem of each check began. */
+  readonly #problemsSinceMs = new Map<string, number>()
+  /** Null without TLS. */
+  #certificateEndMs: number | null = null
+
+  constructor(deps: HealthServiceDeps) {
+    this.#deps = deps
+  }
+
+  /** Starts watching for a leader, so that the grace period starts when the leader is lost and not at the last probe. */
+  start(): void {
+    this.#timer = this.#deps.clock.every(READINESS_SAMPLE_INTERVAL_MS, () => this.readiness(), { unref: true })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Must be called whenever the HTTP listeners switch to another certificate. */
+  onCertificate(endMs: number): void {
+    this.#certificateEndMs = endMs
+  }
+
+  /** Marks the node as not ready because it is about to stop. */
+  beginStop(): void {
+    this.#stopping = true
+  }
+
+  readiness(): Readiness {
+    const status = this.#deps.replicator.status()
+    const checks = [
+      this.#serving(),
+      intact(status, this.#deps.scrubber.status),
+      this.#disk(status),
+      clock(status),
+      ...this.#certificate(),
+      ...declarations(this.#deps.declared.refusedCount),
+      member(status),
+      this.#leader(status),
+      this.#caughtUp(status),
+    ]
+    const ready = checks.every((check) => check.ok)
+    if (ready) this.#started = true
+    this.isWorseThanOthers = this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader')
+    for (const { name, runbook } of checks) {
+      if (runbook === undefined) this.#problemsSinceMs.delete(name)
+      else if (!this.#problemsSinceMs.has(name)) this.#problemsSinceMs.set(name, this.#deps.clock.nowMs())
+    }
+    return { ready, checks }
+  }
+
+  /** What is wrong with this node, including problems that do not make it unready. */
+  problems(): NodeProblems['problems'] {
+    return this.readiness().checks.flatMap(({ name, runbook, text }) => {
+      if (runbook === undefined) return []
+      const since = new Date(this.#problemsSinceMs.get(name) ?? this.#deps.clock.nowMs()).toISOString()
+      return { check: name, text, since, runbook, cure: CURES[runbook] }
+    })
+  }
+
+  /** Null if the node is live. Otherwise a problem that a restart may fix: the disk has not responded for a long time. */
+  fatalStall(): string | null {
+    const stalledMs = this.#stalledMs(this.#deps.replicator.status())
+    return stalledMs < LIVENESS_DISK_STALL_MS ? null : stallText(stalledMs)
+  }
+
+  /** True once the node has been ready for the first time. */
+  started(): boolean {
+    return this.#started || this.readiness().ready
+  }
+
+  #serving(): HealthCheck {
+    if (!this.#stopping) return { name: 'serving', ok: true, text: '' }
+    return { name: 'serving', ok: false, text: 'the node is stopping', runbook: 'InsiNodeDown' }
+  }
+
+  /** A disk that hangs does not cause errors. Requests that need it would simply wait forever. */
+  #disk(status: ReplicaStatus): HealthCheck {
+    const stalledMs = this.#stalledMs(status)
+    if (stalledMs < READINESS_DISK_STALL_MS) {
+      return { name: 'disk', ok: true, text: roomText(status), runbook: roomRunbook(status) }
+    }
+    return { name: 'disk', ok: false, text: stallText(stalledMs), runbook: 'InsiDiskStalled' }
+  }
+
+  /** A node with an expired certificate is still ready, because its peers and clients that do not verify it can still use it. */
+  #certificate(): HealthCheck[] {
+    const endMs = this.#certificateEndMs
+    if (endMs === null) return []
+    if (endMs > this.#deps.clock.nowMs()) return [{ name: 'certificate', ok: true, text: '' }]
+    const text = `expired on ${new Date(endMs).toISOString()}, so clients reject it`
+    return [{ name: 'certificate', ok: true, text, runbook: 'InsiCertExpiresToday' }]
+  }
+
+  #stalledMs({ diskBusySinceMs }: ReplicaStatus): number {
+    return diskBusySinceMs === null ? 0 : this.#deps.clock.monotonicMs() - diskBusySinceMs
+  }
+
+  /** A few entries behind is normal. But if none of them can be applied, every up-to-date read fails, and the other nodes can serve it. */
+  #caughtUp({ clusterCommitIndex, appliedIndex, diskRoom }: ReplicaStatus): HealthCheck {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const lag = clusterCommitIndex - appliedIndex
+    if (lag <= 0 || appliedIndex !== this.#applied.index) this.#applied = { index: appliedIndex, atMs: nowMs }
+    // With a full disk, waiting does not help.
+    const isStuck = nowMs - this.#applied.atMs > (diskRoom === 'full' ? 0 : READINESS_GRACE_MS)
+    if (lag <= READINESS_LAG_ENTRIES_MAX && !isStuck) {
+      const ok = this.#started || this.#deps.cacheGroup.isReady
+      return { name: 'caught-up', ok, text: ok ? '' : 'the cache is still being copied to this node' }
+    }
+    const text = `${lag} committed entries have not been applied yet`
+    return { name: 'caught-up', ok: false, text, runbook: 'InsiApplyLag' }
+  }
+
+  /** An election only makes the node unready if it takes too long. */
+  #leader({ leader }: ReplicaStatus): HealthCheck {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (leader !== null) this.#leaderSeenMs = nowMs
+    if (nowMs - this.#leaderSeenMs <= READINESS_GRACE_MS) return { name: 'leader', ok: true, text: '' }
+    return { name: 'leader', ok: false, text: 'no leader is known', runbook: 'InsiNoLeader' }
+  }
+}
+
+function stallText(stalledMs: number): string {
+  return `the disk has not responded for ${Math.floor(stalledMs / 1_000)} s`
+}
+
+function checkedText({ checkedFileCount, completedAtMs, fileCount, lostValueCount, part }: ScrubStatus): string {
+  const last =
+    completedAtMs === null ? 'not fully checked for damage yet' : `checked at ${new Date(completedAtMs).toISOString()}`
+  const progress = {
+    waiting: '',
+    files: `, checking file ${checkedFileCount} of ${fileCount}`,
+    records: ', checking records',
+  }
+  return `${last}${progress[part]}${lostValueCount === 0 ? '' : `, ${lostValueCount} damaged values are lost`}`
+}
+
+/** A node that is short of disk space is still ready, because it can serve reads and deletes. */
+function roomText({ areDisksFull, diskRoom }: ReplicaStatus): string {
+  const own = { ample: '', short: 'the disk is almost full', full: 'the disk is full, so no more data is stored' }[
+    diskRoom
+  ]
+  if (!areDisksFull) return own
+  return `${own === '' ? '' : `${own}; `}the cluster rejects writes that add data until most disks have room`
+}
+
+function roomRunbook({ areDisksFull, diskRoom }: ReplicaStatus): Runbook | undefined {
+  if (areDisksFull) return 'InsiWritesRejected'
+  return ({ ample: undefined, short: 'InsiDiskLow', full: 'InsiDiskFull' } as const)[diskRoom]
+}
+
+/** A node with a wrong clock is still ready, because nothing depends on its clock. */
+function clock({ clockSkewMs }: ReplicaStatus): HealthCheck {
+  if (clockSkewMs === null) return { name: 'clock', ok: true, text: '' }
+  const text = `${clockSkewMs / 1_000} s off from most nodes' clocks`
+  return { name: 'clock', ok: true, text, runbook: 'InsiClockSkew' }
+}
+
+/** The node is still ready, because all other entities can use it. The text has no names, because /readyz needs no key. */
+function declarations(count: number): HealthCheck[] {
+  const text = `${count} declared ${count === 1 ? 'entity is' : 'entities are'} not as in this node's configuration`
+  return count === 0 ? [] : [{ name: 'entities', ok: true, text, runbook: 'InsiDeclarationRefused' }]
+}
+
+function intact({ quarantined, repairing }: ReplicaStatus, scrub: ScrubStatus): HealthCheck {
+  const reason = quarantined ?? repairing
+  if (reason !== null) return { name: 'intact', ok: false, text: reason, runbook: 'InsiNodeQuarantined' }
+  const runbook = scrub.lostValueCount === 0 ? undefined : 'InsiValuesLost'
+  return { name: 'intact', ok: true, text: checkedText(scrub), runbook }
+}
+
+function member({ obstacle, role }: ReplicaStatus): HealthCheck {
+  if (role !== 'joining' && role !== 'learner' && obstacle === null) return { name: 'member', ok: true, text: '' }
+  const parts = [
+    role === 'joining' ? 'the node is joining' : [],
+    role === 'learner' ? 'the node is a learner' : [],
+    obstacle ?? [],
+  ]
+  const runbook = role === 'learner' ? 'InsiLearnerStuck' : 'InsiNodeIsolated'
+  return { name: 'member', ok: false, text: parts.flat().join(': '), runbook }
+}
+
+/** What to do first about the problems that nodes notice themselves, by the name of the alert and of its page in docs/runbooks. */
+export const CURES = {
+  InsiNoLeader:
+    'A majority of the nodes must be running and able to reach each other on the raft port. Bring nodes back, and do not delete any disks.',
+  InsiNodeDown:
+    "The other nodes serve requests as long as most nodes are running. The end of the node's log shows why it stopped.",
+  InsiNodeIsolated:
+    'It cannot reach the others on the raft port, is rejected by them, or is waiting to join. /readyz?verbose on this node shows the reason.',
+  InsiLearnerStuck:
+    'It does not improve availability until it can vote. `insic cluster members` shows which member it is, and how far behind it is.',
+  InsiApplyLag: 'Reads on this node are delayed. Check how long it takes to apply a batch, its CPU limit and its disk.',
+  InsiNodeQuarantined: 'The log names the damaged data. If the node does not repair itself, give it an empty disk.',
+  InsiValuesLost:
+    'Reading their keys fails with `VALUE_LOST`. Write the values again or delete the keys, and replace the disk that damaged them.',
+  InsiDiskStalled:
+    "Check the volume and the machine's kernel log. If the node was the leader, another one takes over automatically.",
+  InsiDiskLow:
+    "Enlarge the disks, or lower the tenants' limits. All nodes store the same data, so all disks fill up together.",
+  InsiDiskFull: 'Enlarge the disk now, or delete data. Do not delete files from the data directory by hand.',
+  InsiWritesRejected:
+    'Delete data or enlarge the disks. Reads and deletes still work. Writes resume once there is enough space.',
+  InsiClockSkew: "Data does not expire early, and clients can keep using the node. Correct the machine's clock.",
+  InsiDeclarationRefused:
+    "The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.",
+  InsiCertExpiresToday:
+    'Once it has expired, all requests from clients that verify certificates fail. Renew it now. The nodes use the new one without a restart.',
+} as const
+type Runbook = keyof typeof CURES

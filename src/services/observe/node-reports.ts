@@ -1,0 +1,66 @@
+// Lets any node show data that only the other nodes have, such as their load. Reports are sent as JSON in the API's format.
+import { NODE_PROBLEMS, NODE_REQUESTS } from '../../contract/node-routes.ts'
+import type { NodeRequests } from '../../contract/node-routes.ts'
+import type { Shape } from '../../contract/shape.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { Parts } from '../parts.ts'
+import type { HealthService } from './health.ts'
+import { LoadHistory, SlowRequests } from './request-history.ts'
+
+const REPORT_WAIT_MS = 500
+
+export type NodeReports = ReturnType<typeof createReports>
+
+export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
+
+interface ReportsDeps extends Parts<'clock' | 'reader' | 'replicator'> {
+  readonly health: HealthService
+  readonly machineLoad: () => Promise<MachineLoad>
+}
+
+export function createReports(deps: ReportsDeps) {
+  const { clock, health, machineLoad, replicator } = deps
+  const load = new LoadHistory(clock)
+  const slowRequests = new SlowRequests(deps)
+  const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
+    nodeId: replicator.status().nodeId,
+    ...(await machineLoad()),
+    load: load.steps(),
+    slowest: slowRequests.slowest,
+  }))
+  const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
+    nodeId: replicator.status().nodeId,
+    problems: health.problems(),
+  }))
+  return {
+    /** Must be notified of each request. */
+    load,
+    /** Must be notified of each data read and write. */
+    slowRequests,
+    requestsOfAll,
+    problemsOfAll,
+  }
+}
+
+/** Returns a function that collects the reports of all nodes. Nodes that do not respond in time are left out. */
+function reportsOfAll<Report extends { readonly nodeId: string }>(
+  channel: PeerChannel,
+  type: 'requests' | 'problems',
+  shape: Shape<Report>,
+  own: () => Promise<Report>,
+): () => Promise<readonly Report[]> {
+  channel.respond(type, async () => ({ type, json: JSON.stringify(shape.toWire(await own())) }))
+  return async () => {
+    const others = channel.otherAddresses().map(async (address) => {
+      const response = await channel.ask(address, { type }, REPORT_WAIT_MS)
+      try {
+        return response === null ? [] : [shape.fromWire(JSON.parse(response.json))]
+      } catch {
+        // During an upgrade, the node may run a release with another format.
+        return []
+      }
+    })
+    const reports = [await own(), ...(await Promise.all(others)).flat()]
+    return reports.toSorted((one, other) => one.nodeId.localeCompare(other.nodeId, 'en', { numeric: true }))
+  }
+}

@@ -1,0 +1,90 @@
+// An overview of the cluster for the console and `insic top`: members, usage, rates and recent changes.
+import { InsiError } from '../../base/errors.ts'
+import type { ClusterStatus } from '../../contract/cluster-view.ts'
+import type { NodeProblems, Overview } from '../../contract/node-routes.ts'
+import type { ClusterService } from '../cluster.ts'
+import type { ClusterHistory } from './cluster-history.ts'
+import { CURES } from './health.ts'
+import type { NodeReports } from './node-reports.ts'
+import type { ClusterLoad, OperationsService } from './operation-rates.ts'
+import type { EntityUse, UsageTotalsService } from './usage-totals.ts'
+
+/** Less busy entities are listed by size. */
+const BUSY_PER_SECOND_MIN = 0.5
+
+interface OverviewDeps {
+  readonly cluster: ClusterService
+  readonly operations: OperationsService
+  readonly usage: UsageTotalsService
+  readonly history: ClusterHistory
+  readonly problemsOfAll: NodeReports['problemsOfAll']
+}
+
+/** Also works without a leader, because an overview is most useful when something is wrong. */
+export async function overviewOf({
+  cluster,
+  history,
+  operations,
+  problemsOfAll,
+  usage,
+}: OverviewDeps): Promise<Omit<Overview, 'nodeId' | 'version'>> {
+  const [view, load, totals, reports] = await Promise.all([
+    cluster.status().catch((error: unknown) => {
+      if (error instanceof InsiError && error.code === 'NO_LEADER') return null
+      throw error
+    }),
+    operations.load(),
+    usage.totals(),
+    problemsOfAll(),
+  ])
+  const { activeCount, deletingCount, sums, top } = totals
+  return {
+    cluster: view,
+    problems: [...reports, ...silentNodes(view, reports)].flatMap(({ nodeId, problems }) =>
+      problems.map((problem) => ({ nodeId, ...problem })),
+    ),
+    operations: load.operations,
+    entities: {
+      active: activeCount,
+      deleting: deletingCount,
+      diskBytes: sums.disk,
+      memoryBytes: sums.memory,
+      events: sums.events,
+      subscribers: sums.subscribers,
+      top: busiestFirst(usage, load, top),
+    },
+    // As seen by this node, newest first.
+    history: history.entries.map(({ timeMs, ...entry }) => ({ ...entry, time: new Date(timeMs).toISOString() })),
+  }
+}
+
+/** The busiest entities come first, because one that floods the cluster may store hardly anything. */
+function busiestFirst(
+  usage: UsageTotalsService,
+  { entities }: ClusterLoad,
+  largest: readonly EntityUse[],
+): Overview['entities']['top'] {
+  const busy = [...entities]
+    .filter(([, perSecond]) => perSecond >= BUSY_PER_SECOND_MIN)
+    .toSorted(([, one], [, other]) => other - one)
+    .flatMap(([entityId, perSecond]) => {
+      const use = usage.of(entityId)
+      return use === undefined ? [] : [{ use, perSecond }]
+    })
+  const known = new Set(busy.map(({ use }) => use.keyUuid))
+  const idle = largest.filter(({ keyUuid }) => !known.has(keyUuid)).map((use) => ({ use, perSecond: 0 }))
+  return [...busy, ...idle].map(({ perSecond, use: { ratios, ...use } }) => ({
+    ...use,
+    requestsPerSecond: perSecond,
+    quotaUsage: ratios,
+  }))
+}
+
+/** The nodes that the leader does not hear from. Without a leader, those that this node does not hear from. */
+function silentNodes(cluster: ClusterStatus | null, reports: readonly NodeProblems[]): NodeProblems[] {
+  const responding = new Set(reports.map(({ nodeId }) => nodeId))
+  const silent = (cluster?.members ?? []).filter(({ active, nodeId }) => !(active ?? responding.has(nodeId)))
+  const runbook = 'InsiNodeDown'
+  const problem = { check: 'connection', text: 'the node does not respond', since: null, runbook, cure: CURES[runbook] }
+  return silent.map(({ nodeId }) => ({ nodeId, problems: [problem] }))
+}

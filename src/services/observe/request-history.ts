@@ -1,0 +1,134 @@
+// What a node records about its requests of the last hour: how many there were, how long they took, and which were the slowest.
+import type { Clock } from '../../base/clock.ts'
+import type { RequestTrace } from '../../base/request-trace.ts'
+import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
+import type { Load, SlowRequest } from '../../contract/node-routes.ts'
+import type { StateReader } from '../../state/state-reader.ts'
+import type { Caller } from '../caller.ts'
+
+const LOAD_KINDS = ['reads', 'writes', 'other'] as const
+export type LoadKind = (typeof LOAD_KINDS)[number]
+
+const STEPS = LOAD_KEPT_MS / LOAD_STEP_MS
+/** Each bucket is a quarter wider than the one before. The last one starts at about 100 s. */
+const BUCKETS = 64
+const FIRST_BUCKET_MS = 0.1
+const GROWTH = 1.25
+const LOG_GROWTH = Math.log(GROWTH)
+/** One cell for each bucket, and one for errors. */
+const CELLS = BUCKETS + 1
+
+/**
+ * Counts requests and errors in steps of LOAD_STEP_MS. Latencies are counted in buckets, so memory use is constant and counting a request
+ * costs almost nothing.
+ */
+export class LoadHistory {
+  readonly #clock: Clock
+  readonly #startedMs: number
+  /** A ring in which each step replaces the one from an hour before. */
+  readonly #counts = new Uint32Array(STEPS * LOAD_KINDS.length * CELLS)
+  /** The step stored at each position in the ring. */
+  readonly #steps = new Float64Array(STEPS)
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#startedMs = clock.monotonicMs()
+  }
+
+  count(kind: LoadKind, durationMs: number, isError: boolean): void {
+    const start = this.#startOf(Math.floor(this.#clock.nowMs() / LOAD_STEP_MS), kind)
+    const bucket = Math.ceil(Math.log(durationMs / FIRST_BUCKET_MS) / LOG_GROWTH)
+    this.#increase(start + Math.max(0, Math.min(bucket, BUCKETS - 1)))
+    if (isError) this.#increase(start + BUCKETS)
+  }
+
+  /** The completed steps since the node started, oldest first. */
+  steps(): Load[] {
+    const nowMs = this.#clock.nowMs()
+    const upMs = this.#clock.monotonicMs() - this.#startedMs
+    const end = Math.floor(nowMs / LOAD_STEP_MS)
+    const first = Math.max(end - STEPS + 1, Math.floor((nowMs - upMs) / LOAD_STEP_MS))
+    return Array.from({ length: end - first }, (_, at) => {
+      const step = first + at
+      const [reads = null, writes = null, other = null] = LOAD_KINDS.map((kind) =>
+        this.#steps[step % STEPS] === step ? this.#summaryOf(this.#startOf(step, kind)) : null,
+      )
+      return { time: new Date(step * LOAD_STEP_MS).toISOString(), reads, writes, other }
+    })
+  }
+
+  #increase(cell: number): void {
+    this.#counts[cell] = (this.#counts[cell] ?? 0) + 1
+  }
+
+  /** The first cell of a kind. Clears the counts from an hour before. */
+  #startOf(step: number, kind: LoadKind): number {
+    const place = step % STEPS
+    const start = place * LOAD_KINDS.length * CELLS
+    if (this.#steps[place] !== step) {
+      this.#steps[place] = step
+      this.#counts.fill(0, start, start + LOAD_KINDS.length * CELLS)
+    }
+    return start + LOAD_KINDS.indexOf(kind) * CELLS
+  }
+
+  #summaryOf(start: number): Load['reads'] {
+    const buckets = this.#counts.subarray(start, start + BUCKETS)
+    const requests = buckets.reduce((sum, count) => sum + count, 0)
+    if (requests === 0) return null
+    const quantileMs = (share: number): number => {
+      let left = requests * share
+      const bucket = buckets.findIndex((count) => (left -= count) <= 0)
+      return Number((FIRST_BUCKET_MS * GROWTH ** (bucket - 0.5)).toPrecision(2))
+    }
+    return { requests, errors: this.#counts[start + BUCKETS] ?? 0, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99) }
+  }
+}
+
+/** The slowest requests that a node remembers: how many, and how long a request must take to be one of them. */
+const SLOW_REQUESTS_MAX = 50
+const SLOW_REQUEST_MS_MIN = 100
+
+export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'requestId' | 'durationMs'> {
+  readonly caller: Caller | null
+  readonly trace: RequestTrace | null
+}
+
+/** Has enough detail to see why a request was slow, but no keys, values or tokens. */
+export class SlowRequests {
+  readonly #clock: Clock
+  readonly #reader: Pick<StateReader, 'entity'>
+  #slowest: readonly SlowRequest[] = []
+
+  constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'entity'> }) {
+    this.#clock = deps.clock
+    this.#reader = deps.reader
+  }
+
+  note({ caller, durationMs, trace, ...request }: DoneRequest): void {
+    if (durationMs < SLOW_REQUEST_MS_MIN) return
+    const noted = {
+      ...request,
+      time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
+      entity: this.#nameOf(caller),
+      durationMs: rounded(durationMs),
+      phasesMs: Object.fromEntries(Object.entries(trace?.phasesMs() ?? {}).map(([name, ms]) => [name, rounded(ms)])),
+    }
+    this.#slowest = [...this.slowest, noted]
+      .toSorted((one, other) => other.durationMs - one.durationMs)
+      .slice(0, SLOW_REQUESTS_MAX)
+  }
+
+  /** The slowest first. */
+  get slowest(): readonly SlowRequest[] {
+    const oldest = new Date(this.#clock.nowMs() - LOAD_KEPT_MS).toISOString()
+    return this.#slowest.filter(({ time }) => time > oldest)
+  }
+
+  #nameOf(caller: Caller | null): string | null {
+    if (caller === null) return null
+    return caller.kind === 'root' ? caller.kind : (this.#reader.entity(caller.entityId)?.name ?? null)
+  }
+}
+
+const rounded = (durationMs: number): number => Math.round(durationMs * 10) / 10

@@ -1,0 +1,234 @@
+// Recent changes of all entities in log order, as applied by this node. Watchers read from here. Changes are recorded even for
+// entities without watchers, so that a watcher can switch to this node and resume.
+//
+// There are two separate budgets, so that unwatched changes do not displace those that are being watched:
+//
+//   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
+//   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
+import { Fifo } from '../../base/fifo.ts'
+import type { WriteChange } from '../../state/changes.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
+
+/** Number of other entities for which the node remembers only the time of their last change. */
+export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000
+
+/**
+ * Recent changes that a node keeps so that watches can resume: those of tenants whose keys were watched on this node, and those of all
+ * other tenants.
+ */
+export const WATCH_RING_REVISIONS_MAX = 10_000
+const WATCH_RING_BYTES_MAX = 16 * 1024 * 1024
+export const WATCH_UNWATCHED_REVISIONS_MAX = 10_000
+export const WATCH_UNWATCHED_BYTES_MAX = 8 * 1024 * 1024
+
+/** Approximate size of a change in addition to its key and value. */
+const CHANGE_OVERHEAD_BYTES = 256
+const SHORT_PREFIX_BYTES = 64
+
+/** Uses one buffer for the key and the value to save memory. */
+export class RecordedChange {
+  readonly space: Space
+  readonly expiresAtMs: number
+  readonly #bytes: Buffer
+  readonly #keyBytes: number
+  readonly #hasValue: boolean
+
+  constructor({ space, key, value, expiresAtMs }: WriteChange) {
+    this.space = space
+    this.expiresAtMs = expiresAtMs
+    this.#keyBytes = key.length
+    this.#hasValue = value !== null
+    // Copy the data, because the change may share memory with a much larger buffer.
+    this.#bytes = Buffer.allocUnsafe(key.length + (value?.length ?? 0))
+    this.#bytes.set(key, 0)
+    if (value !== null) this.#bytes.set(value, key.length)
+  }
+
+  get key(): Buffer {
+    return this.#bytes.subarray(0, this.#keyBytes)
+  }
+
+  /** Each watcher asks this for each change, so it compares short prefixes itself, which takes a tenth of the time of a native call. */
+  hasPrefix(prefix: Buffer): boolean {
+    if (prefix.length > this.#keyBytes) return false
+    const shortBytes = Math.min(prefix.length, SHORT_PREFIX_BYTES)
+    for (let at = 0; at < shortBytes; at += 1) if (this.#bytes[at] !== prefix[at]) return false
+    const [start, end] = [shortBytes, prefix.length]
+    return start === end || this.#bytes.compare(prefix, start, end, start, end) === 0
+  }
+
+  /** Null if the key was deleted, expired or evicted. */
+  get value(): Buffer | null {
+    return this.#hasValue ? this.#bytes.subarray(this.#keyBytes) : null
+  }
+
+  get sizeBytes(): number {
+    return CHANGE_OVERHEAD_BYTES + this.#bytes.length
+  }
+}
+
+/** The changes that one log entry made to one entity. */
+export interface RecordedRevision {
+  readonly entityId: EntityId
+  readonly revision: number
+  readonly changes: RecordedChange[]
+  sizeBytes: number
+}
+
+interface EntityChanges {
+  /** All changes after this revision are available. */
+  since: number
+  readonly revisions: Fifo<RecordedRevision>
+  budget: Budget
+}
+
+/** Limits the total size of several entities' changes. Holds their revisions in the order in which they will be dropped. */
+class Budget {
+  readonly #revisionsMax: number
+  readonly #bytesMax: number
+  #queue = new Fifo<RecordedRevision>()
+  sizeBytes = 0
+
+  constructor(revisionsMax: number, bytesMax: number) {
+    this.#revisionsMax = revisionsMax
+    this.#bytesMax = bytesMax
+  }
+
+  add(recorded: RecordedRevision): void {
+    this.#queue.push(recorded)
+    this.sizeBytes += recorded.sizeBytes
+  }
+
+  /** Removes and returns the oldest revision if the budget is exceeded. */
+  takeExcess(): RecordedRevision | undefined {
+    if (this.#queue.length <= this.#revisionsMax && this.sizeBytes <= this.#bytesMax) return undefined
+    const oldest = this.#queue.shift()
+    this.sizeBytes -= oldest?.sizeBytes ?? 0
+    return oldest
+  }
+
+  /** Removes all revisions of an entity from the budget. */
+  release(entityId: EntityId): void {
+    const queue = this.#queue
+    this.clear()
+    for (let one = queue.shift(); one !== undefined; one = queue.shift()) if (one.entityId !== entityId) this.add(one)
+  }
+
+  clear(): void {
+    this.#queue = new Fifo()
+    this.sizeBytes = 0
+  }
+}
+
+export class ChangeWindow {
+  readonly #watched = new Budget(WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX)
+  readonly #unwatched = new Budget(WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX)
+  readonly #entities = new Map<EntityId, EntityChanges>()
+  /** The last revision of each unwatched entity whose changes have all been dropped, oldest first. */
+  readonly #lastChanges = new Map<EntityId, number>()
+  /** For all other entities, every change after this revision is available. */
+  #since: number
+
+  /** `since` is the state's revision when recording starts. */
+  constructor(since: number) {
+    this.#since = since
+  }
+
+  /** All changes of the entity after this revision are available. */
+  since(entityId: EntityId): number {
+    return this.#entities.get(entityId)?.since ?? this.#lastChanges.get(entityId) ?? this.#since
+  }
+
+  /** The available revisions of an entity, by position. */
+  revisions(entityId: EntityId): Fifo<RecordedRevision> | undefined {
+    return this.#entities.get(entityId)?.revisions
+  }
+
+  /** Marks the entity as watched. */
+  watch(entityId: EntityId): void {
+    const entity = this.#entity(entityId)
+    if (entity.budget === this.#watched) return
+    this.#unwatched.release(entityId)
+    entity.budget = this.#watched
+    const { firstPosition, endPosition } = entity.revisions
+    for (let position = firstPosition; position < endPosition; position++) {
+      const recorded = entity.revisions.at(position)
+      if (recorded !== undefined) this.#watched.add(recorded)
+    }
+  }
+
+  /** Adds a change. The changes of an entity must be added in log order. */
+  add(change: WriteChange): void {
+    const { entityId, revision } = change
+    const { budget, revisions } = this.#entity(entityId)
+    let recorded = revisions.newest()
+    if (recorded?.revision !== revision) {
+      recorded = { entityId, revision, changes: [], sizeBytes: 0 }
+      revisions.push(recorded)
+      budget.add(recorded)
+    }
+    const added = new RecordedChange(change)
+    recorded.changes.push(added)
+    recorded.sizeBytes += added.sizeBytes
+    budget.sizeBytes += added.sizeBytes
+  }
+
+  /** Drops the oldest revisions until both budgets are met. */
+  trim(): void {
+    for (const budget of [this.#watched, this.#unwatched]) {
+      for (let one = budget.takeExcess(); one !== undefined; one = budget.takeExcess()) this.#drop(one)
+    }
+  }
+
+  /** Call this when the entity has been deleted permanently. */
+  forget(entityId: EntityId): void {
+    this.#entities.get(entityId)?.budget.release(entityId)
+    this.#entities.delete(entityId)
+    this.#lastChanges.delete(entityId)
+  }
+
+  /** Forgets the entity's changes up to this revision. */
+  beginAfter(entityId: EntityId, revision: number): void {
+    this.forget(entityId)
+    this.#remember(entityId, revision)
+  }
+
+  /** Drops all changes up to `revision`. */
+  clear(revision: number): void {
+    this.#entities.clear()
+    this.#lastChanges.clear()
+    this.#watched.clear()
+    this.#unwatched.clear()
+    this.#since = revision
+  }
+
+  #entity(entityId: EntityId): EntityChanges {
+    const known = this.#entities.get(entityId)
+    if (known !== undefined) return known
+    const entity = { since: this.since(entityId), revisions: new Fifo<RecordedRevision>(), budget: this.#unwatched }
+    this.#lastChanges.delete(entityId)
+    this.#entities.set(entityId, entity)
+    return entity
+  }
+
+  /** The oldest revision in a budget is also the oldest of its entity. */
+  #drop({ entityId, revision }: RecordedRevision): void {
+    const entity = this.#entities.get(entityId)
+    if (entity === undefined) return
+    entity.revisions.shift()
+    entity.since = revision
+    if (entity.budget === this.#watched || entity.revisions.length > 0) return
+    this.#entities.delete(entityId)
+    this.#remember(entityId, revision)
+  }
+
+  #remember(entityId: EntityId, lastChange: number): void {
+    this.#lastChanges.set(entityId, lastChange)
+    if (this.#lastChanges.size <= WATCH_FORGOTTEN_ENTITIES_MAX) return
+    for (const [oldest, revision] of this.#lastChanges) {
+      this.#lastChanges.delete(oldest)
+      this.#since = Math.max(this.#since, revision)
+      return
+    }
+  }
+}

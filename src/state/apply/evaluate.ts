@@ -1,0 +1,132 @@
+// Applies an encoded command: makes room for it, and calls the function that implements it.
+import { InsiError } from '../../base/errors.ts'
+import type { LogIndex } from '../../raft/types.ts'
+import { COMMAND_VERSION, OUTDATED_COMMAND_VERSION, decodeCommand } from '../commands/command-codec.ts'
+import { SEND_AGAIN, directOf, rejected } from '../commands/commands.ts'
+import type {
+  Command,
+  CommandOf,
+  CommandResult,
+  DirectCommand,
+  KeyActCommand,
+  OperationCommand,
+} from '../commands/commands.ts'
+import { isOperation } from '../commands/operation-codec.ts'
+import { applyOutdated } from '../legacy/apply-outdated.ts'
+import {
+  applyKeyCreate,
+  applyKeyDelete,
+  applyKeyRotate,
+  applyKeySecretSet,
+  applyKeysUsed,
+  applySessionEnd,
+  isKeyGone,
+} from './api-keys.ts'
+import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
+import { applyBlobDelete, applyBlobPut } from './blobs.ts'
+import { applyEntityDeclare } from './declarations.ts'
+import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet } from './entities.ts'
+import type { MutableEntryContext, EntryContext } from './entry-context.ts'
+import { applyCacheTrim } from './eviction.ts'
+import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
+import { applyDeleteRange } from './key-values.ts'
+import { applyOnce } from './once.ts'
+import { applyRestore } from './restore.ts'
+import {
+  applySubscriptionAcquire,
+  applySubscriptionRelease,
+  applySubscriptionReport,
+  applySubscriptionShake,
+} from './subscribers.ts'
+import { applyBatch, applyGuarded, applyOperation, applyTxn } from './transactions.ts'
+
+/** Returns a promise only if the store has to be searched. Most commands are applied synchronously. */
+export function applyCommand(tx: MutableEntryContext, data: Uint8Array): CommandResult | Promise<CommandResult> {
+  const command = decodeCommand(data, tx.timeMs)
+  if (command === undefined) {
+    assertNotNewer(data, tx.index)
+    return rejected('COMMAND_UNKNOWN')
+  }
+  tx.timeMs = Math.max(tx.timeMs, command.timeMs)
+  tx.writes.fold(tx.timeMs)
+  if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
+  const entityId = entityShortOfRoom(tx, command, data.length)
+  if (entityId === undefined) return evaluate(tx, command)
+  return sweepExpired(tx, entityId, ROOM_SWEEP_COUNT_MAX).then(() => {
+    if (entityShortOfRoom(tx, command, data.length) !== undefined) return rejected(SEND_AGAIN)
+    // The command must not be rejected because of the size of the removed records.
+    tx.writes.beginEntry(tx.index)
+    return evaluate(tx, command)
+  })
+}
+
+function assertNotNewer([version = 0]: Uint8Array, index: LogIndex): void {
+  if (version <= COMMAND_VERSION) return
+  throw new InsiError(
+    'COMMAND_UNKNOWN',
+    `log entry ${index} has a command of version ${version}, but this release only supports versions up to ` +
+      `${COMMAND_VERSION}. Start the node with the same release as the other nodes`,
+  )
+}
+
+/** Runs a command. Returns a promise only if the store has to be searched. */
+function evaluate(tx: EntryContext, command: Command): CommandResult | Promise<CommandResult> {
+  switch (command.type) {
+    case 'key.act':
+      if (isKeyGone(tx, command.keyUuid)) return rejected('ENTITY_NOT_FOUND')
+      return isEntityReplaced(tx, command) ? rejected('ENTITY_RESTORED') : evaluate(tx, command.command)
+    case 'once':
+      return applyOnce(tx, command, () => evaluate(tx, command.command))
+    case 'audited':
+      return applyAudited(tx, command, () => evaluateDirect(tx, command.command))
+    default:
+      return evaluateDirect(tx, command)
+  }
+}
+
+type Implementation<Of> = (tx: EntryContext, command: Of) => CommandResult | Promise<CommandResult>
+
+type OtherCommand = Exclude<DirectCommand, OperationCommand>
+
+const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation<CommandOf<Type>> } = {
+  'kv.delete-range': applyDeleteRange,
+  txn: applyTxn,
+  batch: applyBatch,
+  guarded: applyGuarded,
+  'subscription.acquire': applySubscriptionAcquire,
+  'subscription.release': applySubscriptionRelease,
+  'subscription.report': applySubscriptionReport,
+  'subscription.shake': applySubscriptionShake,
+  'entity.create': applyEntityCreate,
+  'entity.declare': applyEntityDeclare,
+  'entity.delete': applyEntityDelete,
+  'entity.purge': applyEntityPurge,
+  'expiry.sweep': applyExpirySweep,
+  'blob.put': applyBlobPut,
+  'blob.delete': applyBlobDelete,
+  'restore.begin': applyRestore,
+  'restore.write': applyRestore,
+  'restore.end': applyRestore,
+  'limits.set': applyLimitsSet,
+  'key.create': applyKeyCreate,
+  'key.rotate': applyKeyRotate,
+  'key.delete': applyKeyDelete,
+  'keys.used': applyKeysUsed,
+  'key-secret.set': applyKeySecretSet,
+  'session.end': applySessionEnd,
+  'cache.trim': applyCacheTrim,
+  'audit.note': applyAuditNote,
+  'audit.sweep': applyAuditSweep,
+}
+
+function evaluateDirect(tx: EntryContext, command: DirectCommand): CommandResult | Promise<CommandResult> {
+  if (isOperation(command)) return applyOperation(tx, command)
+  const apply = IMPLEMENTATIONS[command.type] as Implementation<OtherCommand>
+  return apply(tx, command)
+}
+
+/** Whether a restore has replaced the key's entity since the request arrived. If so, the command would change the old data. */
+function isEntityReplaced(tx: EntryContext, { command, keyUuid }: KeyActCommand): boolean {
+  const direct = directOf(command)
+  return 'entityId' in direct && direct.entityId !== tx.tables.entities.key(keyUuid)?.entityId
+}

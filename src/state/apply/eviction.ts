@@ -1,0 +1,123 @@
+// Evicts the oldest cache entries of an entity that has reached its memory limit.
+import { InsiError } from '../../base/errors.ts'
+import { storeKeyOfEviction } from '../../storage/keyspace.ts'
+import { memoryOfEntry } from '../../storage/memory-store.ts'
+import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import type { MarkerWindow } from '../tables/marker-window.ts'
+import type { EntryContext } from './entry-context.ts'
+import { removeRecord, cellAt } from './records.ts'
+
+/** Maximum number of evictions per log entry. Limits how long an entry can take to apply. */
+const EVICTION_COUNT_MAX = 4096
+
+/** Store keys of cache entries that must not be evicted, with one character per byte. */
+export type UsedEntries = ReadonlySet<string>
+
+/**
+ * Evicts entries until `attempt` no longer returns MEMORY_LIMIT_EXCEEDED. Evicted entries are not restored, even if evicting them did not
+ * free enough memory. Returns SEND_AGAIN if another log entry can evict more.
+ */
+export async function evictFor(
+  tx: EntryContext,
+  entityId: EntityId,
+  used: UsedEntries,
+  attempt: () => CommandResult,
+): Promise<CommandResult> {
+  const oldest = new OldestEntries(tx, entityId, used)
+  let result = attempt()
+  while (isOverMemoryLimit(result)) {
+    const isEnough = tx.evictionCount >= EVICTION_COUNT_MAX || tx.writes.isEntryFull
+    if (isEnough && tx.evictionCount > 0) result = rejected(SEND_AGAIN, result.details)
+    else if (isEnough || !(await oldest.evict())) break
+    else result = attempt()
+  }
+  oldest.end()
+  return result
+}
+
+/**
+ * Evicts as many entries as a txn that was rolled back, so that there is more room when it is sent again. Returns false if there is nothing
+ * else to evict.
+ */
+export async function evictAgain(tx: EntryContext, entityId: EntityId, used: UsedEntries): Promise<boolean> {
+  const oldest = new OldestEntries(tx, entityId, used)
+  const countBefore = tx.evictionCount
+  while (tx.evictionCount < 2 * countBefore && (await oldest.evict()));
+  oldest.end()
+  return tx.evictionCount > countBefore
+}
+
+export async function applyCacheTrim(
+  tx: EntryContext,
+  { entityId, sizeBytes }: CommandOf<'cache.trim'>,
+): Promise<CommandResult> {
+  const oldest = new OldestEntries(tx, entityId, new Set())
+  while (oldest.freedBytes < sizeBytes && tx.evictionCount < EVICTION_COUNT_MAX && !tx.writes.isEntryFull) {
+    if (!(await oldest.evict())) break
+  }
+  oldest.end()
+  return accepted(tx.index, { removedCount: tx.evictionCount })
+}
+
+export function isOverMemoryLimit(result: CommandResult): result is Extract<CommandResult, { readonly ok: false }> {
+  return !result.ok && result.code === 'MEMORY_LIMIT_EXCEEDED'
+}
+
+/** The entries that can be evicted. Call end() after the last eviction. */
+class OldestEntries {
+  readonly #tx: EntryContext
+  readonly #entityId: EntityId
+  readonly #used: UsedEntries
+  readonly #window: MarkerWindow
+  /** Keys of used entries in the eviction index. They are taken out of the window, so that each is only found once. */
+  readonly #skipped: Buffer[] = []
+  /** The memory of the evicted entries. */
+  freedBytes = 0
+
+  constructor(tx: EntryContext, entityId: EntityId, used: UsedEntries) {
+    this.#tx = tx
+    this.#entityId = entityId
+    this.#used = used
+    this.#window = tx.tables.evictionWindows.open(entityId)
+  }
+
+  /** Returns false if there is nothing left to evict. */
+  async evict(): Promise<boolean> {
+    const storeKey = await this.#find()
+    if (storeKey === undefined) return false
+    const cell = cellAt(this.#tx, storeKey)
+    if (cell.raw === undefined || cell.stored === undefined) {
+      throw new InsiError('STATE_CORRUPT', 'The eviction index refers to a record that does not exist.')
+    }
+    removeRecord(this.#tx, cell)
+    this.#tx.evictionCount += 1
+    this.freedBytes += memoryOfEntry(storeKey, cell.raw, cell.stored.expiresAtMs)
+    const { usage } = this.#tx.tables
+    const row = usage.get(this.#entityId)
+    usage.set(this.#tx, this.#entityId, { ...row, evictions: row.evictions + 1 })
+    return true
+  }
+
+  end(): void {
+    // An entry that has been written since then is already in the window, usually with a new key.
+    for (const key of this.#skipped) if (this.#tx.writes.get(key) !== undefined) this.#window.add(key)
+  }
+
+  async #find(): Promise<Buffer | undefined> {
+    const { useOrder } = this.#tx.tables
+    if (useOrder !== null) {
+      const text = useOrder.oldest(this.#entityId, this.#used)
+      return text === undefined ? undefined : Buffer.from(text, 'latin1')
+    }
+    for (;;) {
+      if (this.#window.needsRefill) await this.#window.refill(this.#tx.writes)
+      const key = this.#window.least()
+      if (key === undefined) return undefined
+      const storeKey = storeKeyOfEviction(key)
+      if (!this.#used.has(storeKey.toString('latin1'))) return storeKey
+      this.#window.remove(key)
+      this.#skipped.push(key)
+    }
+  }
+}

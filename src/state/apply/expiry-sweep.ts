@@ -1,0 +1,89 @@
+// Removes expired records. Each command removes a limited number of them from one entity, so that entities do not delay each other.
+import { SUM_CHARS_MAX } from '../../base/decimals.ts'
+import { InsiError } from '../../base/errors.ts'
+import { parseExpiryKey } from '../../storage/keyspace.ts'
+import { accepted, directOf, operationsIn } from '../commands/commands.ts'
+import type { Command, CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import type { EntryContext } from './entry-context.ts'
+import { forgetResults } from './once.ts'
+import { removeRecord, cellAt } from './records.ts'
+
+/** Maximum number of expired records that one log entry removes to make space. */
+export const ROOM_SWEEP_COUNT_MAX = 4_096
+
+const STORING: ReadonlySet<Command['type']> = new Set([
+  'kv.set',
+  'kv.setnx',
+  'kv.cas',
+  'kv.cas-revision',
+  'kv.bump',
+  'kv.update',
+  'kv.copy',
+  'blob.put',
+])
+
+/** Also forgets old request results. The command's own result has `done` if the entity has no more expired records. */
+export async function applyExpirySweep(
+  tx: EntryContext,
+  { entityId, countMax }: CommandOf<'expiry.sweep'>,
+): Promise<CommandResult> {
+  const { expiry, resultExpiry } = tx.tables
+  const sweptCount = await sweepExpired(tx, entityId, countMax)
+  const removedCount = sweptCount + (await forgetResults(tx, entityId, countMax - sweptCount))
+  const isDue = expiry.isDue(entityId, tx.timeMs) || resultExpiry.isDue(entityId, tx.timeMs)
+  return accepted(tx.index, { removedCount, done: !isDue })
+}
+
+/**
+ * The entity whose expired records must be removed first, because `command` may need their space. Undefined if there is none. This ensures
+ * that expired data never causes a rejection or an eviction. `sizeBytes` is the size of the encoded command.
+ */
+export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes: number): EntityId | undefined {
+  const direct = directOf(command)
+  if (!('entityId' in direct) || !tx.tables.expiry.isDue(direct.entityId, tx.timeMs)) return undefined
+  if (!mayStore(direct)) return undefined
+  const { entityId } = direct
+  const limits = tx.tables.entities.activeEntity(entityId)?.limits
+  const usage = tx.tables.usage.get(entityId)
+  const addedBytes = direct.type === 'blob.put' ? direct.sizeBytes : sizeBytes + expandedBytes(direct)
+  const mayExceed = (usedBytes: number, limit: number | null = null): boolean =>
+    limit !== null && usedBytes + addedBytes > limit
+  const isShort = mayExceed(usage.diskBytes, limits?.diskBytes) || mayExceed(usage.memoryBytes, limits?.memoryBytes)
+  return isShort ? entityId : undefined
+}
+
+function mayStore(command: Command): boolean {
+  return operationsIn(command)?.some(mayStore) ?? STORING.has(command.type)
+}
+
+/** How much more than its own size a command can store. The size of a copy is unknown. */
+function expandedBytes(command: Command): number {
+  const parts = operationsIn(command)
+  if (parts !== undefined) return parts.reduce((sum, part) => sum + expandedBytes(part), 0)
+  if (command.type === 'kv.copy') return command.isMove ? 0 : Number.POSITIVE_INFINITY
+  if (command.type !== 'kv.update') return 0
+  return command.change.type === 'splice' ? command.change.offset : command.change.type === 'add' ? SUM_CHARS_MAX : 0
+}
+
+/** Removes expired records of an entity, starting with those that expired first. Returns their number. */
+export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
+  const { expiry } = tx.tables
+  let removed = 0
+  while (expiry.isDue(entityId, tx.timeMs)) {
+    const key = expiry.least(entityId)
+    // Refill before checking the limits. Otherwise, the outcome would depend on how much of the index a replica has cached.
+    if (key === undefined) {
+      await expiry.refill(entityId, tx.writes)
+      continue
+    }
+    if (removed >= countMax || tx.writes.isEntryFull) break
+    const { expiresAtMs, storeKey } = parseExpiryKey(key)
+    const cell = cellAt(tx, storeKey)
+    if (cell.stored?.expiresAtMs !== expiresAtMs) {
+      throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')
+    }
+    removeRecord(tx, cell)
+    removed += 1
+  }
+  return removed
+}

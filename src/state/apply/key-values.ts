@@ -1,0 +1,216 @@
+// Commands for single keys. Values and cache entries differ only in their space and quota.
+import { unreachable } from '../../base/assert.ts'
+import { expiryOf } from '../../base/expiry.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
+import { dataRange } from '../../storage/keyspace.ts'
+import type { RecordContent } from '../../storage/record.ts'
+import { entriesUsedBy } from '../commands/command-needs.ts'
+import { accepted, rejected } from '../commands/commands.ts'
+import type {
+  BumpCommand,
+  CasCommand,
+  CasRevisionCommand,
+  CommandOf,
+  CommandResult,
+  CopyCommand,
+  EntityLimits,
+  ExpireCommand,
+  FoundRecord,
+  KvCommand,
+  UpdateCommand,
+} from '../commands/commands.ts'
+import { quotaRejection } from '../tables/usage.ts'
+import { removeRange } from './entities.ts'
+import type { EntryContext } from './entry-context.ts'
+import { evictFor, isOverMemoryLimit } from './eviction.ts'
+import type { UsedEntries } from './eviction.ts'
+import { isEvictable, isLost, liveRecord, prefixOf, removeRecord, cellAt, cellOf, writeRecord } from './records.ts'
+import type { Cell } from './records.ts'
+import { bumped, changedSizeBytes, updated } from './updated.ts'
+
+/** Returns a promise only if cache entries have to be evicted. Never evicts those in `used`, by default the one that is being written. */
+export function applyKv(
+  tx: EntryContext,
+  command: KvCommand,
+  used?: UsedEntries,
+): CommandResult | Promise<CommandResult> {
+  const entity = tx.tables.entities.activeEntity(command.entityId)
+  if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
+  const cell = cellOf(tx, command.space, command.entityId, command.key)
+  const result = applyToCell(tx, cell, entity.limits, command)
+  const mayEvict = 'evict' in command && command.evict && isOverMemoryLimit(result)
+  if (!mayEvict || !canEverFit(entity.limits, command, liveRecord(tx, cell)?.payload.length ?? 0)) return result
+  const kept = used ?? entriesUsedBy(command.entityId, [command])
+  return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, entity.limits, command))
+}
+
+/** Commands that depend on the current value or keep it. */
+const NEEDS_VALUE: ReadonlySet<KvCommand['type']> = new Set([
+  'kv.cas',
+  'kv.cas-revision',
+  'kv.bump',
+  'kv.get',
+  'kv.expire',
+])
+
+function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command: KvCommand): CommandResult {
+  if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
+  switch (command.type) {
+    case 'kv.set':
+      return write(tx, cell, limits, command, command.value)
+    case 'kv.setnx':
+      if (liveRecord(tx, cell) !== undefined) return rejected('KEY_EXISTS')
+      return write(tx, cell, limits, command, command.value)
+    case 'kv.cas':
+      return applyCas(tx, cell, limits, command)
+    case 'kv.cas-revision':
+      return applyCasRevision(tx, cell, limits, command)
+    case 'kv.bump':
+      return applyBump(tx, cell, limits, command)
+    case 'kv.expire':
+      return applyExpire(tx, cell, limits, command)
+    case 'kv.update':
+      return applyUpdate(tx, cell, limits, command)
+    case 'kv.copy':
+      return applyCopy(tx, cell, limits, command)
+    case 'kv.get':
+      return read(tx, cell)
+    case 'kv.delete':
+      if (cell.stored !== undefined) removeRecord(tx, cell)
+      return accepted(tx.index)
+    default:
+      return unreachable(command)
+  }
+}
+
+function read(tx: EntryContext, cell: Cell): CommandResult {
+  const record = liveRecord(tx, cell)
+  if (record === undefined) return accepted(tx.index)
+  tx.readBytes += record.payload.length
+  return accepted(tx.index, { value: record.payload })
+}
+
+/** Also removes records that have already expired. */
+export async function applyDeleteRange(
+  tx: EntryContext,
+  command: CommandOf<'kv.delete-range'>,
+): Promise<CommandResult> {
+  const { space, entityId, prefix, countMax } = command
+  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const range = dataRange(prefixOf(space), entityId, prefix)
+  const removedCount = await removeRange(tx, range, countMax, (key) => removeRecord(tx, cellAt(tx, key)))
+  return accepted(tx.index, { removedCount, done: removedCount < countMax && !tx.writes.isEntryFull })
+}
+
+function applyCas(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CasCommand): CommandResult {
+  const record = liveRecord(tx, cell)
+  if (record === undefined) return rejected('CAS_KEY_MISSING')
+  if (!record.payload.equals(command.oldValue)) return rejected('CAS_MISMATCH')
+  return write(tx, cell, limits, command, command.newValue)
+}
+
+function applyCasRevision(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: CasRevisionCommand,
+): CommandResult {
+  const current = liveRecord(tx, cell)?.revision ?? 0
+  if (current !== command.revision) return rejected('REVISION_MISMATCH', { current })
+  return write(tx, cell, limits, command, command.newValue)
+}
+
+/** The record remains evictable if it was before. */
+function applyExpire(tx: EntryContext, cell: Cell, limits: EntityLimits, command: ExpireCommand): CommandResult {
+  const record = liveRecord(tx, cell)
+  if (record === undefined) return rejected('KEY_NOT_FOUND')
+  const { payload: value } = record
+  const expiresAtMs = expiryOf(command.ttlMs, tx.timeMs)
+  return writeRecord(tx, cell, { limits, value, expiresAtMs, evict: isEvictable(tx, cell) }) ?? accepted(tx.index)
+}
+
+/** Keeps the expiration of an existing record. */
+function applyBump(tx: EntryContext, cell: Cell, limits: EntityLimits, command: BumpCommand): CommandResult {
+  const record = liveRecord(tx, cell)
+  const value = bumped(record?.payload, command)
+  if (typeof value === 'string') return rejected(value)
+  const { evict = false } = command
+  const expiresAtMs = record?.expiresAtMs ?? expiryOf(command.ttlMs, tx.timeMs)
+  const rejection = writeRecord(tx, cell, { limits, value, expiresAtMs, evict })
+  return rejection ?? accepted(tx.index, { value })
+}
+
+function write(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  { ttlMs, evict = false }: { readonly ttlMs: number; readonly evict?: boolean },
+  value: Uint8Array,
+): CommandResult {
+  const expiresAtMs = expiryOf(ttlMs, tx.timeMs)
+  return writeRecord(tx, cell, { limits, value, expiresAtMs, evict }) ?? accepted(tx.index)
+}
+
+/** Whether the record would fit if the cache were empty. If not, nothing is evicted for it. `currentBytes` is the size of its value. */
+function canEverFit(limits: EntityLimits, command: KvCommand, currentBytes: number): boolean {
+  const { key } = command
+  if (limits.memoryBytes === null) return true
+  if (command.type !== 'kv.copy') return key.length + valueSizeBytes(command, currentBytes) <= limits.memoryBytes
+  const targetBytes = command.target.length + currentBytes
+  return (command.isMove ? 0 : key.length + currentBytes) + targetBytes <= limits.memoryBytes
+}
+
+function valueSizeBytes(command: KvCommand, currentBytes: number): number {
+  if (command.type === 'kv.update') return changedSizeBytes(command.change, currentBytes)
+  if ('newValue' in command) return command.newValue.length
+  return 'value' in command ? command.value.length : 0
+}
+
+function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command: UpdateCommand): CommandResult {
+  const { withValue } = command
+  if (needsValue(command) && isLost(tx, cell)) return rejected('VALUE_LOST')
+  const current = liveRecord(tx, cell)
+  const { next, succeeded } = updated(current, command, tx.timeMs)
+  if (typeof next === 'string') return rejected(next)
+  const { change, evict = false } = command
+  if (next === null && cell.stored !== undefined) removeRecord(tx, cell)
+  else if (next !== null && next !== undefined) {
+    const write = { ...next, limits, evict: change.type === 'none' ? isEvictable(tx, cell) : evict }
+    const rejection = writeRecord(tx, cell, write)
+    if (rejection !== undefined) return rejection
+  }
+  if (current === undefined) return accepted(tx.index, { succeeded })
+  if (withValue) tx.readBytes += current.payload.length
+  return accepted(tx.index, { succeeded, record: foundRecord(current, withValue) })
+}
+
+function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CopyCommand): CommandResult {
+  const { entityId, isMove, isNew, key, space, target } = command
+  if (isLost(tx, cell)) return rejected('VALUE_LOST')
+  const source = liveRecord(tx, cell)
+  const to = cellOf(tx, space, entityId, target)
+  if (source === undefined || (isNew && liveRecord(tx, to) !== undefined)) {
+    return accepted(tx.index, { succeeded: false })
+  }
+  if (to.storeKey.equals(cell.storeKey)) return accepted(tx.index, { succeeded: true })
+  const { expiresAtMs, payload: value } = source
+  const write = { value, expiresAtMs, evict: isEvictable(tx, cell) }
+  if (!isMove) return writeRecord(tx, to, { ...write, limits }) ?? accepted(tx.index, { succeeded: true })
+  // Only a longer key takes up more space, unless there is a record to replace. The value is never stored twice.
+  const addedBytes = to.stored === undefined ? target.length - key.length : 0
+  const rejection = quotaRejection(limits, space, tx.tables.usage.bytesIn(entityId, space), addedBytes)
+  if (rejection !== undefined) return rejection
+  writeRecord(tx, to, { ...write, limits: UNLIMITED })
+  removeRecord(tx, cell)
+  return accepted(tx.index, { succeeded: true })
+}
+
+function needsValue({ change, conditions, expiry, withValue }: UpdateCommand): boolean {
+  if (withValue || conditions.some(({ type }) => type === 'equal')) return true
+  return change.type === 'none' ? expiry.type !== 'keep' : change.type !== 'set' && change.type !== 'delete'
+}
+
+function foundRecord({ expiresAtMs, payload }: RecordContent, withValue: boolean): FoundRecord {
+  const found = { sizeBytes: payload.length, expiresAtMs }
+  return withValue ? { ...found, value: payload } : found
+}

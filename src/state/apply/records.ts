@@ -1,0 +1,199 @@
+// Writes and removes values and cache entries. A record, its expiration, its place in the eviction index and its entity's usage always
+// change together.
+import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
+import { isExpired } from '../../base/expiry.ts'
+import {
+  BLOB_PREFIX,
+  CACHE_PREFIX,
+  DATA_KEY_OFFSET,
+  VALUE_PREFIX,
+  dataKey,
+  entityIdOfKey,
+  evictionKey,
+  expiryKey,
+} from '../../storage/keyspace.ts'
+import type { DataPrefix } from '../../storage/keyspace.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import type { RecordContent } from '../../storage/record.ts'
+import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
+import { quotaRejection } from '../tables/usage.ts'
+import type { EntryContext } from './entry-context.ts'
+
+/** Error messages show at most this many characters of a key. */
+const KEY_CHARS_SHOWN_MAX = 200
+
+/** A key's current record. If `stored` has expired, it still counts toward the usage, but must not be visible to anyone. */
+export interface Cell {
+  readonly storeKey: Buffer
+  readonly space: Space
+  readonly entityId: EntityId
+  readonly raw: Buffer | undefined
+  readonly stored: RecordContent | undefined
+}
+
+export function prefixOf(space: Space | 'blob'): DataPrefix {
+  if (space === 'blob') return BLOB_PREFIX
+  return space === 'value' ? VALUE_PREFIX : CACHE_PREFIX
+}
+
+export function cellOf(tx: EntryContext, space: Space, entityId: EntityId, key: Uint8Array): Cell {
+  return readCell(tx, space, entityId, dataKey(prefixOf(space), entityId, key))
+}
+
+/** The cell of a key that was found in the store. */
+export function cellAt(tx: EntryContext, storeKey: Buffer): Cell {
+  return readCell(tx, storeKey[0] === VALUE_PREFIX ? 'value' : 'cache', entityIdOfKey(storeKey), storeKey)
+}
+
+/** The record, or undefined if it does not exist or has expired. */
+export function liveRecord(tx: EntryContext, { stored }: Cell): RecordContent | undefined {
+  return stored !== undefined && !isExpired(stored.expiresAtMs, tx.timeMs) ? stored : undefined
+}
+
+/** Formats a caller's key for error messages. */
+export function shownKey(key: Uint8Array): string {
+  const text = Buffer.from(key).toString('utf8')
+  return text.length > KEY_CHARS_SHOWN_MAX ? `${text.slice(0, KEY_CHARS_SHOWN_MAX)}…` : text
+}
+
+/** Includes the key, so that callers that list many keys know which one is affected. */
+export function valueLost(key: Uint8Array): InsiError {
+  return new InsiError('VALUE_LOST', `The value of the key '${shownKey(key)}' was damaged on disk and is lost`)
+}
+
+/** Whether a cell's value was damaged. Commands that need such a value are rejected. */
+export function isLost(tx: EntryContext, cell: Cell): boolean {
+  return liveRecord(tx, cell)?.isLost === true
+}
+
+export interface RecordWrite {
+  readonly limits: EntityLimits
+  readonly value: Uint8Array
+  readonly expiresAtMs: number
+  /** Whether the record can be evicted. */
+  readonly evict: boolean
+}
+
+/** Writes a record. If it exceeds `limits`, returns the rejection and changes nothing. */
+export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): CommandResult | undefined {
+  const { storeKey, space, entityId, raw, stored } = cell
+  const { limits, value, expiresAtMs } = write
+  const { usage } = tx.tables
+  const deltaBytes =
+    stored === undefined ? storeKey.length - DATA_KEY_OFFSET + value.length : value.length - stored.payload.length
+  const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
+  if (rejection !== undefined) return rejection
+  const previousExpiresAtMs = stored?.expiresAtMs ?? 0
+  if (previousExpiresAtMs !== expiresAtMs) {
+    removeExpiry(tx, storeKey, previousExpiresAtMs)
+    addExpiry(tx, storeKey, expiresAtMs)
+  }
+  removeEvictable(tx, cell)
+  if (space === 'cache' && (write.evict || tx.tables.useOrder !== null)) addEvictable(tx, entityId, storeKey)
+  tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, expiresAtMs, value), raw)
+  if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
+  if (space === 'cache' && stored === undefined) tx.tables.cacheCount.change(tx, 1)
+  if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
+  if (tx.changes.isHeard) addChange(tx, cell, value, expiresAtMs)
+  return undefined
+}
+
+/** Removes a cell's record and subtracts its size from the usage. The cell must have a record. */
+export function removeRecord(tx: EntryContext, cell: Cell): void {
+  const { storeKey, space, entityId } = cell
+  const raw = must(cell.raw, 'the cell has a record')
+  const { expiresAtMs, isLost, payload } = must(cell.stored, 'the cell has a record')
+  removeExpiry(tx, storeKey, expiresAtMs)
+  removeEvictable(tx, cell)
+  tx.writes.delete(storeKey, raw)
+  if (isLost) tx.tables.lostValues.change(tx, entityId, -1)
+  if (space === 'cache') tx.tables.cacheCount.change(tx, -1)
+  const releasedBytes = storeKey.length - DATA_KEY_OFFSET + payload.length
+  if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
+  if (tx.changes.isHeard) addChange(tx, cell, null, 0)
+}
+
+function addChange(
+  tx: EntryContext,
+  { storeKey, space, entityId }: Cell,
+  value: Uint8Array | null,
+  expiresAtMs: number,
+): void {
+  const key = storeKey.subarray(DATA_KEY_OFFSET)
+  tx.changes.add({ type: 'write', entityId, space, key, revision: tx.index, value, expiresAtMs })
+}
+
+function readCell(tx: EntryContext, space: Space, entityId: EntityId, storeKey: Buffer): Cell {
+  const raw = tx.writes.get(storeKey)
+  return { storeKey, space, entityId, raw, stored: raw === undefined ? undefined : decodeRecord(storeKey, raw) }
+}
+
+function addExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): void {
+  if (expiresAtMs === 0) return
+  const key = expiryKey(expiresAtMs, storeKey)
+  tx.writes.putMarker(key)
+  tx.tables.expiry.add(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.expiry.remove(key))
+}
+
+function removeExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): void {
+  if (expiresAtMs === 0) return
+  const key = expiryKey(expiresAtMs, storeKey)
+  tx.writes.deleteMarker(key)
+  tx.tables.expiry.remove(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.expiry.add(key))
+}
+
+// The eviction index has the order in which an entity's cache entries were written, so that the oldest can be evicted first. It only contains
+// entries written with `evict`, so it costs nothing without them.
+
+/** Adds a cache entry written by the current log entry to the end of the eviction index. */
+function addEvictable(tx: EntryContext, entityId: EntityId, storeKey: Buffer): void {
+  const { usage, useOrder, evictionWindows } = tx.tables
+  if (useOrder !== null) {
+    const text = storeKey.toString('latin1')
+    useOrder.note(entityId, text)
+    if (tx.writes.isTentative) tx.writes.onRollback(() => useOrder.remove(entityId, text))
+    return
+  }
+  const key = evictionKey(tx.index, storeKey)
+  tx.writes.putMarker(key)
+  evictionWindows.get(entityId)?.add(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(entityId)?.remove(key))
+  const row = usage.get(entityId)
+  usage.set(tx, entityId, { ...row, evictableCount: row.evictableCount + 1 })
+}
+
+export function isEvictable(tx: EntryContext, cell: Cell): boolean {
+  return markerOf(tx, cell) !== undefined
+}
+
+/** Removes a cell's record from the eviction index, if it is there. */
+function removeEvictable(tx: EntryContext, cell: Cell): void {
+  const { useOrder } = tx.tables
+  if (useOrder !== null) {
+    const text = cell.storeKey.toString('latin1')
+    useOrder.remove(cell.entityId, text)
+    if (tx.writes.isTentative && cell.stored !== undefined) {
+      tx.writes.onRollback(() => useOrder.putBack(cell.entityId, text))
+    }
+    return
+  }
+  const key = markerOf(tx, cell)
+  if (key === undefined) return
+  const { entityId } = cell
+  const { usage, evictionWindows } = tx.tables
+  const row = usage.get(entityId)
+  tx.writes.deleteMarker(key)
+  evictionWindows.get(entityId)?.remove(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(entityId)?.add(key))
+  usage.set(tx, entityId, { ...row, evictableCount: row.evictableCount - 1 })
+}
+
+/** The key of a cell's record in the eviction index. */
+function markerOf(tx: EntryContext, { space, entityId, storeKey, stored }: Cell): Buffer | undefined {
+  if (space !== 'cache' || stored === undefined || tx.tables.usage.get(entityId).evictableCount === 0) return undefined
+  const key = evictionKey(stored.revision, storeKey)
+  return tx.writes.get(key) === undefined ? undefined : key
+}

@@ -1,0 +1,231 @@
+// Describes the commands by their fields, in the order in which they are encoded. Not included: the operations, which are so frequent that
+// they have a faster codec (operation-codec.ts), and commands that contain others (command-codec.ts).
+import { assert } from '../../base/assert.ts'
+import { boolean, choice, nullable, struct, tagged } from '../../base/binary-fields.ts'
+import type { Field, FieldsOf, ValueOf } from '../../base/binary-fields.ts'
+import { MalformedBytes } from '../../base/byte-codec.ts'
+import { blobContent, blobExpectation } from './blob-codec.ts'
+import { allLimits, grantOrNull, partialLimits } from './entity-codec.ts'
+import {
+  bytesOfSize,
+  countedList,
+  longBytes,
+  pairOf,
+  shortBytes,
+  shortText,
+  uint32,
+  uint48,
+} from './fixed-size-fields.ts'
+
+/** Maximum number of records that one entity.purge, kv.delete-range or expiry.sweep can remove. Limits how long a command can take. */
+export const PURGE_COUNT_MAX = 65_536
+/** Maximum number of items in a list. */
+const LIST_LENGTH_MAX = 65_536
+
+export const SESSION_ID_BYTES = 16
+
+const space = choice(['value', 'cache'])
+
+const countMax: Field<number> = {
+  write: uint32.write,
+  read: (reader) => {
+    const count = reader.uint32()
+    if (count < 1 || count > PURGE_COUNT_MAX) throw new MalformedBytes('countMax is out of range')
+    return count
+  },
+}
+
+const listLength: Field<number> = {
+  write: uint32.write,
+  read: (reader) => {
+    const length = reader.uint32()
+    if (length > LIST_LENGTH_MAX) throw new MalformedBytes('the list is too long')
+    return length
+  },
+}
+
+const RESTORED_PLACES = [
+  { space: 'value', evict: false },
+  { space: 'cache', evict: false },
+  { space: 'cache', evict: true },
+] as const
+
+const restoredContent = struct({
+  /** 0 means no expiration. */
+  expiresAtMs: uint48,
+  key: shortBytes,
+  value: longBytes,
+})
+
+/** A value or cache entry from a backup. `evict`: whether the cache entry can be evicted. */
+export type RestoredRecord = ValueOf<typeof restoredContent> & {
+  readonly space: ValueOf<typeof space>
+  readonly evict: boolean
+}
+
+/** Begins with its position in RESTORED_PLACES. */
+const restoredRecord: Field<RestoredRecord> = {
+  write: (writer, record) => {
+    const code = RESTORED_PLACES.findIndex(({ evict, space }) => space === record.space && evict === record.evict)
+    assert(code !== -1, 'only cache entries can be evicted')
+    restoredContent.write(writer.uint8(code), record)
+  },
+  read: (reader) => {
+    const place = RESTORED_PLACES[reader.uint8()]
+    if (place === undefined) throw new MalformedBytes('the space is unknown')
+    return { ...place, ...restoredContent.read(reader) }
+  },
+}
+
+/**
+ * `create`: the new entity becomes an ordinary one with these limits. `replace`: its data replaces that of the entity `replacedId`, which
+ * keeps its keys and limits. The old data is removed like that of a deleted entity. `discard`: removes what has been written.
+ */
+const restoreEnding = tagged({
+  discard: struct({}),
+  create: struct({ limits: allLimits }),
+  replace: struct({ replacedId: uint32 }),
+})
+export type RestoreEnding = ValueOf<typeof restoreEnding>
+
+interface Kind<Body> {
+  /** Identifies the command in the log, so it must never change. */
+  readonly code: number
+  readonly body: Field<Body>
+  /** Whether it may need more disk space than the data it replaces. See command-needs.ts. */
+  readonly grows: boolean
+}
+
+function growing<Body extends object>(code: number, fields: FieldsOf<Body>): Kind<Readonly<Body>> {
+  return { code, body: struct(fields), grows: true }
+}
+
+function steady<Body extends object>(code: number, fields: FieldsOf<Body>): Kind<Readonly<Body>> {
+  return { code, body: struct(fields), grows: false }
+}
+
+const entity = { entityId: uint32 }
+
+export const COMMAND_KINDS = {
+  /** Deletes the first `countMax` keys with the prefix. Returns their number and whether any are left. */
+  'kv.delete-range': steady(14, { space, ...entity, prefix: shortBytes, countMax }),
+
+  /** Creates an entity with its key. */
+  'entity.create': growing(16, {
+    keyUuid: shortText,
+    scopeUuid: shortText,
+    name: shortText,
+    /** SHA-256 of the token. Keeps the token valid after the instance secret has been rotated. Not a secret. */
+    tokenDigest: shortBytes,
+    /** From the configuration of the proposing node. */
+    limits: allLimits,
+  }),
+  /** Creates or updates an entity by its name. See declarations.ts for the fields and the rejections. */
+  'entity.declare': growing(42, {
+    name: shortText,
+    id: nullable(shortText),
+    limits: partialLimits,
+    chosen: tagged({
+      keep: struct({}),
+      none: struct({}),
+      set: struct({ keyUuid: shortText, digest: shortBytes, isGuessable: boolean }),
+    }),
+    // Only for a new entity, as in entity.create.
+    keyUuid: shortText,
+    scopeUuid: shortText,
+    tokenDigest: shortBytes,
+    defaultLimits: allLimits,
+  }),
+  /** Marks an entity as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
+  'entity.delete': steady(17, { keyUuid: shortText }),
+  /** Removes up to `countMax` records of an entity that is being deleted. The entity itself is removed with the last record. */
+  'entity.purge': steady(18, { ...entity, countMax }),
+  /** Changes the given limits. Rejected with ENTITY_NOT_FOUND. */
+  'limits.set': steady(19, { ...entity, limits: partialLimits }),
+  /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
+  'expiry.sweep': steady(27, { ...entity, countMax }),
+
+  /** Creates another key of an entity. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
+  'key.create': growing(20, {
+    ...entity,
+    keyUuid: shortText,
+    tokenDigest: shortBytes,
+    name: shortText,
+    /** Counts from the time of the command. 0 means no expiration. */
+    ttlMs: uint48,
+    /** Null creates an alias, which may do everything that the entity's own key may do. */
+    grant: grantOrNull,
+  }),
+  /** Deletes a key of an entity, but not its own key. Rejected with API_KEY_NOT_FOUND. */
+  'key.delete': steady(21, { ...entity, keyUuid: shortText }),
+  /**
+   * Replaces a key of an entity with one that has the same rights. The old key is valid for another `overlapMs`. If it is the entity's own
+   * key, the new one takes its place. Rejected with API_KEY_NOT_FOUND or KEY_LIMIT_REACHED.
+   */
+  'key.rotate': growing(28, {
+    ...entity,
+    keyUuid: shortText,
+    newKeyUuid: shortText,
+    tokenDigest: shortBytes,
+    overlapMs: uint48,
+  }),
+  /** Records that keys were used in the current period of KEY_USE_RESOLUTION_MS. */
+  'keys.used': steady(29, { keyUuids: countedList(listLength, shortText) }),
+  /**
+   * Stores the secret from which tokens are derived, encrypted with the instance secret (see services/authorization/token-secret.ts).
+   * Rejected with KEY_EXISTS if the stored one is not `replaces`, which is empty if there is none.
+   */
+  'key-secret.set': steady(30, { replaces: shortBytes, sealed: shortBytes }),
+  /** Ends a console session. Its ID begins with its start time. Rejected with ENTITY_NOT_FOUND. */
+  'session.end': steady(34, { ...entity, sessionId: bytesOfSize(SESSION_ID_BYTES) }),
+
+  /** Evicts cache entries of an entity until `sizeBytes` of memory are free. */
+  'cache.trim': steady(41, { ...entity, sizeBytes: uint48 }),
+
+  /** Takes a slot for a subscriber on a member. The result has the entity's current `epoch`. Rejected with SUBSCRIBER_LIMIT_EXCEEDED. */
+  'subscription.acquire': steady(22, { ...entity, memberId: shortText }),
+  /** Releases `count` slots that were acquired in `epoch`. Does nothing if the epoch is outdated, because its slots no longer exist. */
+  'subscription.release': steady(23, { ...entity, memberId: shortText, count: uint32, epoch: uint48 }),
+  /**
+   * Sets the number of slots that a member has for each entity. `counts` has pairs of entity ID and number. Entities that are not listed get
+   * 0. An empty list frees the slots of a dead member.
+   */
+  'subscription.report': steady(24, { memberId: shortText, counts: countedList(listLength, pairOf(uint32, uint32)) }),
+  /** Revokes all slots of an entity on all members and starts a new epoch. The result has `removedCount` and `epoch`. */
+  'subscription.shake': steady(25, entity),
+
+  /**
+   * Turns uploaded content into a key's blob. A majority of the voters has the content on disk and keeps it until the state's time is after
+   * `deadlineMs`. From then on, the command is rejected with UPLOAD_EXPIRED.
+   */
+  'blob.put': growing(32, {
+    ...entity,
+    key: shortBytes,
+    expected: blobExpectation,
+    deadlineMs: uint48,
+    ...blobContent,
+  }),
+  /** Rejected with KEY_NOT_FOUND or BLOB_CHANGED. */
+  'blob.delete': steady(33, { ...entity, key: shortBytes, expected: blobExpectation }),
+
+  // An entity is restored from a backup in limited steps. Its data is written to a new entity, which stays hidden until the end. The last
+  // command makes it visible, next to the live entity or in its place.
+  /** Creates the new entity. Rejected with RESTORE_UNDER_WAY if another restore is in progress, to limit the load on the cluster. */
+  'restore.begin': growing(35, { keyUuid: shortText, scopeUuid: shortText, name: shortText, tokenDigest: shortBytes }),
+  /** Adds records. An empty list only shows that the restore is still running. Rejected with ENTITY_NOT_FOUND if it has been abandoned. */
+  'restore.write': growing(36, { ...entity, records: countedList(listLength, restoredRecord) }),
+  /** Rejected with ENTITY_NOT_FOUND if either entity no longer exists. */
+  'restore.end': steady(37, { ...entity, ending: restoreEnding }),
+
+  /** Adds a record for a change that is not a command to the audit log. For `note`, see AuditedCommand. */
+  'audit.note': steady(39, { ...entity, note: shortBytes }),
+  /** Removes the oldest records from before `beforeMs` from the audit log, at most `countMax`. */
+  'audit.sweep': steady(40, { beforeMs: uint48, countMax: uint32 }),
+}
+
+type CommandsOf<Kinds> = {
+  readonly [Type in keyof Kinds]: Kinds[Type] extends Kind<infer Body>
+    ? { readonly type: Type; readonly timeMs: number } & Body
+    : never
+}[keyof Kinds]
+export type DescribedCommand = CommandsOf<typeof COMMAND_KINDS>

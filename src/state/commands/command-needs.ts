@@ -1,0 +1,126 @@
+// Finds out what a command needs before it is applied: which data it uses, and whether it may take up more disk space.
+import { CACHE_PREFIX, dataKey } from '../../storage/keyspace.ts'
+import type { UsedEntries } from '../apply/eviction.ts'
+import type { StateReader } from '../state-reader.ts'
+import { COMMAND_KINDS } from './command-kinds.ts'
+import { directOf, operationsIn } from './commands.ts'
+import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand } from './commands.ts'
+import { isOperation } from './operation-codec.ts'
+
+/** Which data a command uses. */
+interface UsedPlaces {
+  readonly cache: boolean
+  /** Values, events, and everything else in the replicated state. */
+  readonly state: boolean
+}
+
+const STATE_ONLY: UsedPlaces = { cache: false, state: true }
+const CACHE_ONLY: UsedPlaces = { cache: true, state: false }
+
+export function placesUsedBy(command: Command): UsedPlaces {
+  if ('command' in command) return placesUsedBy(command.command)
+  if ('space' in command) return command.space === 'cache' ? CACHE_ONLY : STATE_ONLY
+  if (command.type === 'restore.write') return union(command.records)
+  const operations = operationsIn(command)
+  return operations === undefined ? STATE_ONLY : union([...comparesIn(command), ...operations])
+}
+
+function comparesIn(command: Command): readonly Compare[] {
+  return 'compare' in command ? command.compare : []
+}
+
+function union(parts: readonly (OperationCommand | { readonly space: 'value' | 'cache' })[]): UsedPlaces {
+  const isCache = (part: (typeof parts)[number]): boolean => 'space' in part && part.space === 'cache'
+  const cache = parts.some(isCache)
+  return { cache, state: !cache || !parts.every(isCache) }
+}
+
+/** Whether a command uses any of the entries in `held`. */
+export function usesAny(command: Command | undefined, held: ReadonlySet<string>): boolean {
+  if (command === undefined) return false
+  const direct = directOf(command)
+  if (direct.type === 'kv.delete-range') {
+    const prefix = dataKey(CACHE_PREFIX, direct.entityId, direct.prefix).toString('latin1')
+    return [...held].some((key) => key.startsWith(prefix))
+  }
+  return [...cacheEntriesUsedBy(direct)].some((key) => held.has(key))
+}
+
+/** The cache entries that a command uses. */
+export function cacheEntriesUsedBy(direct: DirectCommand): ReadonlySet<string> {
+  if (!('entityId' in direct)) return new Set()
+  const parts = isOperation(direct) ? [direct] : [...comparesIn(direct), ...(operationsIn(direct) ?? [])]
+  return entriesUsedBy(direct.entityId, parts)
+}
+
+/** The cache entries that `parts` read or write. */
+export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | OperationCommand)[]): UsedEntries {
+  const keys = parts.flatMap((part) => {
+    if (!('key' in part) || part.space !== 'cache') return []
+    return part.type === 'kv.copy' ? [part.key, part.target] : [part.key]
+  })
+  return new Set(keys.map((key) => dataKey(CACHE_PREFIX, entityId, key).toString('latin1')))
+}
+
+/**
+ * Whether a command may need more disk space than the data it replaces. Such commands are rejected while the disks are full. Based on the
+ * current state, so commands that have not been applied yet may change the answer.
+ */
+export function addsData(command: Command, reader: StateReader): boolean {
+  if (command.type === 'once') {
+    // A retry only gets its result. If it were rejected, an applied write would look as if it had changed nothing.
+    if (reader.hasResult(command.entityId, command.idempotencyKey)) return false
+    return addsData(command.command, reader) || copiesValues(directOf(command))
+  }
+  // The audit log is limited in size. Ignoring it keeps deletions and membership changes working.
+  if ('command' in command) return addsData(command.command, reader)
+  if (command.type === 'txn') return [...command.then, ...command.else].some((one) => addsData(one, reader))
+  if ('commands' in command) return command.commands.some((one) => addsData(one, reader))
+  if (isOperation(command))
+    return command.type === 'event.publish' || isLarger(command, () => storedSizeBytes(command, reader))
+  return COMMAND_KINDS[command.type].grows
+}
+
+/**
+ * Whether the result contains values that remain in the store. Remembering it stores them twice. All other results are small. `succeeded`
+ * says which branch of a txn runs, if that is known.
+ */
+export function copiesValues(command: DirectCommand, succeeded?: boolean): boolean {
+  if ('commands' in command) return returnsKept(command.commands)
+  if (command.type !== 'txn') return false
+  return (succeeded !== false && returnsKept(command.then)) || (succeeded !== true && returnsKept(command.else))
+}
+
+function returnsKept(operations: readonly OperationCommand[]): boolean {
+  const namesOf = (type: 'kv.get' | 'kv.delete'): string[] =>
+    operations.flatMap((one) => (one.type === type ? `${one.space} ${Buffer.from(one.key).toString('latin1')}` : []))
+  const deleted = new Set(namesOf('kv.delete'))
+  return namesOf('kv.get').some((name) => !deleted.has(name))
+}
+
+/** Whether a command adds to what is stored. `storedSizeBytes`: of the current value. Undefined if the key does not exist. */
+export function isLarger(command: KvCommand, storedSizeBytes: () => number | undefined): boolean {
+  if (command.type === 'kv.get' || command.type === 'kv.delete' || command.type === 'kv.expire') return false
+  if (command.type === 'kv.setnx') return true
+  if (command.type === 'kv.copy') return !command.isMove || command.target.length > command.key.length
+  if (command.type === 'kv.update') {
+    const { change } = command
+    if (change.type === 'none' || change.type === 'delete') return false
+    return change.type !== 'set' || change.value.length > (storedSizeBytes() ?? -1)
+  }
+  const sizeBytes = storedSizeBytes()
+  if (sizeBytes === undefined) return true
+  // A counter grows by at most one digit.
+  if (command.type === 'kv.bump') return false
+  return ('value' in command ? command.value : command.newValue).length > sizeBytes
+}
+
+/** Undefined if the key does not exist. */
+function storedSizeBytes({ entityId, key, space, timeMs }: KvCommand, reader: StateReader): number | undefined {
+  try {
+    return reader.get(space, entityId, key, timeMs)?.value.length
+  } catch {
+    // A damaged value is useless, so it can be replaced by a value of any size.
+    return Number.POSITIVE_INFINITY
+  }
+}

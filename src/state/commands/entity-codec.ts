@@ -1,0 +1,109 @@
+// How commands and records store what an entity and its API keys may do: limits and grants.
+import type { Field } from '../../base/binary-fields.ts'
+import { MalformedBytes } from '../../base/byte-codec.ts'
+import type { ByteReader } from '../../base/byte-codec.ts'
+import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import type { Grant } from '../../contract/grant.ts'
+
+// The binary format of an entity's limits:
+//
+//   present u8 | unlimited u8 | one i64 for each limit that is present and not unlimited
+//
+// Each limit has one bit in the order below, which must never change. limits.set does not change limits that are absent.
+
+const MEMBERS = [
+  'diskBytes',
+  'memoryBytes',
+  'eventsPerDay',
+  'subscribers',
+  'dataRequestsPerSecond',
+  'eventRequestsPerSecond',
+] as const
+
+/** Limits of an entity. Null means unlimited. */
+export type EntityLimits = Readonly<Record<(typeof MEMBERS)[number], number | null>>
+
+const ALL_PRESENT = 2 ** MEMBERS.length - 1
+
+export const partialLimits: Field<Partial<EntityLimits>> = {
+  write: (writer, limits) => {
+    let present = 0
+    let unlimited = 0
+    const values: number[] = []
+    for (const [at, member] of MEMBERS.entries()) {
+      const value = limits[member]
+      if (value === undefined) continue
+      present |= 1 << at
+      if (value === null) unlimited |= 1 << at
+      else values.push(value)
+    }
+    writer.uint8(present).uint8(unlimited)
+    for (const value of values) writer.safeInteger(value)
+  },
+  read: (reader) => {
+    const present = reader.uint8()
+    const unlimited = reader.uint8()
+    if (present > ALL_PRESENT || (unlimited & ~present) !== 0) throw new MalformedBytes('there are unknown limits')
+    const limits: { -readonly [Member in keyof EntityLimits]?: number | null } = {}
+    for (const [at, member] of MEMBERS.entries()) {
+      if ((present & (1 << at)) === 0) continue
+      limits[member] = (unlimited & (1 << at)) === 0 ? reader.safeInteger() : null
+    }
+    return limits
+  },
+}
+
+/** All limits must be present. */
+export const allLimits: Field<EntityLimits> = {
+  write: partialLimits.write,
+  read: (reader) => {
+    const limits = partialLimits.read(reader)
+    if (Object.keys(limits).length < MEMBERS.length) throw new MalformedBytes('a limit is missing')
+    return limits as EntityLimits
+  },
+}
+
+// The binary format of a key's grant:
+//
+//   permissions u8 | keyPrefixes | topics | requestsPerSecond u32
+//
+// The `permissions` byte has one bit per permission, in the order of PERMISSIONS, followed by one for each of the SPACES that the key
+// cannot use. All bits are taken. 0 means that there is no grant, and nothing follows. Lists start with their length as u16, or NO_LIST. A
+// rate of 0 means that there is no limit.
+
+const NO_LIST = 0xffff
+
+export const grantOrNull: Field<Grant | null> = {
+  write: (writer, grant) => {
+    if (grant === null) {
+      writer.uint8(0)
+      return
+    }
+    const bits = [
+      ...PERMISSIONS.map((permission) => grant.permissions.includes(permission)),
+      ...SPACES.map((space) => !grant.spaces.includes(space)),
+    ]
+    writer.uint8(bits.reduce((byte, isSet, at) => (isSet ? byte | (1 << at) : byte), 0))
+    for (const texts of [grant.keyPrefixes, grant.topics]) {
+      writer.uint16(texts?.length ?? NO_LIST)
+      for (const text of texts ?? []) writer.text(text)
+    }
+    writer.uint32(grant.requestsPerSecond ?? 0)
+  },
+  read: (reader) => {
+    const bits = reader.uint8()
+    if (bits === 0) return null
+    return {
+      permissions: PERMISSIONS.filter((_, at) => (bits & (1 << at)) !== 0),
+      spaces: SPACES.filter((_, at) => (bits & (1 << (PERMISSIONS.length + at))) === 0),
+      keyPrefixes: readTexts(reader),
+      topics: readTexts(reader),
+      requestsPerSecond: reader.uint32() || null,
+    }
+  },
+}
+
+function readTexts(reader: ByteReader): string[] | null {
+  const length = reader.uint16()
+  return length === NO_LIST ? null : Array.from({ length }, () => reader.text())
+}

@@ -1,0 +1,82 @@
+// Converts the records of a state whose applied point has version 1. Such a state is copied once, when it is opened or received.
+//
+//   API key        had only entityId, kind and tokenDigest
+//   usage          had no blobRecordBytes
+//   expiry index   expiresAtMs u48 | store key of the value or cache entry
+import {
+  AUTH_KEY_PREFIX,
+  ENTITY_PREFIX,
+  EXPIRY_PREFIX,
+  entityIdOfKey,
+  expiryKey,
+  USAGE_PREFIX,
+} from '../../storage/keyspace.ts'
+import type { StoreEntry } from '../../storage/ordered-store.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import type { EntityId } from '../commands/commands.ts'
+import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
+import type { AppliedPoint } from '../meta-records.ts'
+import { ContentAudit, OUTDATED_STATE_HASH } from '../state-hash.ts'
+import { entityPayload, keyPayload } from '../tables/entity-table.ts'
+
+/** Position and size of blobRecordBytes in the payload of a usage record. */
+const BLOB_BYTES_OFFSET = 13
+const BLOB_BYTES_SIZE = 6
+/** At least as long as the fields that API keys did not have. */
+const NO_FIELDS = Buffer.alloc(64)
+const EXPIRY_STORE_KEY_OFFSET = 7
+
+export class StateConversion {
+  readonly #applied: AppliedPoint
+  readonly #audit = new ContentAudit()
+  /** API keys had no creation time. The closest is that of their entity. */
+  readonly #createdAtMs = new Map<EntityId, number>()
+
+  /** `applied` is the applied point of the state. */
+  constructor(applied: AppliedPoint) {
+    this.#applied = applied
+  }
+
+  /** Call this for all records in the order of their keys. */
+  convert(record: StoreEntry): StoreEntry {
+    const converted = this.#converted(record)
+    this.#audit.add(converted)
+    return converted
+  }
+
+  /** The new applied point. Call this after all records have been converted. */
+  finish(): StoreEntry {
+    const point = { ...this.#applied, contentSum: this.#audit.sum, stateHash: OUTDATED_STATE_HASH }
+    return { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
+  }
+
+  #converted({ key, value }: StoreEntry): StoreEntry {
+    switch (key[0]) {
+      case ENTITY_PREFIX:
+        this.#createdAtMs.set(entityIdOfKey(key), entityPayload.decode(decodeRecord(key, value).payload).createdAtMs)
+        return { key, value }
+      case AUTH_KEY_PREFIX:
+        return withPayload(key, value, (payload) => {
+          const apiKey = keyPayload.decode(Buffer.concat([payload, NO_FIELDS]))
+          return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.entityId) ?? 0 })
+        })
+      case USAGE_PREFIX:
+        return withPayload(key, value, (payload) =>
+          Buffer.concat([
+            payload.subarray(0, BLOB_BYTES_OFFSET),
+            Buffer.alloc(BLOB_BYTES_SIZE),
+            payload.subarray(BLOB_BYTES_OFFSET),
+          ]),
+        )
+      case EXPIRY_PREFIX:
+        return { key: expiryKey(key.readUIntBE(1, 6), key.subarray(EXPIRY_STORE_KEY_OFFSET)), value }
+      default:
+        return { key, value }
+    }
+  }
+}
+
+function withPayload(key: Buffer, value: Buffer, change: (payload: Buffer) => Buffer): StoreEntry {
+  const { expiresAtMs, payload, revision } = decodeRecord(key, value)
+  return { key, value: encodeRecord(key, revision, expiresAtMs, change(payload)) }
+}

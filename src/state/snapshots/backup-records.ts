@@ -1,0 +1,102 @@
+// Finds a single entity and its data in the records of a backup, which are sorted by key (storage/keyspace.ts).
+import { InsiError } from '../../base/errors.ts'
+import type { BackupManifest } from '../../contract/backup-stream.ts'
+import { insiError } from '../../contract/errors.ts'
+import {
+  BLOB_PREFIX,
+  CACHE_PREFIX,
+  DATA_KEY_OFFSET,
+  ENTITY_PREFIX,
+  VALUE_PREFIX,
+  entityIdOfKey,
+} from '../../storage/keyspace.ts'
+import type { StoreEntry } from '../../storage/ordered-store.ts'
+import { decodeRecord } from '../../storage/record.ts'
+import { COMMAND_VERSION } from '../commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../commands/commands.ts'
+import type { EntityId, Space } from '../commands/commands.ts'
+import { entityPayload } from '../tables/entity-table.ts'
+import type { EntityRecord } from '../tables/entity-table.ts'
+
+export type BackupRecord = StoreEntry
+
+/** Error messages show at most this many names. */
+const NAMES_SHOWN_MAX = 50
+
+export interface EntityDatum {
+  readonly space: Space | 'blob'
+  readonly key: Buffer
+  readonly value: Buffer
+  readonly expiresAtMs: number
+  readonly isLost: boolean
+}
+
+/** Throws InsiError RESTORE_REFUSED if the backup is from a newer release whose records this one may not be able to read. */
+export function assertReadable({ commandVersion, insiVersion }: BackupManifest): void {
+  if (commandVersion <= COMMAND_VERSION) return
+  throw new InsiError(
+    'RESTORE_REFUSED',
+    `the backup was made by release ${insiVersion} and has records of version ${commandVersion}, but this release only supports ` +
+      `versions up to ${COMMAND_VERSION}. Use release ${insiVersion} or a newer one`,
+  )
+}
+
+/** The value, cache entry or blob in a record. Null if it is something else, or belongs to another entity. */
+export function datumOf({ key, value }: BackupRecord, entityId: EntityId): EntityDatum | null {
+  const space = spaceOf(key[0])
+  if (space === null || entityIdOfKey(key) !== entityId) return null
+  const { expiresAtMs, isLost, payload } = decodeRecord(key, value)
+  return { space, key: key.subarray(DATA_KEY_OFFSET), value: payload, expiresAtMs, isLost }
+}
+
+function spaceOf(prefix: number | undefined): EntityDatum['space'] | null {
+  if (prefix === VALUE_PREFIX) return 'value'
+  if (prefix === CACHE_PREFIX) return 'cache'
+  return prefix === BLOB_PREFIX ? 'blob' : null
+}
+
+/** Finds an entity by its name or the UUID of its key. */
+export class EntityFinder {
+  readonly #wanted: string
+  readonly #entities: EntityRecord[] = []
+
+  constructor(wanted: string) {
+    this.#wanted = wanted
+  }
+
+  /** Returns the records after the last entity. Null if there may be more entities. */
+  search(records: Iterable<BackupRecord>): BackupRecord[] | null {
+    const others: BackupRecord[] = []
+    for (const record of records) {
+      const [prefix = 0] = record.key
+      if (prefix > ENTITY_PREFIX) others.push(record)
+      if (prefix !== ENTITY_PREFIX) continue
+      const entityId = entityIdOfKey(record.key)
+      const entity = entityPayload.decode(decodeRecord(record.key, record.value).payload)
+      if (entityId !== ROOT_ENTITY_ID && entity.status === 'active') this.#entities.push({ entityId, ...entity })
+    }
+    return others.length > 0 ? others : null
+  }
+
+  /** Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
+  found(): EntityRecord {
+    const wanted = this.#wanted
+    const [entity, ...others] = this.#entities.filter(({ keyUuid, name }) => name === wanted || keyUuid === wanted)
+    if (entity !== undefined && others.length === 0) return entity
+    if (entity !== undefined) {
+      const uuids = [entity, ...others].map(({ keyUuid }) => keyUuid)
+      throw insiError(
+        'ENTITY_AMBIGUOUS',
+        `The backup has several entities named '${wanted}'. Specify one by its key UUID: ${shown(uuids)}`,
+      )
+    }
+    const names = this.#entities.map(({ name }) => name)
+    const known = names.length === 0 ? 'It has none' : `It has: ${shown(names.toSorted())}`
+    throw insiError('ENTITY_NOT_FOUND', `The backup has no entity '${wanted}'. ${known}`)
+  }
+}
+
+function shown(names: readonly string[]): string {
+  const list = names.slice(0, NAMES_SHOWN_MAX).join(', ')
+  return names.length > NAMES_SHOWN_MAX ? `${list}, and ${names.length - NAMES_SHOWN_MAX} more` : list
+}

@@ -1,0 +1,231 @@
+// Entities and their keys, in memory and as records.
+import { must } from '../../base/assert.ts'
+import { choice, struct } from '../../base/binary-fields.ts'
+import type { ValueOf } from '../../base/binary-fields.ts'
+import { isExpired } from '../../base/expiry.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
+import { authKey, entityIdOfKey, entityKey } from '../../storage/keyspace.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { ROOT_ENTITY_ID } from '../commands/commands.ts'
+import type { EntityId } from '../commands/commands.ts'
+import { allLimits, grantOrNull } from '../commands/entity-codec.ts'
+import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
+import type { EntryWrites } from '../pending-writes.ts'
+import { SortedView, StagedMap, TextIndex } from './staged-map.ts'
+
+const entityFields = struct({
+  name: shortText,
+  keyUuid: shortText,
+  scopeUuid: shortText,
+  /** `restoring`: data from a backup is being written to it, and it cannot be used yet. */
+  status: choice(['active', 'deleting', 'restoring']),
+  /** During a restore, the time of the latest progress. */
+  createdAtMs: uint48,
+  limits: allLimits,
+  /** UUIDs of the entity's keys in addition to `keyUuid`, sorted. */
+  otherKeyUuids: countedList(uint16, shortText),
+})
+export const entityPayload = payloadOf('an entity record', entityFields)
+
+export interface EntityRecord extends ValueOf<typeof entityFields> {
+  readonly entityId: EntityId
+}
+
+/** Unset times are 0. */
+const keyFields = struct({
+  entityId: uint32,
+  /** `entity`: the entity's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
+  kind: choice(['entity', 'alias', 'key']),
+  tokenDigest: shortBytes,
+  name: shortText,
+  /** Null for all kinds but `key`. */
+  grant: grantOrNull,
+  createdAtMs: uint48,
+  /** Rounded down to a multiple of KEY_USE_RESOLUTION_MS. */
+  lastUsedAtMs: uint48,
+  expiresAtMs: uint48,
+  /** The key's original TTL. 0 means no expiration. A replacement gets the same TTL. */
+  ttlMs: uint48,
+})
+export const keyPayload = payloadOf('a key record', keyFields)
+
+/** A key that can authenticate. */
+export interface KeyRecord extends ValueOf<typeof keyFields> {
+  readonly keyUuid: string
+}
+export type KeyKind = KeyRecord['kind']
+
+// Keys of the kind `entity` have no name, or one of these. They are stored, so they must not change.
+/** The own key of a declared entity. */
+export const DECLARED_KEY_NAME = 'declared'
+export const CHOSEN_KEY_NAME = 'chosen'
+/** A chosen key that only works while no other machine can connect. */
+export const GUESSABLE_KEY_NAME = 'chosen, guessable'
+
+/** Whether an operator has chosen the text of the key. Only its digest identifies it. */
+export function isChosen({ kind, name }: KeyRecord): boolean {
+  return kind === 'entity' && (name === CHOSEN_KEY_NAME || name === GUESSABLE_KEY_NAME)
+}
+
+/** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
+const ROOT: EntityRecord = {
+  entityId: ROOT_ENTITY_ID,
+  name: 'root',
+  keyUuid: '',
+  scopeUuid: '',
+  status: 'active',
+  limits: UNLIMITED,
+  createdAtMs: 0,
+  otherKeyUuids: [],
+}
+
+export class EntityTable {
+  readonly #entities = new StagedMap<EntityId, EntityRecord>()
+  readonly #keys = new StagedMap<string, KeyRecord>()
+  /** All entities except root. */
+  readonly #byKeyUuid = new SortedView(this.#entities, {
+    includes: (entity) => entity.entityId !== ROOT_ENTITY_ID,
+    compare: (one, other) => compareTexts(one.keyUuid, other.keyUuid),
+  })
+  /** Keys that expire. */
+  readonly #byExpiry = new SortedView(this.#keys, {
+    includes: (key) => key.expiresAtMs !== 0,
+    compare: (one, other) => one.expiresAtMs - other.expiresAtMs || compareTexts(one.keyUuid, other.keyUuid),
+  })
+  readonly #byName = new TextIndex(this.#entities, ({ entityId, name, status }) =>
+    entityId !== ROOT_ENTITY_ID && status === 'active' ? name : undefined,
+  )
+  readonly #byDigest = new TextIndex(this.#keys, (key) => (isChosen(key) ? hexOf(key.tokenDigest) : undefined))
+
+  constructor() {
+    this.#entities.set(ROOT_ENTITY_ID, ROOT)
+    this.#entities.commit()
+  }
+
+  /** Loads a record from the store on startup. Throws InsiError RECORD_CORRUPT. */
+  loadEntity(key: Buffer, value: Buffer): void {
+    const entityId = entityIdOfKey(key)
+    this.#entities.set(entityId, { entityId, ...entityPayload.decode(decodeRecord(key, value).payload) })
+    this.commit()
+  }
+
+  loadKey(key: Buffer, value: Buffer): void {
+    const keyUuid = key.subarray(1).toString('utf8')
+    const record = keyPayload.decode(decodeRecord(key, value).payload)
+    // A copy, because a slice would keep the whole record in memory.
+    this.#keys.set(keyUuid, { keyUuid, ...record, tokenDigest: Buffer.from(record.tokenDigest) })
+    this.commit()
+  }
+
+  /** The entity as seen by the transaction. */
+  entity(entityId: EntityId): EntityRecord | undefined {
+    return this.#entities.get(entityId)
+  }
+
+  /** Whether an entity is being restored, as seen by the transaction. */
+  get isRestoring(): boolean {
+    const isRestored = (entity: EntityRecord): boolean => this.#entities.get(entity.entityId)?.status === 'restoring'
+    const staged = [...this.#entities.staged().values()].filter((entity) => entity !== undefined)
+    return [...staged, ...this.#entities.committedValues()].some(isRestored)
+  }
+
+  /** The entity, or undefined if it is being deleted or restored. */
+  activeEntity(entityId: EntityId): EntityRecord | undefined {
+    const entity = this.#entities.get(entityId)
+    return entity?.status === 'active' ? entity : undefined
+  }
+
+  key(keyUuid: string): KeyRecord | undefined {
+    return this.#keys.get(keyUuid)
+  }
+
+  /** The active entities with this name. */
+  entitiesNamed(name: string): EntityRecord[] {
+    return this.#byName.find(name)
+  }
+
+  /** An entity that is being deleted can still have the same one. */
+  chosenKey(digest: Uint8Array): KeyRecord | undefined {
+    return this.#byDigest.find(hexOf(digest)).find(({ entityId }) => this.activeEntity(entityId) !== undefined)
+  }
+
+  putEntity(tx: EntryWrites, entity: EntityRecord): void {
+    const key = entityKey(entity.entityId)
+    tx.writes.put(key, encodeRecord(key, tx.index, 0, entityPayload.encode(entity)), tx.writes.get(key))
+    this.#entities.set(entity.entityId, entity)
+  }
+
+  deleteEntity(tx: EntryWrites, entityId: EntityId): void {
+    const key = entityKey(entityId)
+    tx.writes.delete(key, must(tx.writes.get(key), 'the entity is stored'))
+    this.#entities.delete(entityId)
+  }
+
+  putKey(tx: EntryWrites, record: KeyRecord): void {
+    const key = authKey(record.keyUuid)
+    tx.writes.put(key, encodeRecord(key, tx.index, 0, keyPayload.encode(record)), tx.writes.get(key))
+    this.#keys.set(record.keyUuid, record)
+  }
+
+  deleteKey(tx: EntryWrites, keyUuid: string): void {
+    const key = authKey(keyUuid)
+    tx.writes.delete(key, must(tx.writes.get(key), 'the key is stored'))
+    this.#keys.delete(keyUuid)
+  }
+
+  commit(): void {
+    this.#byKeyUuid.update()
+    this.#byExpiry.update()
+    this.#byName.update()
+    this.#byDigest.update()
+    this.#entities.commit()
+    this.#keys.commit()
+  }
+
+  /** The entity as seen by readers. */
+  committedEntity(entityId: EntityId): EntityRecord | undefined {
+    return this.#entities.getCommitted(entityId)
+  }
+
+  /** The key as seen by readers. Undefined while its entity is being deleted or restored. */
+  committedKey(keyUuid: string): KeyRecord | undefined {
+    const key = this.#keys.getCommitted(keyUuid)
+    if (key === undefined) return undefined
+    return this.#entities.getCommitted(key.entityId)?.status === 'active' ? key : undefined
+  }
+
+  committedEntitiesNamed(name: string): EntityRecord[] {
+    return this.#byName.findCommitted(name)
+  }
+
+  committedChosenKey(digest: Uint8Array): KeyRecord | undefined {
+    return this.#byDigest.findCommitted(hexOf(digest)).find(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
+  }
+
+  /** As seen by readers. */
+  get hasChosenKeys(): boolean {
+    return !this.#byDigest.isEmpty
+  }
+
+  /** Committed keys that have expired at `nowMs`, except those of entities that are being deleted. */
+  expiredKeys(nowMs: number): KeyRecord[] {
+    const keys = this.#byExpiry.values
+    const end = keys.findIndex(({ expiresAtMs }) => !isExpired(expiresAtMs, nowMs))
+    return keys
+      .slice(0, end === -1 ? keys.length : end)
+      .filter(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
+  }
+
+  /** All entities except root as seen by readers, sorted by key UUID. */
+  list(offset: number, limit: number): EntityRecord[] {
+    return this.#byKeyUuid.values.slice(offset, offset + limit)
+  }
+}
+
+function compareTexts(one: string, other: string): number {
+  return one === other ? 0 : one < other ? -1 : 1
+}
+
+function hexOf(digest: Uint8Array): string {
+  return Buffer.from(digest).toString('hex')
+}

@@ -1,0 +1,124 @@
+// Caches the start of an index that has keys but no values, so that the smallest key can be found without searching the store.
+//
+//   index in the store:  k1 k2 k3 k4 | k5 k6 ...
+//   window:              [k4 k3 k2 k1]   bound = k4: every key up to it is in the window (null: the window has the whole index)
+import { must } from '../../base/assert.ts'
+import { evictionRange } from '../../storage/keyspace.ts'
+import type { KeyRange } from '../../storage/keyspace.ts'
+import type { EntityId } from '../commands/commands.ts'
+import type { PendingWrites } from '../pending-writes.ts'
+
+export class MarkerWindow {
+  readonly #range: KeyRange
+  readonly #count: number
+  /** In descending order, so that the smallest key can be popped. Keys are strings with one character per byte. */
+  #window: string[] = []
+  /** All keys up to this one are in the window. Initially, it is less than every key in the index. */
+  #bound: string | null
+
+  /** Reads `count` keys at a time from the store, and caches at most twice as many. */
+  constructor(range: KeyRange, count: number) {
+    this.#range = range
+    this.#count = count
+    this.#bound = range.start.toString('latin1')
+  }
+
+  /** The window of an index that is known to be empty. */
+  static ofNothing(range: KeyRange, count: number): MarkerWindow {
+    const window = new MarkerWindow(range, count)
+    window.#bound = null
+    return window
+  }
+
+  /** The window of an index of which only the first key is known. */
+  static startingWith(first: Buffer, range: KeyRange, count: number): MarkerWindow {
+    const window = new MarkerWindow(range, count)
+    window.#bound = first.toString('latin1')
+    window.#window = [window.#bound]
+    return window
+  }
+
+  /** If true, refill() must be called before least(). */
+  get needsRefill(): boolean {
+    return this.#window.length === 0 && this.#bound !== null
+  }
+
+  /** The smallest key, or undefined if the index is empty. */
+  least(): Buffer | undefined {
+    const text = this.#window.at(-1)
+    return text === undefined ? undefined : Buffer.from(text, 'latin1')
+  }
+
+  /** The smallest key, or a lower bound if it is not known. Null if the index is empty. */
+  get lowerBound(): string | null {
+    return this.#window.at(-1) ?? this.#bound
+  }
+
+  /** Adds a key of the index, unless it is already in the window. */
+  add(key: Buffer): void {
+    const text = key.toString('latin1')
+    if (this.#bound !== null && text > this.#bound) return
+    const at = this.#positionOf(text)
+    if (this.#window[at] === text) return
+    this.#window.splice(at, 0, text)
+    if (this.#window.length > 2 * this.#count) {
+      this.#window = this.#window.slice(-this.#count)
+      this.#bound = must(this.#window[0], 'the window has a greatest key')
+    }
+  }
+
+  remove(key: Buffer): void {
+    const text = key.toString('latin1')
+    const at = this.#positionOf(text)
+    if (this.#window[at] === text) this.#window.splice(at, 1)
+  }
+
+  /** Reads the next part of the index if the window is empty. */
+  async refill(writes: PendingWrites): Promise<void> {
+    // Starts after the bound, because its owner may only have taken it out of the window for a while.
+    const start = Buffer.from(`${must(this.#bound, 'the index continues after the window')}\0`, 'latin1')
+    const keys = await writes.keysIn({ start, end: this.#range.end }, this.#count)
+    this.#window = keys.map((key) => key.toString('latin1')).reverse()
+    this.#bound = keys.length < this.#count ? null : must(this.#window[0], 'the window has a greatest key')
+  }
+
+  /** The position of `text` in the descending window, or where it would be inserted. */
+  #positionOf(text: string): number {
+    let low = 0
+    let high = this.#window.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (must(this.#window[middle], 'position in the window') > text) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+}
+
+/** Number of keys cached per entity, and number of entities with cached keys. Everything else is read from the store. */
+const WINDOW_COUNT = 32
+const WINDOWS_MAX = 1024
+
+/** The windows of recently used eviction indexes. */
+export class EvictionWindows {
+  readonly #windows = new Map<EntityId, MarkerWindow>()
+
+  /** The cached keys of an entity that has recently evicted entries. */
+  get(entityId: EntityId): MarkerWindow | undefined {
+    return this.#windows.get(entityId)
+  }
+
+  open(entityId: EntityId): MarkerWindow {
+    const known = this.#windows.get(entityId)
+    if (known !== undefined) return known
+    const [oldest] = this.#windows.keys()
+    if (oldest !== undefined && this.#windows.size >= WINDOWS_MAX) this.#windows.delete(oldest)
+    const window = new MarkerWindow(evictionRange(entityId), WINDOW_COUNT)
+    this.#windows.set(entityId, window)
+    return window
+  }
+
+  remove(entityId: EntityId): void {
+    this.#windows.delete(entityId)
+  }
+}

@@ -1,0 +1,231 @@
+// The part of the state that is kept in memory: entities, keys, several small rows per entity, and the start of each expiry index.
+import {
+  AUDIT_PREFIX,
+  AUTH_KEY_PREFIX,
+  CACHE_PREFIX,
+  ENTITY_PREFIX,
+  EXPIRY_PREFIX,
+  KEY_SECRET_KEY,
+  KEY_SECRET_PREFIX,
+  expiryRange,
+  parseExpiryKey,
+  prefixRange,
+} from '../../storage/keyspace.ts'
+import { batchesFrom, batchesOf, iterateForLong } from '../../storage/ordered-store.ts'
+import type { OrderedStore, StoreEntry, StoreIterator } from '../../storage/ordered-store.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import type { EntityId } from '../commands/commands.ts'
+import type { EntryWrites, PendingWrites } from '../pending-writes.ts'
+import { AuditTable } from './audit-table.ts'
+import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './entity-rows.ts'
+import { EntityTable } from './entity-table.ts'
+import { ExpiryIndex } from './expiry-index.ts'
+import type { ExpiryKeys } from './expiry-index.ts'
+import { EvictionWindows } from './marker-window.ts'
+import { RESULT_EXPIRY, ResultMemoryTable } from './result-table.ts'
+import { UsageTable } from './usage.ts'
+
+/** Decides which cache entries are evicted first. The keys are store keys with one character per byte. See cache/use-order.ts. */
+export interface EvictionOrder {
+  touch(storeKey: string): void
+  note(entityId: EntityId, storeKey: string): void
+  putBack(entityId: EntityId, storeKey: string): void
+  remove(entityId: EntityId, storeKey: string): void
+  oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined
+}
+
+/** Takes the place of tables that are otherwise loaded from the store. */
+export interface GivenTables {
+  readonly entities?: EntityTable
+  readonly useOrder?: EvictionOrder
+}
+
+const DATA_EXPIRY: ExpiryKeys = {
+  prefix: EXPIRY_PREFIX,
+  rangeOf: expiryRange,
+  expiresAtMsOf: (key) => parseExpiryKey(key).expiresAtMs,
+}
+
+export class Tables {
+  readonly entities: EntityTable
+  readonly keySecret = new KeySecretTable()
+  readonly usage = new UsageTable()
+  readonly eventWindows = new EventWindowTable()
+  readonly subscribers = new SubscriberTable()
+  readonly lostValues = new LostValuesTable()
+  readonly resultMemory = new ResultMemoryTable()
+  readonly endedSessions = new EndedSessionTable()
+  /** The tables with one row per entity. */
+  readonly #rows = [
+    this.usage,
+    this.eventWindows,
+    this.subscribers,
+    this.lostValues,
+    this.resultMemory,
+    this.endedSessions,
+  ]
+  readonly resultExpiry = new ExpiryIndex(RESULT_EXPIRY)
+  readonly expiry = new ExpiryIndex(DATA_EXPIRY)
+  readonly evictionWindows = new EvictionWindows()
+  readonly cacheCount = new CacheCount()
+  readonly audit = new AuditTable()
+
+  /** Null if entries are evicted in the order in which they were written. */
+  readonly useOrder: EvictionOrder | null
+
+  constructor({ entities, useOrder }: GivenTables = {}) {
+    this.entities = entities ?? new EntityTable()
+    this.useOrder = useOrder ?? null
+  }
+
+  /** Loads the tables from a store. Throws InsiError RECORD_CORRUPT. */
+  static async load(store: OrderedStore, parts?: GivenTables): Promise<Tables> {
+    const tables = new Tables(parts)
+    await eachEntry(store, ENTITY_PREFIX, ({ key, value }) => tables.entities.loadEntity(key, value))
+    await eachEntry(store, AUTH_KEY_PREFIX, ({ key, value }) => tables.entities.loadKey(key, value))
+    await eachEntry(store, KEY_SECRET_PREFIX, ({ key, value }) => tables.keySecret.load(key, value))
+    for (const table of tables.#rows) await eachEntry(store, table.prefix, ({ key, value }) => table.load(key, value))
+    await eachEntry(store, AUDIT_PREFIX, ({ key }) => tables.audit.add(key), { keysOnly: true })
+    await tables.expiry.load(store)
+    await tables.resultExpiry.load(store)
+    tables.cacheCount.begin(store)
+    return tables
+  }
+
+  /** Removes the rows of a deleted entity. */
+  removeRows(tx: EntryWrites, entityId: EntityId): void {
+    for (const table of this.#rows) table.remove(tx, entityId)
+    this.evictionWindows.remove(entityId)
+  }
+
+  /** Updates the rows with a record that another node has written. */
+  absorb(key: Buffer, value: Buffer | null): void {
+    const table = this.#rows.find(({ prefix }) => prefix === key[0])
+    if (value === null) table?.unload(key)
+    else table?.load(key, value)
+  }
+
+  /** Adds all changed rows to the batch. */
+  writeRows(writes: PendingWrites): void {
+    for (const table of this.#rows) table.write(writes)
+  }
+
+  /** Makes the changes of a transaction visible to readers. */
+  commit(): void {
+    this.entities.commit()
+    this.keySecret.commit()
+    for (const table of this.#rows) table.commit()
+    this.expiry.commit()
+    this.resultExpiry.commit()
+    this.cacheCount.commit()
+  }
+}
+
+async function eachEntry(
+  store: OrderedStore,
+  prefix: number,
+  visit: (entry: StoreEntry) => void,
+  options: { readonly keysOnly?: boolean } = {},
+): Promise<void> {
+  for await (const entries of batchesOf(store, { ...prefixRange(prefix), ...options })) entries.forEach(visit)
+}
+
+const NO_SECRET = Buffer.alloc(0)
+
+/**
+ * The secret from which tokens are derived. It is the same for the whole cluster, and is stored encrypted (see
+ * services/authorization/token-secret.ts).
+ */
+class KeySecretTable {
+  #sealed: Buffer = NO_SECRET
+  #committed: Buffer = NO_SECRET
+
+  /** Loads the record from the store on startup. Throws InsiError RECORD_CORRUPT. */
+  load(key: Buffer, value: Buffer): void {
+    this.#sealed = Buffer.from(decodeRecord(key, value).payload)
+    this.commit()
+  }
+
+  /** As seen by the transaction. Empty if there is none. */
+  get sealed(): Buffer {
+    return this.#sealed
+  }
+
+  set(tx: EntryWrites, sealed: Buffer): void {
+    const record = encodeRecord(KEY_SECRET_KEY, tx.index, 0, sealed)
+    tx.writes.put(KEY_SECRET_KEY, record, tx.writes.get(KEY_SECRET_KEY))
+    this.#sealed = sealed
+  }
+
+  commit(): void {
+    this.#committed = this.#sealed
+  }
+
+  /** As seen by readers. */
+  get committed(): Buffer | undefined {
+    return this.#committed.length === 0 ? undefined : this.#committed
+  }
+}
+
+/** Small enough not to delay other work. */
+const KEYS_A_TURN = 500
+
+/**
+ * The number of entries in this node's cache. They are counted once in the background, and the count is then updated with each change.
+ * Counting a million keys would take too long for a startup or a scrape.
+ */
+class CacheCount {
+  /** Number of entries when counting started. Null until counting has finished. */
+  #counted: number | null = null
+  /** Net change since then. */
+  #change = 0
+  #committedChange = 0
+  #isStopped = false
+  #counting: Promise<void> = Promise.resolve()
+
+  /** Null until the entries have been counted. Includes expired entries until they are removed. */
+  get committed(): number | null {
+    return this.#counted === null ? null : this.#counted + this.#committedChange
+  }
+
+  /** Starts counting the current entries of a store. */
+  begin(store: OrderedStore): void {
+    // Ignore errors. If the store cannot be read, the operations that need its data will fail.
+    const entries = iterateForLong(store, { ...prefixRange(CACHE_PREFIX), keysOnly: true })
+    this.#counting = this.#count(entries).catch(() => undefined)
+  }
+
+  /** Resolves when the store is no longer being read. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#counting
+  }
+
+  change(tx: EntryWrites, delta: 1 | -1): void {
+    this.#change += delta
+    if (!tx.writes.isTentative) return
+    tx.writes.onRollback(() => {
+      this.#change -= delta
+    })
+  }
+
+  /** Counts a change that is already visible to readers. */
+  add(delta: 1 | -1): void {
+    this.#change += delta
+    this.#committedChange = this.#change
+  }
+
+  /** Call this when readers can see the batch. */
+  commit(): void {
+    this.#committedChange = this.#change
+  }
+
+  async #count(entries: StoreIterator): Promise<void> {
+    let count = 0
+    for await (const { length } of batchesFrom(entries, KEYS_A_TURN)) {
+      if (this.#isStopped) break
+      count += length
+    }
+    if (!this.#isStopped) this.#counted = count
+  }
+}

@@ -1,0 +1,96 @@
+// Tracks the number of bytes that each entity uses, and checks writes against the quota.
+import { assert } from '../../base/assert.ts'
+import { struct } from '../../base/binary-fields.ts'
+import type { ValueOf } from '../../base/binary-fields.ts'
+import { usageKey } from '../../storage/keyspace.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { rejected } from '../commands/commands.ts'
+import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
+import { payloadOf, uint48 } from '../commands/fixed-size-fields.ts'
+import type { EntryWrites } from '../pending-writes.ts'
+import { RowTable } from './row-table.ts'
+
+/** Approximate size of a blob's record, excluding its key. */
+const BLOB_DETAILS_BYTES = 256
+
+const usageRow = struct({
+  diskBytes: uint48,
+  memoryBytes: uint48,
+  /** Size of the blob records. Does not count toward the quota, but has a similar limit. */
+  blobRecordBytes: uint48,
+  /** Number of cache entries in the eviction index. */
+  evictableCount: uint48,
+  /** Total number of cache entries ever evicted. */
+  evictions: uint48,
+})
+
+const usagePayload = payloadOf('the usage of an entity', usageRow)
+
+/** The usage of an entity whose values and cache entries are in different stores. Either record can be missing. */
+export function combinedUsage(key: Buffer, values: Buffer | undefined, cache: Buffer | undefined): Buffer {
+  const rowOf = (record: Buffer | undefined): ValueOf<typeof usageRow> | undefined =>
+    record && usagePayload.decode(decodeRecord(key, record).payload)
+  const { diskBytes = 0, blobRecordBytes = 0 } = rowOf(values) ?? {}
+  const { memoryBytes = 0, evictableCount = 0, evictions = 0 } = rowOf(cache) ?? {}
+  const row = { diskBytes, memoryBytes, blobRecordBytes, evictableCount, evictions }
+  return encodeRecord(key, 0, 0, usagePayload.encode(row))
+}
+
+export class UsageTable extends RowTable<ValueOf<typeof usageRow>> {
+  constructor() {
+    super(usageKey, usageRow)
+  }
+
+  /** Number of bytes that an entity uses in a space, including pending writes. */
+  bytesIn(entityId: EntityId, space: Space): number {
+    const row = this.get(entityId)
+    return space === 'value' ? row.diskBytes : row.memoryBytes
+  }
+
+  /** Adds `deltaBytes` to the usage of an entity in a space. */
+  charge(tx: EntryWrites, entityId: EntityId, space: Space, deltaBytes: number): void {
+    const row = this.get(entityId)
+    const changed =
+      space === 'value'
+        ? { ...row, diskBytes: row.diskBytes + deltaBytes }
+        : { ...row, memoryBytes: row.memoryBytes + deltaBytes }
+    assert(changed.diskBytes >= 0 && changed.memoryBytes >= 0, 'usage is never below zero')
+    tx.writes.fold((space === 'value' ? changed.diskBytes : changed.memoryBytes) >>> 0)
+    this.set(tx, entityId, changed)
+  }
+
+  /** Counts an added or removed blob. */
+  countBlob(tx: EntryWrites, entityId: EntityId, key: Uint8Array, change: 'added' | 'removed'): void {
+    const row = this.get(entityId)
+    const blobRecordBytes = row.blobRecordBytes + (change === 'added' ? 1 : -1) * blobRecordBytesOf(key)
+    assert(blobRecordBytes >= 0, 'usage is never below zero')
+    this.set(tx, entityId, { ...row, blobRecordBytes })
+  }
+
+  /** Removes the row of a deleted entity. Its usage must be zero. */
+  override remove(tx: EntryWrites, entityId: EntityId): void {
+    const { blobRecordBytes, diskBytes, evictableCount, memoryBytes } = this.get(entityId)
+    const isUnused = diskBytes + memoryBytes + blobRecordBytes + evictableCount === 0
+    assert(isUnused, 'a deleted entity uses nothing')
+    super.remove(tx, entityId)
+  }
+}
+
+export function blobRecordBytesOf(key: Uint8Array): number {
+  return key.length + BLOB_DETAILS_BYTES
+}
+
+/**
+ * Returns the rejection if a write would exceed the quota, otherwise undefined. Writes that do not increase the usage are always allowed,
+ * so that an entity over its limit can reduce its usage.
+ */
+export function quotaRejection(
+  limits: EntityLimits,
+  space: Space,
+  currentBytes: number,
+  deltaBytes: number,
+): CommandResult | undefined {
+  const limit = space === 'value' ? limits.diskBytes : limits.memoryBytes
+  if (limit === null || deltaBytes <= 0 || currentBytes + deltaBytes <= limit) return undefined
+  return rejected(space === 'value' ? 'DISK_LIMIT_EXCEEDED' : 'MEMORY_LIMIT_EXCEEDED', { current: currentBytes, limit })
+}
