@@ -15,7 +15,7 @@ import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
 import type { EntityTable } from '../state/tables/entity-table.ts'
-import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey } from '../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
 import type { OrderedStore, ReplaceableStore, WriteOp } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import type { UseOrder } from './use-order.ts'
@@ -65,7 +65,7 @@ export class CacheMachine extends StateMachine {
       const { store, tables } = this.loaded
       const changes = new ChangeCollector(this.listener)
       for (const { key, type } of ops) {
-        if (key[0] !== CACHE_PREFIX) continue
+        if (key[0] !== PREFIXES.cache) continue
         const isNew = store.get(key) === undefined
         if (isNew === (type === 'put')) tables.cacheCount.add(isNew ? 1 : -1)
         const [entityId, text] = [entityIdOfKey(key as Buffer), (key as Buffer).toString('latin1')]
@@ -79,7 +79,7 @@ export class CacheMachine extends StateMachine {
       const changed: WriteChange[] = []
       for (const op of ops) {
         const key = op.key as Buffer
-        if (key[0] === CACHE_PREFIX) changed.push(changeOf(op))
+        if (key[0] === PREFIXES.cache) changed.push(changeOf(op))
         else tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
       }
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)

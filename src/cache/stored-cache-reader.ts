@@ -4,7 +4,7 @@ import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
 import type { SalvagedState } from '../state/salvage/salvaged-state.ts'
-import { CACHE_PREFIX, DATA_KEY_OFFSET, dataKey, dataRange, prefixRange } from '../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, dataKey, dataRange, prefixRange } from '../storage/keyspace.ts'
 import { ENTRY_BYTES, memoryOfEntry } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { StoreEntry } from '../storage/ordered-store.ts'
@@ -41,7 +41,7 @@ export class StoredCacheReader {
   }
 
   get #record(): RecordContent | undefined {
-    const key = dataKey(CACHE_PREFIX, ROOT_ENTITY_ID, CACHE_RECORD_KEY)
+    const key = dataKey(PREFIXES.cache, ROOT_ENTITY_ID, CACHE_RECORD_KEY)
     const record = this.#current().store.get(key)
     return record && decodeRecord(key, record)
   }
@@ -60,7 +60,7 @@ export class StoredCacheReader {
     const other = owners.find((entityId) => entityId !== ROOT_ENTITY_ID)
     if (other !== undefined) return { entityId: other, prefix: Buffer.alloc(0) }
     if (owners.length === 0) return null
-    for await (const { key } of entriesOf(store, dataRange(CACHE_PREFIX, ROOT_ENTITY_ID, Buffer.alloc(0)))) {
+    for await (const { key } of entriesOf(store, dataRange(PREFIXES.cache, ROOT_ENTITY_ID, Buffer.alloc(0)))) {
       const prefix = key.subarray(DATA_KEY_OFFSET, DATA_KEY_OFFSET + 1)
       return prefix.equals(CACHE_RECORD_KEY) ? null : { entityId: ROOT_ENTITY_ID, prefix }
     }
@@ -100,7 +100,7 @@ export class StoredCacheReader {
     // Entries from a backup can have higher revisions than the log. They were there before a move.
     const isMoved = (revision: number): boolean =>
       movedRevision !== undefined && (revision <= movedRevision || revision > applied.index)
-    for await (const { key, value } of entriesOf(store, prefixRange(CACHE_PREFIX))) {
+    for await (const { key, value } of entriesOf(store, prefixRange(PREFIXES.cache))) {
       const record = decodeRecord(key, value)
       if (!isMoved(record.revision) && !isExpired(record.expiresAtMs, applied.timeMs)) yield { key, record, value }
     }

@@ -2,7 +2,7 @@
 // each node has its own, and only the one that applies commands evicts.
 import type { EntityId } from '../state/commands/commands.ts'
 import type { EvictionOrder } from '../state/tables/tables.ts'
-import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
@@ -32,7 +32,7 @@ export class UseOrder implements EvictionOrder {
   /** Starts again with the entries of a store, roughly in the order in which they were written. */
   async load(store: OrderedStore): Promise<void> {
     const found: { readonly key: Buffer; readonly revision: number }[] = []
-    for await (const { key, value } of entriesOf(store, prefixRange(CACHE_PREFIX))) {
+    for await (const { key, value } of entriesOf(store, prefixRange(PREFIXES.cache))) {
       found.push({ key, revision: decodeRecord(key, value).revision })
     }
     this.#keys.clear()

@@ -4,30 +4,47 @@ import { must } from '../base/assert.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../state/meta-records.ts'
 import { addToSum, markerChecksum, takeFromSum } from '../state/state-hash.ts'
 import { combinedUsage } from '../state/tables/usage.ts'
-import {
-  CACHE_PREFIX,
-  EVICTION_PREFIX,
-  EXPIRY_PREFIX,
-  USAGE_PREFIX,
-  parseExpiryKey,
-  prefixRange,
-  wholeRange,
-} from '../storage/keyspace.ts'
+import { PREFIXES, parseExpiryKey, prefixRange, wholeRange, byPrefix } from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, RangeOptions, StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
 import { recordChecksum } from '../storage/record.ts'
 
 type Source = Pick<OrderedStore, 'snapshot'>
 
-/** The replicated state may still have cache entries that have been moved into memory. Their newest versions are there. */
-const REPLACED_PREFIXES = new Set([CACHE_PREFIX, EVICTION_PREFIX, EXPIRY_PREFIX, USAGE_PREFIX])
+/**
+ * Where a backup takes each kind of record from. The replicated state may still have cache entries that have been moved into memory. Their
+ * newest versions are there.
+ */
+const SOURCES = byPrefix<'state' | 'memory' | 'both' | 'combined' | 'neither'>({
+  cache: 'memory',
+  expiry: 'both',
+  usage: 'combined',
+  eviction: 'neither',
+  meta: 'state',
+  entity: 'state',
+  apiKey: 'state',
+  eventWindow: 'state',
+  subscribers: 'state',
+  lostValues: 'state',
+  keySecret: 'state',
+  resultMemory: 'state',
+  endedSessions: 'state',
+  value: 'state',
+  blob: 'state',
+  event: 'state',
+  result: 'state',
+  audit: 'state',
+})
+const prefixesFrom = (...sources: readonly string[]): number[] =>
+  [...SOURCES].flatMap(([prefix = 0, source]) => (sources.includes(source) ? prefix : []))
+const REPLACED_PREFIXES = new Set(prefixesFrom('memory', 'both', 'combined', 'neither'))
 
 function isReplaced(key: Buffer): boolean {
   const prefix = key[0] ?? 0
-  return prefix === EXPIRY_PREFIX ? isCacheExpiry(key) : REPLACED_PREFIXES.has(prefix)
+  return prefix === PREFIXES.expiry ? isCacheExpiry(key) : REPLACED_PREFIXES.has(prefix)
 }
 
-const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] === CACHE_PREFIX
+const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] === PREFIXES.cache
 
 const checksumOf = ({ key, value }: StoreEntry): number =>
   value.length === 0 ? markerChecksum(key) : recordChecksum(value)
@@ -65,13 +82,13 @@ export async function wholeState(state: Source, cache: Source): Promise<Source> 
 }
 
 async function* cacheRecords(entries: StoreSnapshot): AsyncGenerator<StoreEntry> {
-  for (const prefix of [CACHE_PREFIX, EXPIRY_PREFIX]) yield* entriesOf(entries, prefixRange(prefix))
+  for (const prefix of prefixesFrom('memory', 'both')) yield* entriesOf(entries, prefixRange(prefix))
 }
 
 async function usageIn(values: StoreSnapshot, entries: StoreSnapshot): Promise<StoreEntry[]> {
   const keys = new Map<string, Buffer>()
   for (const store of [values, entries]) {
-    for await (const { key } of entriesOf(store, { ...prefixRange(USAGE_PREFIX), keysOnly: true })) {
+    for await (const { key } of entriesOf(store, { ...prefixRange(PREFIXES.usage), keysOnly: true })) {
       keys.set(key.toString('latin1'), key)
     }
   }

@@ -1,6 +1,6 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
-import { BLOB_PREFIX, dataKey, resultKey } from '../storage/keyspace.ts'
+import { PREFIXES, dataKey, resultKey } from '../storage/keyspace.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
@@ -166,7 +166,7 @@ export class StateReader {
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */
   blob(entityId: EntityId, key: Uint8Array): StoredBlob | undefined {
-    const storeKey = dataKey(BLOB_PREFIX, entityId, key)
+    const storeKey = dataKey(PREFIXES.blob, entityId, key)
     const bytes = this.#current().store.get(storeKey)
     try {
       return bytes && { key: Buffer.from(key), ...blobPayload.decode(decodeRecord(storeKey, bytes).payload) }

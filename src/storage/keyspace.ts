@@ -1,56 +1,65 @@
-// Defines and encodes all keys in the store of the state. No other module creates or parses keys.
-//
-//   byte 0   rest of the key                                        value
-//   ------   ----------------------------------------------------   ---------------------------------------------
-//   0x00     (reserved for the store itself)                        level-batch-links.ts: one link per batch
-//   0x01     name (ASCII)                                           record: applied point, installed snapshot
-//   0x02     entityId u32                                           record: entity
-//   0x03     keyUuid (UTF-8)                                        record: API key
-//   0x04     entityId u32                                           record: usage of the entity
-//   0x05     entityId u32                                           record: event window and event quota of the entity
-//   0x06     entityId u32                                           record: subscribers of the entity
-//   0x07     entityId u32                                           record: number of lost values of the entity
-//   0x08                                                            record: secret from which tokens are derived
-//   0x09     entityId u32                                           record: summary of the entity's remembered results
-//   0x0a     entityId u32                                           record: ended console sessions of the entity
-//   0x10     entityId u32 | key bytes                               record: value
-//   0x11     entityId u32 | key bytes                               record: cache entry
-//   0x12     entityId u32 | expiresAtMs u48 | space u8 | key bytes  empty: one for each value or cache entry with a TTL
-//   0x13     entityId u32 | revision u48 | key bytes                empty: one for each cache entry that can be evicted
-//   0x14     entityId u32 | key bytes                               record: blob, without its content
-//   0x20     entityId u32 | number u48                              record: event
-//   0x21     entityId u32 | idempotency key 16                      record: remembered result, in the order in which the keys were created
-//   0x22     revision u48 | entityId u32 | isBulk u8                record: audit log entry, with the entity that caused it
-//
-// Integers are big-endian, so that byte order equals numeric order. For the format of records, see record.ts.
+// Defines and encodes all keys in the store of the state. No other module creates or parses keys. Integers are big-endian, so that byte
+// order equals numeric order. For the format of records, see record.ts.
 import { assert } from '../base/assert.ts'
 
-/** First byte of the keys that are reserved for the store itself. */
+/** First byte of the keys that are reserved for the store itself. See level-batch-links.ts. */
 export const STORE_PREFIX = 0x00
-export const META_PREFIX = 0x01
-export const ENTITY_PREFIX = 0x02
-export const AUTH_KEY_PREFIX = 0x03
-export const USAGE_PREFIX = 0x04
-const EVENT_WINDOW_PREFIX = 0x05
-const SUBSCRIBERS_PREFIX = 0x06
-const LOST_VALUES_PREFIX = 0x07
-export const KEY_SECRET_PREFIX = 0x08
-export const RESULT_MEMORY_PREFIX = 0x09
-const ENDED_SESSIONS_PREFIX = 0x0a
-export const VALUE_PREFIX = 0x10
-export const CACHE_PREFIX = 0x11
-export const EXPIRY_PREFIX = 0x12
-export const EVICTION_PREFIX = 0x13
-export const BLOB_PREFIX = 0x14
-export const EVENT_PREFIX = 0x20
-export const RESULT_PREFIX = 0x21
-export const AUDIT_PREFIX = 0x22
+
+/** The first byte of the keys of each kind of record. The comments show the rest of the key, and what the record contains. */
+export const PREFIXES = {
+  /** name (ASCII): the applied point, the installed snapshot and lost events. */
+  meta: 0x01,
+  /** entityId u32 */
+  entity: 0x02,
+  /** keyUuid (UTF-8) */
+  apiKey: 0x03,
+  /** entityId u32 */
+  usage: 0x04,
+  /** entityId u32: which events are stored, and the event quota. */
+  eventWindow: 0x05,
+  /** entityId u32 */
+  subscribers: 0x06,
+  /** entityId u32: their number. */
+  lostValues: 0x07,
+  /** Nothing: the secret from which tokens are derived. */
+  keySecret: 0x08,
+  /** entityId u32: a summary of the remembered results. */
+  resultMemory: 0x09,
+  /** entityId u32: ended console sessions. */
+  endedSessions: 0x0a,
+  /** entityId u32 | key bytes */
+  value: 0x10,
+  /** entityId u32 | key bytes */
+  cache: 0x11,
+  /** entityId u32 | expiresAtMs u48 | space u8 | key bytes: empty, for each value or cache entry with a TTL. */
+  expiry: 0x12,
+  /** entityId u32 | revision u48 | key bytes: empty, for each cache entry that can be evicted. */
+  eviction: 0x13,
+  /** entityId u32 | key bytes: a blob without its content. */
+  blob: 0x14,
+  /** entityId u32 | number u48 */
+  event: 0x20,
+  /** entityId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
+  result: 0x21,
+  /** revision u48 | entityId u32 | isBulk u8: a record of the audit log, with the entity that caused it. */
+  audit: 0x22,
+} as const
+
+export type RecordKind = keyof typeof PREFIXES
+
+/** Salvage, restore, purge, backups and usage each have such a table. A new kind of record does not compile until it is in all of them. */
+export type ForEachKind<Rule> = Readonly<Record<RecordKind, Rule>>
+
+/** The rules of a table by the prefixes of their kinds, in the order of the table. */
+export function byPrefix<Rule>(rules: ForEachKind<Rule>): ReadonlyMap<number | undefined, Rule> {
+  return new Map(Object.entries(rules).map(([kind, rule]) => [PREFIXES[kind as RecordKind], rule]))
+}
 
 /** There is only one record with this prefix. */
-export const KEY_SECRET_KEY = Buffer.of(KEY_SECRET_PREFIX)
+export const KEY_SECRET_KEY = Buffer.of(PREFIXES.keySecret)
 
 /** The prefixes that are followed by an entity ID and a key. */
-export type DataPrefix = typeof VALUE_PREFIX | typeof CACHE_PREFIX | typeof BLOB_PREFIX
+export type DataPrefix = typeof PREFIXES.value | typeof PREFIXES.cache | typeof PREFIXES.blob
 
 /** Offset of the caller's own key in the key of a value, cache entry or blob. */
 export const DATA_KEY_OFFSET = 5
@@ -69,32 +78,31 @@ export interface KeyRange {
 }
 
 // The keys of the records that exist once for each entity.
-export const entityKey = keyWithId(ENTITY_PREFIX)
-export const usageKey = keyWithId(USAGE_PREFIX)
-export const eventWindowKey = keyWithId(EVENT_WINDOW_PREFIX)
-export const subscribersKey = keyWithId(SUBSCRIBERS_PREFIX)
-export const lostValuesKey = keyWithId(LOST_VALUES_PREFIX)
-export const resultMemoryKey = keyWithId(RESULT_MEMORY_PREFIX)
-export const endedSessionsKey = keyWithId(ENDED_SESSIONS_PREFIX)
+export const entityKey = keyWithId(PREFIXES.entity)
+export const usageKey = keyWithId(PREFIXES.usage)
+export const eventWindowKey = keyWithId(PREFIXES.eventWindow)
+export const subscribersKey = keyWithId(PREFIXES.subscribers)
+export const lostValuesKey = keyWithId(PREFIXES.lostValues)
+export const resultMemoryKey = keyWithId(PREFIXES.resultMemory)
+export const endedSessionsKey = keyWithId(PREFIXES.endedSessions)
 
-// All events and remembered results of an entity, and its ranges in the indexes.
-export const eventRange = rangeWithId(EVENT_PREFIX)
-export const resultRange = rangeWithId(RESULT_PREFIX)
-export const expiryRange = rangeWithId(EXPIRY_PREFIX)
-export const evictionRange = rangeWithId(EVICTION_PREFIX)
+// All remembered results of an entity, and its ranges in the indexes.
+export const resultRange = rangeWithId(PREFIXES.result)
+export const expiryRange = rangeWithId(PREFIXES.expiry)
+export const evictionRange = rangeWithId(PREFIXES.eviction)
 
 export function metaKey(name: string): Buffer {
-  return Buffer.concat([Buffer.of(META_PREFIX), Buffer.from(name, 'latin1')])
+  return Buffer.concat([Buffer.of(PREFIXES.meta), Buffer.from(name, 'latin1')])
 }
 
 export function authKey(keyUuid: string): Buffer {
-  return Buffer.concat([Buffer.of(AUTH_KEY_PREFIX), Buffer.from(keyUuid, 'utf8')])
+  return Buffer.concat([Buffer.of(PREFIXES.apiKey), Buffer.from(keyUuid, 'utf8')])
 }
 
 /** The events of an entity are numbered consecutively. */
 export function eventKey(entityId: number, number: number): Buffer {
   const bytes = Buffer.allocUnsafe(11)
-  bytes[0] = EVENT_PREFIX
+  bytes[0] = PREFIXES.event
   bytes.writeUInt32BE(entityId, 1)
   bytes.writeUIntBE(number, 5, 6)
   return bytes
@@ -102,7 +110,7 @@ export function eventKey(entityId: number, number: number): Buffer {
 
 /** The remembered result of a request. `idempotencyKey` is a UUID version 7. */
 export function resultKey(entityId: number, idempotencyKey: Uint8Array): Buffer {
-  return Buffer.concat([idKey(RESULT_PREFIX, entityId), idempotencyKey])
+  return Buffer.concat([idKey(PREFIXES.result, entityId), idempotencyKey])
 }
 
 /** The creation time of a remembered result's idempotency key. */
@@ -113,7 +121,7 @@ export function createdAtMsOfResult(key: Buffer): number {
 /** The key of the audit record added by the log entry `revision`. See auditSource() for `source`. */
 export function auditKey(revision: number, source: number): Buffer {
   const bytes = Buffer.allocUnsafe(AUDIT_SOURCE_OFFSET + AUDIT_SOURCE_BYTES)
-  bytes[0] = AUDIT_PREFIX
+  bytes[0] = PREFIXES.audit
   bytes.writeUIntBE(revision, 1, 6)
   bytes.writeUIntBE(source, AUDIT_SOURCE_OFFSET, AUDIT_SOURCE_BYTES)
   return bytes
@@ -135,7 +143,7 @@ export function parseAuditKey(key: Buffer): { readonly revision: number; readonl
 
 /** The audit records of log entries before `revision`. */
 export function auditRange(revision: number): KeyRange {
-  return { start: Buffer.of(AUDIT_PREFIX), end: auditKey(revision, 0) }
+  return { start: Buffer.of(PREFIXES.audit), end: auditKey(revision, 0) }
 }
 
 export function dataKey(prefix: DataPrefix, entityId: number, key: Uint8Array): Buffer {
@@ -156,7 +164,7 @@ export function expiryKey(expiresAtMs: number, storeKey: Uint8Array): Buffer {
   assert(storeKey.length >= DATA_KEY_OFFSET, 'only values and cache entries expire')
   const bytes = Buffer.allocUnsafe(7 + storeKey.length)
   bytes.set(storeKey.subarray(0, DATA_KEY_OFFSET))
-  bytes[0] = EXPIRY_PREFIX
+  bytes[0] = PREFIXES.expiry
   bytes.writeUIntBE(expiresAtMs, DATA_KEY_OFFSET, 6)
   bytes[SPACE_OFFSET] = storeKey[0] ?? 0
   bytes.set(storeKey.subarray(DATA_KEY_OFFSET), EXPIRY_KEY_OFFSET)
@@ -165,7 +173,7 @@ export function expiryKey(expiresAtMs: number, storeKey: Uint8Array): Buffer {
 
 /** The expiration time and the store key in an expiry key. */
 export function parseExpiryKey(key: Buffer): { readonly expiresAtMs: number; readonly storeKey: Buffer } {
-  assert(key.length >= EXPIRY_KEY_OFFSET && key[0] === EXPIRY_PREFIX, 'not an expiry key')
+  assert(key.length >= EXPIRY_KEY_OFFSET && key[0] === PREFIXES.expiry, 'not an expiry key')
   const storeKey = Buffer.concat([key.subarray(0, DATA_KEY_OFFSET), key.subarray(EXPIRY_KEY_OFFSET)])
   storeKey[0] = key[SPACE_OFFSET] ?? 0
   return { expiresAtMs: key.readUIntBE(DATA_KEY_OFFSET, 6), storeKey }
@@ -173,10 +181,10 @@ export function parseExpiryKey(key: Buffer): { readonly expiresAtMs: number; rea
 
 /** The key in the eviction index for the cache entry at `storeKey`, written by the log entry `revision`. */
 export function evictionKey(revision: number, storeKey: Uint8Array): Buffer {
-  assert(storeKey[0] === CACHE_PREFIX && storeKey.length >= DATA_KEY_OFFSET, 'only cache entries are evicted')
+  assert(storeKey[0] === PREFIXES.cache && storeKey.length >= DATA_KEY_OFFSET, 'only cache entries are evicted')
   const bytes = Buffer.allocUnsafe(6 + storeKey.length)
   bytes.set(storeKey.subarray(0, DATA_KEY_OFFSET))
-  bytes[0] = EVICTION_PREFIX
+  bytes[0] = PREFIXES.eviction
   bytes.writeUIntBE(revision, DATA_KEY_OFFSET, 6)
   bytes.set(storeKey.subarray(DATA_KEY_OFFSET), EVICTION_KEY_OFFSET)
   return bytes
@@ -184,8 +192,8 @@ export function evictionKey(revision: number, storeKey: Uint8Array): Buffer {
 
 /** The store key of the cache entry in an eviction key. */
 export function storeKeyOfEviction(key: Buffer): Buffer {
-  assert(key.length >= EVICTION_KEY_OFFSET && key[0] === EVICTION_PREFIX, 'not an eviction key')
-  return dataKey(CACHE_PREFIX, entityIdOfKey(key), key.subarray(EVICTION_KEY_OFFSET))
+  assert(key.length >= EVICTION_KEY_OFFSET && key[0] === PREFIXES.eviction, 'not an eviction key')
+  return dataKey(PREFIXES.cache, entityIdOfKey(key), key.subarray(EVICTION_KEY_OFFSET))
 }
 
 /** All keys that start with the byte `prefix`. */
@@ -213,8 +221,13 @@ function rangeOfPrefix(start: Buffer): KeyRange {
   return { start, end }
 }
 
+/** The keys of an entity, if they have its ID after the prefix. */
+export function entityRange(prefix: number, entityId: number): KeyRange {
+  return rangeOfPrefix(idKey(prefix, entityId))
+}
+
 function rangeWithId(prefix: number): (entityId: number) => KeyRange {
-  return (entityId) => rangeOfPrefix(idKey(prefix, entityId))
+  return (entityId) => entityRange(prefix, entityId)
 }
 
 function keyWithId(prefix: number): (entityId: number) => Buffer {

@@ -2,7 +2,7 @@
 import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
-import { CACHE_PREFIX, EXPIRY_PREFIX, RESULT_PREFIX, STORE_PREFIX, entityIdOfKey, expiryKey } from './keyspace.ts'
+import { PREFIXES, STORE_PREFIX, entityIdOfKey, expiryKey } from './keyspace.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -72,7 +72,7 @@ class MemoryStore implements OrderedStore {
 
   #count(key: Uint8Array, deltaBytes: number): void {
     this.sizeBytes += deltaBytes
-    if (key[0] === RESULT_PREFIX) {
+    if (key[0] === PREFIXES.result) {
       this.resultsBytes += deltaBytes
       return
     }
@@ -187,8 +187,8 @@ class TreeIterator implements StoreIterator {
 function memoryOf(key: Uint8Array, value: { readonly length: number } | undefined): number {
   if (value === undefined) return 0
   // The order of use has a second copy of the key.
-  if (key[0] === CACHE_PREFIX) return ENTRY_BYTES + 2 * key.length + value.length
-  return key[0] === EXPIRY_PREFIX || key[0] === RESULT_PREFIX ? RECORD_BYTES + key.length + value.length : 0
+  if (key[0] === PREFIXES.cache) return ENTRY_BYTES + 2 * key.length + value.length
+  return key[0] === PREFIXES.expiry || key[0] === PREFIXES.result ? RECORD_BYTES + key.length + value.length : 0
 }
 
 /** The memory that a cache entry needs, with its expiration if it has one. */

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { must } from '../../src/base/assert.ts'
-import { VALUE_PREFIX, dataKey } from '../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
@@ -77,7 +77,7 @@ test(
   async () => {
     await cluster.end('node0', 'SIGTERM')
     await withStore(async (stores) => {
-      const key = dataKey(VALUE_PREFIX, 0, Buffer.from(KEYS[0] ?? ''))
+      const key = dataKey(PREFIXES.value, 0, Buffer.from(KEYS[0] ?? ''))
       const value = Buffer.from(must(stores.current().get(key), 'the value is there'))
       value[value.length - 1] = must(value.at(-1), 'the value is not empty') ^ 1
       await stores.current().batch([{ type: 'put', key, value }], { sync: true })

@@ -8,7 +8,7 @@ import { markOutdatedLog } from '../../src/recovery/legacy/outdated-log.ts'
 import { NodeIdentity } from '../../src/replication/membership/identity.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
-import { VALUE_PREFIX, dataKey, expiryKey } from '../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey, expiryKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
 import { eventually } from '../support/eventually.ts'
@@ -113,7 +113,7 @@ test.each(COMMITS)(
     await unpack(cluster, home, 'stopped')
     const stores = await ReplaceableLevelStore.open(cluster.dataOf('node0', 'state'))
     // An entry of the expiration index that no key has.
-    const key = expiryKey(1, dataKey(VALUE_PREFIX, ROOT_ENTITY_ID, Buffer.from('x')))
+    const key = expiryKey(1, dataKey(PREFIXES.value, ROOT_ENTITY_ID, Buffer.from('x')))
     await stores.current().batch([{ type: 'put', key, value: Buffer.alloc(0) }], { sync: true })
     await stores.close()
     expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0 })

@@ -13,7 +13,7 @@ import { PendingWrites } from '../../src/state/pending-writes.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { StateReader } from '../../src/state/state-reader.ts'
 import { UsageTable } from '../../src/state/tables/usage.ts'
-import { RESULT_PREFIX, prefixRange } from '../../src/storage/keyspace.ts'
+import { PREFIXES, prefixRange } from '../../src/storage/keyspace.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './sim-world.ts'
 
@@ -50,7 +50,7 @@ const RESULTS_FORGOTTEN: PlantedBug = {
     replaceMethod(StateMachine as Pick<typeof StateMachine, 'open'>, 'open', (original) => {
       return async function openWithoutResults(stores) {
         const store = stores.current()
-        const iterator = store.iterate({ ...prefixRange(RESULT_PREFIX), keysOnly: true })
+        const iterator = store.iterate({ ...prefixRange(PREFIXES.result), keysOnly: true })
         const entries = await iterator.next(RESULTS_MAX)
         await iterator.close()
         await store.batch(

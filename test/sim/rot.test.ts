@@ -2,7 +2,7 @@
 import { must } from '../../src/base/assert.ts'
 import { InsiError } from '../../src/base/errors.ts'
 import type { OrderedStore, StoreEntry } from '../../src/storage/ordered-store.ts'
-import { VALUE_PREFIX, prefixRange } from '../../src/storage/keyspace.ts'
+import { PREFIXES, prefixRange } from '../../src/storage/keyspace.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './sim-node.ts'
 import { runCount, sampled } from '../support/run-count.ts'
@@ -27,7 +27,7 @@ async function scrubbed(cluster: PlainCluster, node: SimNode): Promise<string | 
 
 /** Damages the first value in the database. */
 async function rot(store: OrderedStore, damage: (entry: StoreEntry) => StoreEntry | null): Promise<void> {
-  const iterator = store.iterate(prefixRange(VALUE_PREFIX))
+  const iterator = store.iterate(prefixRange(PREFIXES.value))
   const [entry] = await iterator.next(1)
   await iterator.close()
   const { key, value } = must(entry, 'there is a value')

@@ -8,17 +8,7 @@ import { keyPayload } from '../../src/state/tables/entity-table.ts'
 import { rememberedPayload } from '../../src/state/tables/result-table.ts'
 import type { EntityRecord, EntityUsage, EventWindow, StateReader } from '../../src/state/state-reader.ts'
 import {
-  AUDIT_PREFIX,
-  AUTH_KEY_PREFIX,
-  CACHE_PREFIX,
-  ENTITY_PREFIX,
-  EVENT_PREFIX,
-  EVICTION_PREFIX,
-  EXPIRY_PREFIX,
-  KEY_SECRET_PREFIX,
-  META_PREFIX,
-  RESULT_PREFIX,
-  VALUE_PREFIX,
+  PREFIXES,
   entityIdOfKey,
   parseAuditKey,
   parseExpiryKey,
@@ -78,13 +68,13 @@ export async function linesOfStore(store: OrderedStore, reader: StateReader): Pr
   const entries: StoreEntry[] = []
   for await (const batch of batchesOf(store, wholeRange())) entries.push(...batch)
   const entityIds = new Set<EntityId>([ROOT_ENTITY_ID])
-  for (const { key } of entries) if (key[0] === ENTITY_PREFIX) entityIds.add(entityIdOfKey(key))
+  for (const { key } of entries) if (key[0] === PREFIXES.entity) entityIds.add(entityIdOfKey(key))
   const lines: string[] = []
   for (const entityId of entityIds) lines.push(factsLine(entityId, factsOfReader(reader, entityId)))
   const audit = new ContentAudit()
   for (const entry of entries) {
     audit.add(entry)
-    if (entry.key[0] === META_PREFIX) continue
+    if (entry.key[0] === PREFIXES.meta) continue
     const line = lineOf(entry)
     if (line !== null) lines.push(line)
     else if (!entityIds.has(entityIdOfKey(entry.key))) lines.push(`left over: ${entry.key.toString('hex')}`)
@@ -108,18 +98,18 @@ export function firstDifference(actual: readonly string[], expected: readonly st
 /** Returns null for records that factsLine() already covers. */
 function lineOf({ key, value }: StoreEntry): string | null {
   switch (key[0]) {
-    case VALUE_PREFIX:
-    case CACHE_PREFIX: {
+    case PREFIXES.value:
+    case PREFIXES.cache: {
       const { revision, expiresAtMs, payload } = decodeRecord(key, value)
       return recordLine(nameOfStoreKey(key), revision, expiresAtMs, payload.toString('latin1'))
     }
-    case EXPIRY_PREFIX: {
+    case PREFIXES.expiry: {
       const { expiresAtMs, storeKey } = parseExpiryKey(key)
       return `${nameOfStoreKey(storeKey)} expires ${expiresAtMs}`
     }
-    case EVICTION_PREFIX:
+    case PREFIXES.eviction:
       return `${nameOfStoreKey(storeKeyOfEviction(key))} has been evictable since ${key.readUIntBE(5, 6)}`
-    case EVENT_PREFIX: {
+    case PREFIXES.event: {
       const { payload } = decodeRecord(key, value)
       const dataOffset = TOPIC_OFFSET + payload.readUInt16BE(TOPIC_LENGTH_OFFSET)
       const topic = payload.toString('utf8', TOPIC_OFFSET, dataOffset)
@@ -127,12 +117,12 @@ function lineOf({ key, value }: StoreEntry): string | null {
       const eventId = Number(payload.readBigInt64BE(1))
       return eventLine(entityIdOfKey(key), eventId, payload.readUIntBE(9, 6), topic, data)
     }
-    case RESULT_PREFIX: {
+    case PREFIXES.result: {
       const { fingerprint, result } = rememberedPayload.decode(decodeRecord(key, value).payload)
       const remembered = { fingerprint: Buffer.from(fingerprint).toString('hex'), result }
       return resultLine(entityIdOfKey(key), key.toString('hex', 5), remembered)
     }
-    case AUTH_KEY_PREFIX: {
+    case PREFIXES.apiKey: {
       const record = keyPayload.decode(decodeRecord(key, value).payload)
       return keyLine(key.toString('utf8', 1), {
         ...record,
@@ -140,12 +130,12 @@ function lineOf({ key, value }: StoreEntry): string | null {
         usedAtMs: record.lastUsedAtMs,
       })
     }
-    case AUDIT_PREFIX: {
+    case PREFIXES.audit: {
       const { revision, source } = parseAuditKey(key)
       const { note, removedCount, timeMs } = auditPayload.decode(decodeRecord(key, value).payload)
       return auditLine(revision, Math.floor(source / 256), removedCount, timeMs, Buffer.from(note).toString())
     }
-    case KEY_SECRET_PREFIX:
+    case PREFIXES.keySecret:
       return `key secret ${decodeRecord(key, value).payload.toString('hex')}`
     default:
       return null
@@ -198,7 +188,7 @@ function nameOf(space: Space, entityId: EntityId, key: string): string {
 
 function nameOfStoreKey(storeKey: Buffer): string {
   return nameOf(
-    storeKey[0] === VALUE_PREFIX ? 'value' : 'cache',
+    storeKey[0] === PREFIXES.value ? 'value' : 'cache',
     entityIdOfKey(storeKey),
     storeKey.toString('latin1', 5),
   )

@@ -1,7 +1,7 @@
 // Records administrative changes in the same batch as the changes themselves. So every change has a record, and repeated or rejected
 // requests add none.
 import { must } from '../../base/assert.ts'
-import { AUDIT_PREFIX, auditKey, auditRange, auditSource, parseAuditKey, prefixRange } from '../../storage/keyspace.ts'
+import { PREFIXES, auditKey, auditRange, auditSource, parseAuditKey, prefixRange } from '../../storage/keyspace.ts'
 import { batchesOf } from '../../storage/ordered-store.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -42,7 +42,7 @@ export function applyAuditNote(tx: EntryContext, command: CommandOf<'audit.note'
 export async function applyAuditSweep(tx: EntryContext, command: CommandOf<'audit.sweep'>): Promise<CommandResult> {
   const { beforeMs, countMax } = command
   let removedCount = 0
-  for (const key of await tx.writes.keysIn(prefixRange(AUDIT_PREFIX), countMax)) {
+  for (const key of await tx.writes.keysIn(prefixRange(PREFIXES.audit), countMax)) {
     if (tx.writes.isEntryFull || recordAt(tx, key).timeMs >= beforeMs) break
     remove(tx, key)
     removedCount += 1

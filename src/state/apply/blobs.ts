@@ -1,12 +1,12 @@
 // Blob records. The size of the content counts as disk usage. Keys do not.
 import { must } from '../../base/assert.ts'
-import { BLOB_PREFIX, DATA_KEY_OFFSET, dataKey, entityIdOfKey } from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import type { BlobExpectation, BlobRecord } from '../commands/blob-codec.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult } from '../commands/commands.ts'
-import { blobRecordBytesOf, quotaRejection } from '../tables/usage.ts'
+import { QUOTAS, blobRecordBytesOf, quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 
 /** Enough for a few thousand blobs, however low the quota is. */
@@ -19,14 +19,14 @@ export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put'>): 
   if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
   // Nodes may have removed the content already.
   if (tx.timeMs > deadlineMs) return rejected('UPLOAD_EXPIRED')
-  const storeKey = dataKey(BLOB_PREFIX, entityId, key)
+  const storeKey = dataKey(PREFIXES.blob, entityId, key)
   const raw = tx.writes.get(storeKey)
   const previous = raw === undefined ? undefined : blobPayload.decode(decodeRecord(storeKey, raw).payload)
   const refusal = refusalOf(expected, previous)
   if (refusal !== undefined) return rejected(refusal)
   const { usage } = tx.tables
   const deltaBytes = sizeBytes - (previous?.sizeBytes ?? 0)
-  const rejection = quotaRejection(entity.limits, 'value', usage.bytesIn(entityId, 'value'), deltaBytes)
+  const rejection = quotaRejection(entity.limits, QUOTAS.blob, usage.bytesIn(entityId, QUOTAS.blob), deltaBytes)
   if (rejection !== undefined) return rejection
   if (previous === undefined) {
     // Otherwise, an entity could store any amount of data in the keys of empty files.
@@ -42,7 +42,7 @@ export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put'>): 
     encodeRecord(storeKey, tx.index, 0, blobPayload.encode({ ...command, uploadedAtMs: tx.timeMs })),
     raw,
   )
-  if (deltaBytes !== 0) usage.charge(tx, entityId, 'value', deltaBytes)
+  if (deltaBytes !== 0) usage.charge(tx, entityId, QUOTAS.blob, deltaBytes)
   addChange(tx, storeKey, command.contentId, previous)
   return accepted(tx.index)
 }
@@ -52,7 +52,7 @@ export function applyBlobDelete(
   { entityId, expected, key }: CommandOf<'blob.delete'>,
 ): CommandResult {
   if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const storeKey = dataKey(BLOB_PREFIX, entityId, key)
+  const storeKey = dataKey(PREFIXES.blob, entityId, key)
   const raw = tx.writes.get(storeKey)
   if (raw === undefined) return rejected('KEY_NOT_FOUND')
   const refusal = refusalOf(expected, blobPayload.decode(decodeRecord(storeKey, raw).payload))
@@ -67,7 +67,7 @@ export function removeBlob(tx: EntryContext, storeKey: Buffer): void {
   const blob = blobPayload.decode(decodeRecord(storeKey, raw).payload)
   tx.writes.delete(storeKey, raw)
   tx.tables.usage.countBlob(tx, entityIdOfKey(storeKey), storeKey.subarray(DATA_KEY_OFFSET), 'removed')
-  if (blob.sizeBytes !== 0) tx.tables.usage.charge(tx, entityIdOfKey(storeKey), 'value', -blob.sizeBytes)
+  if (blob.sizeBytes !== 0) tx.tables.usage.charge(tx, entityIdOfKey(storeKey), QUOTAS.blob, -blob.sizeBytes)
   addChange(tx, storeKey, null, blob)
 }
 

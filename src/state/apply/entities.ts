@@ -1,8 +1,8 @@
 // The commands that create, limit and delete entities. To delete an entity, it is first marked as deleted, and its data is then removed in
 // steps of limited size.
 import { assert, must } from '../../base/assert.ts'
-import { BLOB_PREFIX, CACHE_PREFIX, dataRange, eventRange, resultRange, VALUE_PREFIX } from '../../storage/keyspace.ts'
-import type { KeyRange } from '../../storage/keyspace.ts'
+import { PREFIXES, entityRange } from '../../storage/keyspace.ts'
+import type { ForEachKind, KeyRange, RecordKind } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../tables/entity-table.ts'
@@ -15,6 +15,30 @@ import { removeRecord, cellAt } from './records.ts'
 const ENTITY_ID_MAX = 0xffff_ffff
 /** Number of keys that a purge holds in memory at a time. */
 const PURGE_CHUNK_COUNT = 256
+
+const removeDatum = (tx: EntryContext, key: Buffer): void => removeRecord(tx, cellAt(tx, key))
+
+/** How a purge removes each kind of record, in this order. `last`: together with the entity itself. */
+const PURGED: ForEachKind<((tx: EntryContext, key: Buffer) => void) | 'with its data' | 'last' | 'kept'> = {
+  blob: removeBlob,
+  value: removeDatum,
+  cache: removeDatum,
+  event: (tx, key) => tx.writes.delete(key, must(tx.writes.get(key), 'the event is stored')),
+  result: removeResult,
+  expiry: 'with its data',
+  eviction: 'with its data',
+  usage: 'last',
+  eventWindow: 'last',
+  subscribers: 'last',
+  lostValues: 'last',
+  resultMemory: 'last',
+  endedSessions: 'last',
+  apiKey: 'last',
+  entity: 'last',
+  meta: 'kept',
+  keySecret: 'kept',
+  audit: 'kept',
+}
 
 /** Idempotent. Returns the existing entity if it was already created. */
 export function applyEntityCreate(tx: EntryContext, command: CommandOf<'entity.create'>): CommandResult {
@@ -64,13 +88,7 @@ export async function applyEntityPurge(tx: EntryContext, command: CommandOf<'ent
   const entity = entities.entity(command.entityId)
   if (entity === undefined) return accepted(tx.index, { removedCount: 0, done: true })
   if (entity.status !== 'deleting') return rejected('ENTITY_NOT_FOUND')
-  const blobs = dataRange(BLOB_PREFIX, command.entityId, Buffer.alloc(0))
-  // Report these changes, so that each node removes the blobs' content.
-  const blobCount = await removeRange(tx, blobs, command.countMax, (key) => removeBlob(tx, key))
-  const changeCount = tx.changes.count
-  const removedCount = blobCount + (await removeData(tx, command.entityId, command.countMax - blobCount))
-  // Do not report these changes. All watchers were closed when the entity's key was deleted.
-  tx.changes.truncate(changeCount)
+  const removedCount = await removeData(tx, command.entityId, command.countMax)
   if (removedCount === command.countMax || tx.writes.isEntryFull)
     return accepted(tx.index, { removedCount, done: false })
   tx.tables.removeRows(tx, entity.entityId)
@@ -87,16 +105,15 @@ export function entityKeyOf({ createdAtMs, entityId, keyUuid }: EntityRecord, to
 }
 
 async function removeData(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
-  const everyKey = Buffer.alloc(0)
-  const removeDatum = (key: Buffer): void => removeRecord(tx, cellAt(tx, key))
-  const parts: readonly [KeyRange, (key: Buffer) => void][] = [
-    [dataRange(VALUE_PREFIX, entityId, everyKey), removeDatum],
-    [dataRange(CACHE_PREFIX, entityId, everyKey), removeDatum],
-    [eventRange(entityId), (key) => tx.writes.delete(key, must(tx.writes.get(key), 'the event is stored'))],
-    [resultRange(entityId), (key) => removeResult(tx, key)],
-  ]
   let removedCount = 0
-  for (const [range, remove] of parts) removedCount += await removeRange(tx, range, countMax - removedCount, remove)
+  for (const [kind, remove] of Object.entries(PURGED)) {
+    if (typeof remove !== 'function') continue
+    const range = entityRange(PREFIXES[kind as RecordKind], entityId)
+    const changeCount = tx.changes.count
+    removedCount += await removeRange(tx, range, countMax - removedCount, (key) => remove(tx, key))
+    // Each node removes the content of the blobs that it hears of. All watchers were closed when the entity's key was deleted.
+    if (kind !== 'blob') tx.changes.truncate(changeCount)
+  }
   return removedCount
 }
 

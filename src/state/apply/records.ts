@@ -3,16 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
-import {
-  BLOB_PREFIX,
-  CACHE_PREFIX,
-  DATA_KEY_OFFSET,
-  VALUE_PREFIX,
-  dataKey,
-  entityIdOfKey,
-  evictionKey,
-  expiryKey,
-} from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
@@ -33,8 +24,8 @@ export interface Cell {
 }
 
 export function prefixOf(space: Space | 'blob'): DataPrefix {
-  if (space === 'blob') return BLOB_PREFIX
-  return space === 'value' ? VALUE_PREFIX : CACHE_PREFIX
+  if (space === 'blob') return PREFIXES.blob
+  return space === 'value' ? PREFIXES.value : PREFIXES.cache
 }
 
 export function cellOf(tx: EntryContext, space: Space, entityId: EntityId, key: Uint8Array): Cell {
@@ -43,7 +34,7 @@ export function cellOf(tx: EntryContext, space: Space, entityId: EntityId, key: 
 
 /** The cell of a key that was found in the store. */
 export function cellAt(tx: EntryContext, storeKey: Buffer): Cell {
-  return readCell(tx, storeKey[0] === VALUE_PREFIX ? 'value' : 'cache', entityIdOfKey(storeKey), storeKey)
+  return readCell(tx, storeKey[0] === PREFIXES.value ? 'value' : 'cache', entityIdOfKey(storeKey), storeKey)
 }
 
 /** The record, or undefined if it does not exist or has expired. */

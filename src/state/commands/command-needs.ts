@@ -1,5 +1,5 @@
 // Finds out what a command needs before it is applied: which data it uses, and whether it may take up more disk space.
-import { CACHE_PREFIX, dataKey } from '../../storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../storage/keyspace.ts'
 import type { UsedEntries } from '../apply/eviction.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
@@ -40,7 +40,7 @@ export function usesAny(command: Command | undefined, held: ReadonlySet<string>)
   if (command === undefined) return false
   const direct = directOf(command)
   if (direct.type === 'kv.delete-range') {
-    const prefix = dataKey(CACHE_PREFIX, direct.entityId, direct.prefix).toString('latin1')
+    const prefix = dataKey(PREFIXES.cache, direct.entityId, direct.prefix).toString('latin1')
     return [...held].some((key) => key.startsWith(prefix))
   }
   return [...cacheEntriesUsedBy(direct)].some((key) => held.has(key))
@@ -59,7 +59,7 @@ export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | Ope
     if (!('key' in part) || part.space !== 'cache') return []
     return part.type === 'kv.copy' ? [part.key, part.target] : [part.key]
   })
-  return new Set(keys.map((key) => dataKey(CACHE_PREFIX, entityId, key).toString('latin1')))
+  return new Set(keys.map((key) => dataKey(PREFIXES.cache, entityId, key).toString('latin1')))
 }
 
 /**

@@ -3,14 +3,7 @@
 //   API key        had only entityId, kind and tokenDigest
 //   usage          had no blobRecordBytes
 //   expiry index   expiresAtMs u48 | store key of the value or cache entry
-import {
-  AUTH_KEY_PREFIX,
-  ENTITY_PREFIX,
-  EXPIRY_PREFIX,
-  entityIdOfKey,
-  expiryKey,
-  USAGE_PREFIX,
-} from '../../storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import type { EntityId } from '../commands/commands.ts'
@@ -52,15 +45,15 @@ export class StateConversion {
 
   #converted({ key, value }: StoreEntry): StoreEntry {
     switch (key[0]) {
-      case ENTITY_PREFIX:
+      case PREFIXES.entity:
         this.#createdAtMs.set(entityIdOfKey(key), entityPayload.decode(decodeRecord(key, value).payload).createdAtMs)
         return { key, value }
-      case AUTH_KEY_PREFIX:
+      case PREFIXES.apiKey:
         return withPayload(key, value, (payload) => {
           const apiKey = keyPayload.decode(Buffer.concat([payload, NO_FIELDS]))
           return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.entityId) ?? 0 })
         })
-      case USAGE_PREFIX:
+      case PREFIXES.usage:
         return withPayload(key, value, (payload) =>
           Buffer.concat([
             payload.subarray(0, BLOB_BYTES_OFFSET),
@@ -68,7 +61,7 @@ export class StateConversion {
             payload.subarray(BLOB_BYTES_OFFSET),
           ]),
         )
-      case EXPIRY_PREFIX:
+      case PREFIXES.expiry:
         return { key: expiryKey(key.readUIntBE(1, 6), key.subarray(EXPIRY_STORE_KEY_OFFSET)), value }
       default:
         return { key, value }

@@ -5,19 +5,8 @@ import { isUtf8 } from 'node:buffer'
 import { must } from '../../base/assert.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import {
-  AUDIT_PREFIX,
-  AUTH_KEY_PREFIX,
-  BLOB_PREFIX,
-  CACHE_PREFIX,
   DATA_KEY_OFFSET,
-  ENTITY_PREFIX,
-  EVENT_PREFIX,
-  EVICTION_PREFIX,
-  EXPIRY_PREFIX,
-  KEY_SECRET_PREFIX,
-  META_PREFIX,
-  RESULT_PREFIX,
-  VALUE_PREFIX,
+  PREFIXES,
   createdAtMsOfResult,
   entityIdOfKey,
   evictionKey,
@@ -28,6 +17,7 @@ import {
   storeKeyOfEviction,
   wholeRange,
 } from '../../storage/keyspace.ts'
+import type { ForEachKind, RecordKind } from '../../storage/keyspace.ts'
 import { batchesOf, entriesOf } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry, StoreSnapshot } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeLostRecord, recordChecksum } from '../../storage/record.ts'
@@ -54,7 +44,7 @@ import { isChosen } from '../tables/entity-table.ts'
 import type { KeyRecord } from '../tables/entity-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'
-import { UsageTable } from '../tables/usage.ts'
+import { QUOTAS, UsageTable } from '../tables/usage.ts'
 import { SalvagedState } from './salvaged-state.ts'
 
 /** Anything shorter has no checksum. */
@@ -64,6 +54,30 @@ interface SalvageOptions {
   /** The state had reached at least this index, because the log was truncated there. */
   readonly appliedIndexMin: number
   readonly nowMs: number
+}
+
+type Step = (from: RecordSource, state: SalvagedState, report: SalvageReport) => Promise<void>
+
+/** What salvages each kind of record, in this order. A name means that the step of that kind does it. */
+const STEPS: ForEachKind<Step | RecordKind | 'last'> = {
+  entity: salvageEntities,
+  apiKey: 'entity',
+  subscribers: 'entity',
+  endedSessions: 'entity',
+  keySecret: 'entity',
+  value: (from, state, report) => salvageData(from, PREFIXES.value, state, report),
+  usage: 'value',
+  lostValues: 'value',
+  cache: (from, state, report) => salvageData(from, PREFIXES.cache, state, report),
+  expiry: salvageExpiry,
+  eviction: salvageEviction,
+  blob: salvageBlobs,
+  event: salvageEvents,
+  eventWindow: 'event',
+  result: salvageResults,
+  resultMemory: 'result',
+  audit: salvageAudit,
+  meta: 'last',
 }
 
 /** Copies everything that can be salvaged from `damaged` to the empty store `to`. */
@@ -83,15 +97,7 @@ export async function salvageState(
   const isConverted = applied !== undefined && attempt(() => isOutdated(applied)) === true
   const from = isConverted ? converted(damaged, survey.applied) : damaged
   const state = new SalvagedState(to, survey.applied)
-  await salvageEntities(from, state, report)
-  for (const prefix of [VALUE_PREFIX, CACHE_PREFIX] as const) await salvageData(from, prefix, state, report)
-  await state.flush()
-  await salvageExpiry(from, state, report)
-  await salvageEviction(from, state)
-  await salvageBlobs(from, state, report)
-  await salvageEvents(from, state, report)
-  await salvageResults(from, state)
-  await salvageAudit(from, state, report)
+  for (const step of Object.values(STEPS)) if (typeof step === 'function') await step(from, state, report)
   if (!survey.isComplete && report.lossCount === 0) {
     report.lost('records that have disappeared without a trace')
     report.isIncomplete = true
@@ -133,7 +139,7 @@ async function isIntact(store: OrderedStore): Promise<boolean> {
  * record until the next compaction, but iterators cannot.
  */
 async function appliedRecord(store: OrderedStore): Promise<Buffer | undefined> {
-  for await (const { key, value } of entriesOf(store, prefixRange(META_PREFIX))) {
+  for await (const { key, value } of entriesOf(store, prefixRange(PREFIXES.meta))) {
     if (key.equals(APPLIED_KEY)) return value
   }
   return undefined
@@ -150,7 +156,7 @@ async function copyAll(from: OrderedStore, to: OrderedStore): Promise<void> {
 /** Records about the snapshot or restore that the state is based on. Without them, it counts as built from the log alone. */
 async function soundMetaRecords(from: RecordSource): Promise<StoreEntry[]> {
   const records: StoreEntry[] = []
-  for await (const entry of entriesOf(from, prefixRange(META_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.meta))) {
     if (!entry.key.equals(APPLIED_KEY) && soundRecord(entry) !== undefined) records.push(entry)
   }
   return records
@@ -170,8 +176,8 @@ async function surveyOf(store: OrderedStore, { appliedIndexMin, nowMs }: Salvage
   let revision = appliedIndexMin
   for await (const entry of entriesOf(store, wholeRange())) {
     const { key, value } = entry
-    if (key[0] === META_PREFIX) continue
-    const isMarker = key[0] === EXPIRY_PREFIX || key[0] === EVICTION_PREFIX
+    if (key[0] === PREFIXES.meta) continue
+    const isMarker = key[0] === PREFIXES.expiry || key[0] === PREFIXES.eviction
     if (isMarker) sum = addToSum(sum, markerChecksum(key))
     else if (value.length >= RECORD_CHECKSUM_END) sum = addToSum(sum, recordChecksum(value))
     if (known === undefined && !isMarker) revision = Math.max(revision, soundRecord(entry)?.revision ?? 0)
@@ -183,7 +189,7 @@ async function surveyOf(store: OrderedStore, { appliedIndexMin, nowMs }: Salvage
 
 async function salvageData(
   from: RecordSource,
-  prefix: typeof VALUE_PREFIX | typeof CACHE_PREFIX,
+  prefix: typeof PREFIXES.value | typeof PREFIXES.cache,
   state: SalvagedState,
   report: SalvageReport,
 ): Promise<void> {
@@ -213,7 +219,7 @@ async function markLost(key: Buffer, expiresAtMs: number, state: SalvagedState, 
 }
 
 function spaceOf(prefix: number | undefined): string {
-  return prefix === CACHE_PREFIX ? 'cache entry' : 'value'
+  return prefix === PREFIXES.cache ? 'cache entry' : 'value'
 }
 
 function nameOf(entityId: EntityId, { tables }: SalvagedState): string {
@@ -225,14 +231,15 @@ function nameOf(entityId: EntityId, { tables }: SalvagedState): string {
  * exist.
  */
 async function salvageExpiry(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
-  for await (const { key } of entriesOf(from, prefixRange(EXPIRY_PREFIX))) {
+  await state.flush()
+  for await (const { key } of entriesOf(from, prefixRange(PREFIXES.expiry))) {
     const named = attempt(() => parseExpiryKey(key))
     if (named === undefined) continue
     const { expiresAtMs, storeKey } = named
     const bytes = state.get(storeKey)
     const stored = bytes === undefined ? undefined : decodeRecord(storeKey, bytes)
     if (stored === undefined) {
-      const isData = storeKey[0] === VALUE_PREFIX || storeKey[0] === CACHE_PREFIX
+      const isData = storeKey[0] === PREFIXES.value || storeKey[0] === PREFIXES.cache
       if (isData && isPlausible(storeKey, state)) await markLost(storeKey, expiresAtMs, state, report)
     } else if (stored.isLost && stored.expiresAtMs === 0) {
       const record = encodeLostRecord(storeKey, stored.revision, expiresAtMs)
@@ -245,7 +252,7 @@ async function salvageExpiry(from: RecordSource, state: SalvagedState, report: S
 
 /** This index is the only record of which cache entries can be evicted. */
 async function salvageEviction(from: RecordSource, state: SalvagedState): Promise<void> {
-  for await (const { key } of entriesOf(from, prefixRange(EVICTION_PREFIX))) {
+  for await (const { key } of entriesOf(from, prefixRange(PREFIXES.eviction))) {
     const storeKey = attempt(() => storeKeyOfEviction(key))
     const bytes = storeKey === undefined ? undefined : state.get(storeKey)
     if (storeKey === undefined || bytes === undefined) continue
@@ -254,7 +261,7 @@ async function salvageEviction(from: RecordSource, state: SalvagedState): Promis
 }
 
 async function salvageAudit(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
-  for await (const entry of entriesOf(from, prefixRange(AUDIT_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.audit))) {
     const isSound = attempt(() => parseAuditKey(entry.key)) !== undefined && soundRecord(entry) !== undefined
     if (isSound) await state.put(entry)
     else report.lost('an audit log record')
@@ -266,7 +273,7 @@ async function salvageAudit(from: RecordSource, state: SalvagedState, report: Sa
  * size is unknown.
  */
 async function salvageBlobs(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
-  for await (const entry of entriesOf(from, prefixRange(BLOB_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.blob))) {
     const record = soundRecord(entry)
     const entityId = entityIdOfKey(entry.key)
     if (record === undefined || state.tables.entities.entity(entityId) === undefined) {
@@ -274,7 +281,7 @@ async function salvageBlobs(from: RecordSource, state: SalvagedState, report: Sa
       report.isIncomplete = true
       continue
     }
-    state.tables.usage.charge(state.tx, entityId, 'value', blobPayload.decode(record.payload).sizeBytes)
+    state.tables.usage.charge(state.tx, entityId, QUOTAS.blob, blobPayload.decode(record.payload).sizeBytes)
     state.tables.usage.countBlob(state.tx, entityId, entry.key.subarray(DATA_KEY_OFFSET), 'added')
     await state.put(entry)
   }
@@ -289,7 +296,7 @@ async function salvageResults(from: RecordSource, state: SalvagedState): Promise
   const known = await loadRows(new ResultMemoryTable(), from)
   const sizes = new Map<EntityId, number>()
   let newestMs = state.applied.timeMs
-  for await (const entry of entriesOf(from, prefixRange(RESULT_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.result))) {
     const record = soundRecord(entry)
     const entityId = entityIdOfKey(entry.key)
     if (record === undefined || entities.entity(entityId) === undefined) continue
@@ -318,7 +325,7 @@ async function salvageEntities(from: RecordSource, state: SalvagedState, report:
   const entityIds = new Set<EntityId>()
   const damagedIds = new Set<EntityId>()
   const keys: KeyRecord[] = []
-  for await (const entry of entriesOf(from, prefixRange(ENTITY_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.entity))) {
     const entityId = entityIdOfKey(entry.key)
     if (!succeeds(() => entities.loadEntity(entry.key, entry.value))) {
       damagedIds.add(entityId)
@@ -328,7 +335,7 @@ async function salvageEntities(from: RecordSource, state: SalvagedState, report:
     state.reserve(entityId)
     await state.put(entry)
   }
-  for await (const entry of entriesOf(from, prefixRange(AUTH_KEY_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.apiKey))) {
     if (!succeeds(() => entities.loadKey(entry.key, entry.value))) continue
     keys.push(must(entities.key(entry.key.subarray(1).toString('utf8')), 'the key was loaded just now'))
     await state.put(entry)
@@ -346,7 +353,7 @@ async function salvageEntities(from: RecordSource, state: SalvagedState, report:
   }
   await salvageRows(from, state)
   // If the secret is lost, existing tokens remain valid. A new secret is created with the next key.
-  for await (const entry of entriesOf(from, prefixRange(KEY_SECRET_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.keySecret))) {
     if (succeeds(() => decodeRecord(entry.key, entry.value))) await state.put(entry)
   }
 }
@@ -422,7 +429,7 @@ async function salvageEvents(from: RecordSource, state: SalvagedState, report: S
   const firstNumbers = await firstNumbersOf(from, windows, report)
   const rows = new Map<EntityId, EventWindowRow>()
   for (const entityId of windows.entityIds()) rows.set(entityId, emptied(windows.get(entityId)))
-  for await (const entry of entriesOf(from, prefixRange(EVENT_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.event))) {
     const entityId = entityIdOfKey(entry.key)
     const record = soundRecord(entry)
     if (record === undefined || numberOf(entry) < (firstNumbers.get(entityId) ?? 0)) continue
@@ -443,7 +450,7 @@ async function firstNumbersOf(
   const nextNumbers = new Map<EntityId, number>()
   const losing = new Set<EntityId>()
   for (const entityId of windows.entityIds()) nextNumbers.set(entityId, windows.get(entityId).firstNumber)
-  for await (const entry of entriesOf(from, prefixRange(EVENT_PREFIX))) {
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.event))) {
     const entityId = entityIdOfKey(entry.key)
     const number = numberOf(entry)
     const isSound = soundRecord(entry) !== undefined

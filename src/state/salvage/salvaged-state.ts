@@ -1,5 +1,6 @@
 // Builds the new state during a salvage, in batches of limited size. Computes sums, usage and counts from the records added to it.
-import { CACHE_PREFIX, DATA_KEY_OFFSET, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
+import { must } from '../../base/assert.ts'
+import { DATA_KEY_OFFSET, byPrefix, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import type { EntryContext } from '../apply/entry-context.ts'
@@ -8,7 +9,9 @@ import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { PendingWrites } from '../pending-writes.ts'
 import { Tables } from '../tables/tables.ts'
+import { QUOTAS } from '../tables/usage.ts'
 
+const QUOTA_BY_PREFIX = byPrefix(QUOTAS)
 const BATCH_SIZE_BYTES = 1024 * 1024
 /** Memory overhead of a small record. */
 const RECORD_OVERHEAD_BYTES = 64
@@ -54,7 +57,12 @@ export class SalvagedState {
   async putData(key: Buffer, value: Buffer, { expiresAtMs, isLost, payload }: RecordContent): Promise<void> {
     const entityId = entityIdOfKey(key)
     const sizeBytes = key.length - DATA_KEY_OFFSET + payload.length
-    this.tables.usage.charge(this.tx, entityId, key[0] === CACHE_PREFIX ? 'cache' : 'value', sizeBytes)
+    this.tables.usage.charge(
+      this.tx,
+      entityId,
+      must(QUOTA_BY_PREFIX.get(key[0]) ?? undefined, 'data has a quota'),
+      sizeBytes,
+    )
     if (isLost) this.tables.lostValues.change(this.tx, entityId, 1)
     if (expiresAtMs !== 0) this.#writes.putMarker(expiryKey(expiresAtMs, key))
     await this.put({ key, value })

@@ -2,14 +2,7 @@
 import { InsiError } from '../../base/errors.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
-import {
-  BLOB_PREFIX,
-  CACHE_PREFIX,
-  DATA_KEY_OFFSET,
-  ENTITY_PREFIX,
-  VALUE_PREFIX,
-  entityIdOfKey,
-} from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, byPrefix } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
 import { COMMAND_VERSION } from '../commands/command-codec.ts'
@@ -31,6 +24,28 @@ export interface EntityDatum {
   readonly isLost: boolean
 }
 
+/** What the restore of one entity takes from a backup. Everything else is derived from that, or stays as it is in the cluster. */
+const RESTORED_AS = byPrefix<EntityDatum['space'] | null>({
+  value: 'value',
+  cache: 'cache',
+  blob: 'blob',
+  meta: null,
+  entity: null,
+  apiKey: null,
+  usage: null,
+  eventWindow: null,
+  subscribers: null,
+  lostValues: null,
+  keySecret: null,
+  resultMemory: null,
+  endedSessions: null,
+  expiry: null,
+  eviction: null,
+  event: null,
+  result: null,
+  audit: null,
+})
+
 /** Throws InsiError RESTORE_REFUSED if the backup is from a newer release whose records this one may not be able to read. */
 export function assertReadable({ commandVersion, insiVersion }: BackupManifest): void {
   if (commandVersion <= COMMAND_VERSION) return
@@ -43,16 +58,10 @@ export function assertReadable({ commandVersion, insiVersion }: BackupManifest):
 
 /** The value, cache entry or blob in a record. Null if it is something else, or belongs to another entity. */
 export function datumOf({ key, value }: BackupRecord, entityId: EntityId): EntityDatum | null {
-  const space = spaceOf(key[0])
+  const space = RESTORED_AS.get(key[0]) ?? null
   if (space === null || entityIdOfKey(key) !== entityId) return null
   const { expiresAtMs, isLost, payload } = decodeRecord(key, value)
   return { space, key: key.subarray(DATA_KEY_OFFSET), value: payload, expiresAtMs, isLost }
-}
-
-function spaceOf(prefix: number | undefined): EntityDatum['space'] | null {
-  if (prefix === VALUE_PREFIX) return 'value'
-  if (prefix === CACHE_PREFIX) return 'cache'
-  return prefix === BLOB_PREFIX ? 'blob' : null
 }
 
 /** Finds an entity by its name or the UUID of its key. */
@@ -69,8 +78,8 @@ export class EntityFinder {
     const others: BackupRecord[] = []
     for (const record of records) {
       const [prefix = 0] = record.key
-      if (prefix > ENTITY_PREFIX) others.push(record)
-      if (prefix !== ENTITY_PREFIX) continue
+      if (prefix > PREFIXES.entity) others.push(record)
+      if (prefix !== PREFIXES.entity) continue
       const entityId = entityIdOfKey(record.key)
       const entity = entityPayload.decode(decodeRecord(record.key, record.value).payload)
       if (entityId !== ROOT_ENTITY_ID && entity.status === 'active') this.#entities.push({ entityId, ...entity })

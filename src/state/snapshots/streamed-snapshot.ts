@@ -2,7 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
-import { BLOB_PREFIX, DATA_KEY_OFFSET, entityIdOfKey, prefixRange, wholeRange } from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, prefixRange, wholeRange } from '../../storage/keyspace.ts'
 import { batchesFrom } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreIterator } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
@@ -35,7 +35,7 @@ export class StreamedSnapshot {
     try {
       this.#applied = decodeAppliedPoint(must(snapshot.get(APPLIED_KEY), 'a snapshot covers at least one entry'))
       this.#records = snapshot.iterate(wholeRange())
-      this.#blobs = snapshot.iterate(prefixRange(BLOB_PREFIX))
+      this.#blobs = snapshot.iterate(prefixRange(PREFIXES.blob))
     } finally {
       void snapshot.close()
     }

@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts'
 import { boolean, struct } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../contract/limits.ts'
-import { RESULT_PREFIX, createdAtMsOfResult, resultMemoryKey, resultRange } from '../../storage/keyspace.ts'
+import { PREFIXES, createdAtMsOfResult, resultMemoryKey, resultRange } from '../../storage/keyspace.ts'
 import { FINGERPRINT_BYTES } from '../commands/command-codec.ts'
 import type { CommandResult, EntityId, RejectionCode } from '../commands/commands.ts'
 import {
@@ -32,7 +32,7 @@ const RESULT_OVERHEAD_BYTES = 128
 const CROWDED_AHEAD_MS_MAX = 5_000
 
 export const RESULT_EXPIRY: ExpiryKeys = {
-  prefix: RESULT_PREFIX,
+  prefix: PREFIXES.result,
   rangeOf: resultRange,
   expiresAtMsOf: (key) => createdAtMsOfResult(key) + IDEMPOTENCY_WINDOW_MS,
 }

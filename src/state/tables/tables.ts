@@ -1,16 +1,5 @@
 // The part of the state that is kept in memory: entities, keys, several small rows per entity, and the start of each expiry index.
-import {
-  AUDIT_PREFIX,
-  AUTH_KEY_PREFIX,
-  CACHE_PREFIX,
-  ENTITY_PREFIX,
-  EXPIRY_PREFIX,
-  KEY_SECRET_KEY,
-  KEY_SECRET_PREFIX,
-  expiryRange,
-  parseExpiryKey,
-  prefixRange,
-} from '../../storage/keyspace.ts'
+import { KEY_SECRET_KEY, PREFIXES, expiryRange, parseExpiryKey, prefixRange } from '../../storage/keyspace.ts'
 import { batchesFrom, batchesOf, iterateForLong } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry, StoreIterator } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -41,7 +30,7 @@ export interface GivenTables {
 }
 
 const DATA_EXPIRY: ExpiryKeys = {
-  prefix: EXPIRY_PREFIX,
+  prefix: PREFIXES.expiry,
   rangeOf: expiryRange,
   expiresAtMsOf: (key) => parseExpiryKey(key).expiresAtMs,
 }
@@ -81,11 +70,11 @@ export class Tables {
   /** Loads the tables from a store. Throws InsiError RECORD_CORRUPT. */
   static async load(store: OrderedStore, parts?: GivenTables): Promise<Tables> {
     const tables = new Tables(parts)
-    await eachEntry(store, ENTITY_PREFIX, ({ key, value }) => tables.entities.loadEntity(key, value))
-    await eachEntry(store, AUTH_KEY_PREFIX, ({ key, value }) => tables.entities.loadKey(key, value))
-    await eachEntry(store, KEY_SECRET_PREFIX, ({ key, value }) => tables.keySecret.load(key, value))
+    await eachEntry(store, PREFIXES.entity, ({ key, value }) => tables.entities.loadEntity(key, value))
+    await eachEntry(store, PREFIXES.apiKey, ({ key, value }) => tables.entities.loadKey(key, value))
+    await eachEntry(store, PREFIXES.keySecret, ({ key, value }) => tables.keySecret.load(key, value))
     for (const table of tables.#rows) await eachEntry(store, table.prefix, ({ key, value }) => table.load(key, value))
-    await eachEntry(store, AUDIT_PREFIX, ({ key }) => tables.audit.add(key), { keysOnly: true })
+    await eachEntry(store, PREFIXES.audit, ({ key }) => tables.audit.add(key), { keysOnly: true })
     await tables.expiry.load(store)
     await tables.resultExpiry.load(store)
     tables.cacheCount.begin(store)
@@ -191,7 +180,7 @@ class CacheCount {
   /** Starts counting the current entries of a store. */
   begin(store: OrderedStore): void {
     // Ignore errors. If the store cannot be read, the operations that need its data will fail.
-    const entries = iterateForLong(store, { ...prefixRange(CACHE_PREFIX), keysOnly: true })
+    const entries = iterateForLong(store, { ...prefixRange(PREFIXES.cache), keysOnly: true })
     this.#counting = this.#count(entries).catch(() => undefined)
   }
 

@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts'
 import { struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { usageKey } from '../../storage/keyspace.ts'
+import type { ForEachKind } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { rejected } from '../commands/commands.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
@@ -12,6 +13,28 @@ import { RowTable } from './row-table.ts'
 
 /** Approximate size of a blob's record, excluding its key. */
 const BLOB_DETAILS_BYTES = 256
+
+/** The quota that each kind of record counts toward. Events, results and the audit log have limits of their own. */
+export const QUOTAS = {
+  value: 'value',
+  blob: 'value',
+  cache: 'cache',
+  meta: null,
+  entity: null,
+  apiKey: null,
+  usage: null,
+  eventWindow: null,
+  subscribers: null,
+  lostValues: null,
+  keySecret: null,
+  resultMemory: null,
+  endedSessions: null,
+  expiry: null,
+  eviction: null,
+  event: null,
+  result: null,
+  audit: null,
+} as const satisfies ForEachKind<Space | null>
 
 const usageRow = struct({
   diskBytes: uint48,

@@ -4,7 +4,7 @@ import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { Tables } from '../../../src/state/tables/tables.ts'
 import type { EntryContext } from '../../../src/state/apply/entry-context.ts'
-import { VALUE_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { encodeLostRecord } from '../../../src/storage/record.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { serviceNode } from '../../support/service-node.ts'
@@ -22,7 +22,7 @@ async function damagedState(): Promise<StateMachine> {
   const tables = await Tables.load(store)
   tables.lostValues.change({ writes } as unknown as EntryContext, ROOT_ENTITY_ID, 1)
   tables.writeRows(writes)
-  const key = dataKey(VALUE_PREFIX, ROOT_ENTITY_ID, KEY)
+  const key = dataKey(PREFIXES.value, ROOT_ENTITY_ID, KEY)
   await store.batch([...writes.ops(), { type: 'put', key, value: encodeLostRecord(key, 1, 0) }], { sync: false })
   return StateMachine.open(stores)
 }

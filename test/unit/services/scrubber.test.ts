@@ -6,7 +6,7 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { Replicator } from '../../../src/peers/replicator.ts'
 import { Scrubber } from '../../../src/services/scrubber.ts'
 import type { DiskRoom } from '../../../src/storage/disk-space.ts'
-import { dataKey, VALUE_PREFIX } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { StateDriver, set, temporaryDirectory } from '../state/state-fixtures.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -82,7 +82,7 @@ test('a table that is damaged while the node is running is detected and named', 
 test('a missing record is detected even if all tables are intact', async () => {
   await state.stores
     .current()
-    .batch([{ type: 'del', key: dataKey(VALUE_PREFIX, 0, Buffer.from('key-7')) }], { sync: true })
+    .batch([{ type: 'del', key: dataKey(PREFIXES.value, 0, Buffer.from('key-7')) }], { sync: true })
   await runUntil('the damage is found', () => damage !== null)
   expect(damage).toMatchObject({ code: 'STATE_CORRUPT' })
 })

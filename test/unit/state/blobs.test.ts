@@ -3,7 +3,7 @@ import type { BlobExpectation } from '../../../src/state/commands/blob-codec.ts'
 import type { Change } from '../../../src/state/changes.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
-import { BLOB_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { StateDriver, createEntity, deleteEntity, dumpOf, purge, set } from './state-fixtures.ts'
@@ -137,7 +137,7 @@ test('deleting a whole page of blobs while it is being read does not hide the on
 
 test('a salvaged state has the intact blobs and names the damaged ones', async () => {
   await driver.applyAll(put('a', 'one'), put('b', 'two', { sizeBytes: 20 }))
-  const key = dataKey(BLOB_PREFIX, ENTITY, Buffer.from('a'))
+  const key = dataKey(PREFIXES.blob, ENTITY, Buffer.from('a'))
   await stores.current().batch([{ type: 'put', key, value: Buffer.alloc(40) }], { sync: false })
   const target = new ReplaceableMemoryStore()
   const report = await salvageState(stores.current(), target.current(), { appliedIndexMin: 0, nowMs: 5_000 })

@@ -8,17 +8,7 @@ import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
-import {
-  CACHE_PREFIX,
-  EVENT_PREFIX,
-  EVICTION_PREFIX,
-  EXPIRY_PREFIX,
-  VALUE_PREFIX,
-  entityIdOfKey,
-  evictionKey,
-  expiryKey,
-  storeKeyOfEviction,
-} from '../../../src/storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey, evictionKey, expiryKey, storeKeyOfEviction } from '../../../src/storage/keyspace.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
 import type { ReplaceableStore } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
@@ -356,19 +346,19 @@ async function assertIndexes({ reader }: StateMachine, stores: ReplaceableStore)
   const events = new Map<number, number[]>()
   const under = (prefix: number): Buffer[] => content.map((entry) => entry.key).filter((one) => one[0] === prefix)
   for (const { key: storeKey, value: bytes } of content) {
-    if (storeKey[0] === VALUE_PREFIX || storeKey[0] === CACHE_PREFIX) {
+    if (storeKey[0] === PREFIXES.value || storeKey[0] === PREFIXES.cache) {
       const { expiresAtMs: at } = decodeRecord(storeKey, bytes)
       if (at !== 0) expiring.push(expiryKey(at, storeKey).toString('hex'))
     }
-    if (storeKey[0] === EVENT_PREFIX) {
+    if (storeKey[0] === PREFIXES.event) {
       const id = entityIdOfKey(storeKey)
       events.set(id, [...(events.get(id) ?? []), Number(decodeRecord(storeKey, bytes).payload.readBigInt64BE(1))])
     }
   }
   const counted = await eventually('the cache is counted', () => reader.cacheEntryCount ?? undefined)
-  expect(counted).toBe(under(CACHE_PREFIX).length)
-  expect(under(EXPIRY_PREFIX).map((one) => one.toString('hex'))).toEqual(expiring.sort())
-  for (const marker of under(EVICTION_PREFIX)) {
+  expect(counted).toBe(under(PREFIXES.cache).length)
+  expect(under(PREFIXES.expiry).map((one) => one.toString('hex'))).toEqual(expiring.sort())
+  for (const marker of under(PREFIXES.eviction)) {
     const storeKey = storeKeyOfEviction(marker)
     const { revision } = decodeRecord(storeKey, stores.current().get(storeKey)!)
     expect(evictionKey(revision, storeKey)).toEqual(marker)

@@ -1,6 +1,6 @@
 import { EVENT_QUOTA_WINDOW_MS } from '../../../src/state/tables/entity-rows.ts'
 import { StateDriver, contentOf, createEntity, deleteEntity, publish, purge, set, setLimits } from './state-fixtures.ts'
-import { eventRange } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, entityRange } from '../../../src/storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { SlowStores } from '../../sim/sim-store.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -78,7 +78,7 @@ describe('the stored events', () => {
     expect(kept.at(-1)?.eventId).toBe(lastEventId)
     expect(kept[0]?.eventId).toBe(trimmedThrough + 1)
     const store = state.stores.current()
-    const range = eventRange(0)
+    const range = entityRange(PREFIXES.event, 0)
     const stored = (await contentOf(store)).filter(({ key }) => key >= range.start && key < range.end)
     expect(stored).toHaveLength(kept.length)
   })

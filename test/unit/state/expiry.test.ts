@@ -1,12 +1,5 @@
 import { Tables } from '../../../src/state/tables/tables.ts'
-import {
-  CACHE_PREFIX,
-  EXPIRY_PREFIX,
-  VALUE_PREFIX,
-  dataKey,
-  expiryKey,
-  parseExpiryKey,
-} from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey, expiryKey, parseExpiryKey } from '../../../src/storage/keyspace.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { SlowStores } from '../../sim/sim-store.ts'
@@ -113,11 +106,11 @@ describe('expiry', () => {
 
   test('changing or removing the TTL keeps exactly one index entry per record that expires', async () => {
     await state.applyAll(set('k', 'v', { expiresAtMs: 5000 }), set('k', 'v', { expiresAtMs: 6000 }))
-    expect(await countOf(EXPIRY_PREFIX)).toBe(1)
+    expect(await countOf(PREFIXES.expiry)).toBe(1)
     await state.apply(set('k', 'v'))
-    expect(await countOf(EXPIRY_PREFIX)).toBe(0)
+    expect(await countOf(PREFIXES.expiry)).toBe(0)
     await state.applyAll(set('k', 'v', { expiresAtMs: 7000 }), del('k'))
-    expect(await countOf(EXPIRY_PREFIX)).toBe(0)
+    expect(await countOf(PREFIXES.expiry)).toBe(0)
   })
 
   test('a sweep removes a limited number of records, oldest first, and reports whether there are more', async () => {
@@ -125,12 +118,12 @@ describe('expiry', () => {
       await state.apply(set(`k${String(at)}`, 'v', { space: 'cache', timeMs: 1000, expiresAtMs: 2000 + at }))
     }
     expect(await state.apply(sweep(20, { timeMs: 2044 }))).toMatchObject({ removedCount: 20, done: false })
-    const left = (await contentOf(state.stores.current())).filter(({ key }) => key[0] === EXPIRY_PREFIX)
+    const left = (await contentOf(state.stores.current())).filter(({ key }) => key[0] === PREFIXES.expiry)
     expect(left.map(({ key }) => parseExpiryKey(key).expiresAtMs)[0]).toBe(2020)
     expect(await state.apply(sweep(99, { timeMs: 2044 }))).toMatchObject({ removedCount: 25, done: true })
-    expect(await countOf(CACHE_PREFIX)).toBe(5)
+    expect(await countOf(PREFIXES.cache)).toBe(5)
     expect(await state.apply(sweep(99, { timeMs: 9000 }))).toMatchObject({ removedCount: 5, done: true })
-    expect(await countOf(EXPIRY_PREFIX)).toBe(0)
+    expect(await countOf(PREFIXES.expiry)).toBe(0)
     expect(state.reader.usage(0).memoryBytes).toBe(0)
   })
 
@@ -158,7 +151,7 @@ describe('expiry', () => {
     for (let timeMs = 2000; timeMs < 2000 + count; timeMs += 250) {
       state = await StateDriver.open(state.stores)
       await state.applyAll(...Array.from({ length: 20 }, () => sweep(16, { timeMs })))
-      expect(await countOf(VALUE_PREFIX)).toBe(count - (timeMs - 2000) - 1)
+      expect(await countOf(PREFIXES.value)).toBe(count - (timeMs - 2000) - 1)
       expect([0, state.reader.usage(0).diskBytes]).toEqual([
         0,
         (await recountUsage(state.stores.current())).get(0)?.[0],
@@ -170,7 +163,7 @@ describe('expiry', () => {
   test('a start reads only the first key of each index', async () => {
     const store = new MemoryStore()
     const keys = Array.from({ length: 400 }, (_, at) =>
-      expiryKey(1000 + at, dataKey(VALUE_PREFIX, 1 + (at % 20), Buffer.from('key'))),
+      expiryKey(1000 + at, dataKey(PREFIXES.value, 1 + (at % 20), Buffer.from('key'))),
     )
     await store.batch(
       keys.map((key) => ({ type: 'put', key, value: Buffer.alloc(0) })),
@@ -179,7 +172,7 @@ describe('expiry', () => {
     const iterate = store.iterate.bind(store)
     let readCount = 0
     store.iterate = (range) => {
-      if (range.start[0] === EXPIRY_PREFIX) readCount += 1
+      if (range.start[0] === PREFIXES.expiry) readCount += 1
       return iterate(range)
     }
     const { expiry } = await Tables.load(store)
@@ -198,7 +191,7 @@ describe('expiry', () => {
     }
     for (let timeMs = 2000; timeMs < 2000 + count; timeMs += 250) {
       await state.applyAll(...Array.from({ length: 20 }, () => sweep(16, { timeMs })))
-      expect(await countOf(VALUE_PREFIX)).toBe(count - (timeMs - 2000) - 1)
+      expect(await countOf(PREFIXES.value)).toBe(count - (timeMs - 2000) - 1)
     }
   })
 
@@ -217,7 +210,7 @@ describe('expiry', () => {
     )
     expect(state.reader.usage(0).diskBytes).toBe((await recountUsage(state.stores.current())).get(0)?.[0])
     await state.apply(sweep(99, options))
-    expect(await countOf(VALUE_PREFIX)).toBe(2)
+    expect(await countOf(PREFIXES.value)).toBe(2)
     expect(state.reader.usage(0).diskBytes).toBe(last.length + 3 + third.length + 1)
   })
 

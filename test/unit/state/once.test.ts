@@ -5,7 +5,7 @@ import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../../src/state/apply/once.ts'
 import { addsData } from '../../../src/state/commands/command-needs.ts'
 import type { DirectCommand } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
-import { RESULT_PREFIX } from '../../../src/storage/keyspace.ts'
+import { PREFIXES } from '../../../src/storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import {
   StateDriver,
@@ -37,7 +37,7 @@ beforeEach(async () => {
 })
 
 async function resultCount(): Promise<number> {
-  return (await contentOf(state.stores.current())).filter(({ key }) => key[0] === RESULT_PREFIX).length
+  return (await contentOf(state.stores.current())).filter(({ key }) => key[0] === PREFIXES.result).length
 }
 
 const WRITES: readonly (readonly [string, DirectCommand])[] = [
@@ -126,7 +126,7 @@ test('a result that copies large values is not remembered, but its request is st
   expect(await state.apply(beyond)).toMatchObject({ ok: true, succeeded: true })
   expect(await state.apply(beyond)).toEqual(EXPIRED)
   expect(state.value('n')).toBe('2')
-  const stored = (await contentOf(state.stores.current())).filter(({ key }) => key[0] === RESULT_PREFIX)
+  const stored = (await contentOf(state.stores.current())).filter(({ key }) => key[0] === PREFIXES.result)
   expect(stored.filter(({ value }) => value.length > IDEMPOTENCY_COPIED_BYTES_MAX)).toHaveLength(1)
 })
 
@@ -226,7 +226,7 @@ test('if a result was lost because of damage, its request is rejected instead of
   await state.applyAll(once(bump('n', 1n)), once(bump('m', 1n), { createdAtMs: 1001 }), set('k', 'v', { timeMs: 2000 }))
   const stores = state.stores as ReplaceableMemoryStore
   const damaged = stores.current()
-  const [result] = (await contentOf(damaged)).filter(({ key }) => key[0] === RESULT_PREFIX)
+  const [result] = (await contentOf(damaged)).filter(({ key }) => key[0] === PREFIXES.result)
   const value = Buffer.from(result!.value)
   value[value.length - 1]! ^= 1
   await damaged.batch([{ type: 'put', key: result!.key, value }], { sync: true })

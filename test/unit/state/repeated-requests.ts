@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
 import type { DirectCommand, OnceCommand } from '../../../src/state/commands/commands.ts'
 import { ResultMemoryTable, sizeOfResult } from '../../../src/state/tables/result-table.ts'
-import { RESULT_MEMORY_PREFIX, RESULT_PREFIX, entityIdOfKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey } from '../../../src/storage/keyspace.ts'
 import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
 import { once } from './state-fixtures.ts'
@@ -22,8 +22,8 @@ export function expectResultSizes(content: readonly StoreEntry[]): void {
   const rows = new ResultMemoryTable()
   const sizes = new Map<number, number>()
   for (const { key, value } of content) {
-    if (key[0] === RESULT_MEMORY_PREFIX) rows.load(key, value)
-    if (key[0] !== RESULT_PREFIX) continue
+    if (key[0] === PREFIXES.resultMemory) rows.load(key, value)
+    if (key[0] !== PREFIXES.result) continue
     const entityId = entityIdOfKey(key)
     sizes.set(entityId, (sizes.get(entityId) ?? 0) + sizeOfResult(decodeRecord(key, value).payload))
   }

@@ -4,6 +4,7 @@ import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records
 import { ContentAudit } from '../../../src/state/state-hash.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import {
+  PREFIXES,
   auditKey,
   auditSource,
   authKey,
@@ -11,7 +12,6 @@ import {
   entityKey,
   eventKey,
   usageKey,
-  VALUE_PREFIX,
 } from '../../../src/storage/keyspace.ts'
 import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
@@ -36,7 +36,7 @@ import {
 } from './state-fixtures.ts'
 
 const ENTITY = 1
-const valueKey = (key: string, entityId = ENTITY): Buffer => dataKey(VALUE_PREFIX, entityId, Buffer.from(key))
+const valueKey = (key: string, entityId = ENTITY): Buffer => dataKey(PREFIXES.value, entityId, Buffer.from(key))
 const options = { appliedIndexMin: 0, nowMs: 5_000 }
 
 let stores: ReplaceableMemoryStore

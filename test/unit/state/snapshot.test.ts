@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { SnapshotMeta } from '../../../src/raft/types.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
-import { VALUE_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import { StateDriver, acquire, createAlias, createEntity, dumpOf, entriesOf } from './state-fixtures.ts'
@@ -208,14 +208,14 @@ describe('a snapshot', () => {
 
   test('a source that has lost a record reports an error instead of passing it on', async () => {
     const source = await filled()
-    const key = dataKey(VALUE_PREFIX, 1, Buffer.from('k3'))
+    const key = dataKey(PREFIXES.value, 1, Buffer.from('k3'))
     await source.stores.current().batch([{ type: 'del', key }], { sync: false })
     await expect(chunksOf(source.machine)).rejects.toEqual(expect.objectContaining({ code: 'STATE_CORRUPT' }))
   })
 
   test('a source with a damaged record reports an error', async () => {
     const source = await filled()
-    const key = dataKey(VALUE_PREFIX, 1, Buffer.from('k3'))
+    const key = dataKey(PREFIXES.value, 1, Buffer.from('k3'))
     const value = Buffer.from(source.stores.current().get(key)!)
     value[20] = (value[20] ?? 0) ^ 1
     await source.stores.current().batch([{ type: 'put', key, value }], { sync: false })

@@ -17,7 +17,7 @@ import type {
 } from '../../../src/state/commands/commands.ts'
 import type { Copy, Update, UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { CACHE_PREFIX, VALUE_PREFIX, entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { batchesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, ReplaceableStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
@@ -224,10 +224,10 @@ export async function dumpOf(store: OrderedStore): Promise<string[]> {
 export async function recountUsage(store: OrderedStore): Promise<Map<number, [number, number]>> {
   const usage = new Map<number, [number, number]>()
   for (const { key, value } of await contentOf(store)) {
-    if (key[0] !== VALUE_PREFIX && key[0] !== CACHE_PREFIX) continue
+    if (key[0] !== PREFIXES.value && key[0] !== PREFIXES.cache) continue
     const entityId = entityIdOfKey(key)
     const row = usage.get(entityId) ?? [0, 0]
-    row[key[0] === VALUE_PREFIX ? 0 : 1] += key.length - 5 + decodeRecord(key, value).payload.length
+    row[key[0] === PREFIXES.value ? 0 : 1] += key.length - 5 + decodeRecord(key, value).payload.length
     usage.set(entityId, row)
   }
   return usage

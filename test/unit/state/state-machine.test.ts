@@ -1,7 +1,7 @@
 import type { ReplicatedState } from '../../../src/replication/ports.ts'
 import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { VALUE_PREFIX, dataKey, usageKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey, usageKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import {
@@ -64,7 +64,7 @@ describe('applying', () => {
   test('if a command finds damaged data, the machine stops permanently', async () => {
     const state = await StateDriver.open()
     await state.apply(set('k', 'v'))
-    const key = dataKey(VALUE_PREFIX, 0, Buffer.from('k'))
+    const key = dataKey(PREFIXES.value, 0, Buffer.from('k'))
     await state.stores.current().batch([{ type: 'put', key, value: Buffer.alloc(30) }], { sync: false })
     const corrupt = expect.objectContaining({ code: 'RECORD_CORRUPT' })
     await expect(state.apply(bump('k', 1n))).rejects.toEqual(corrupt)

@@ -1,4 +1,4 @@
-import { dataKey, VALUE_PREFIX } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import { StateDriver, createEntity, del, set } from './state-fixtures.ts'
 
@@ -77,7 +77,7 @@ describe('listKeys', () => {
 describe('get', () => {
   test('a record that was changed in the store is RECORD_CORRUPT and never returns a wrong value', async () => {
     await state.apply(set('k', 'value'))
-    const key = dataKey(VALUE_PREFIX, 0, Buffer.from('k'))
+    const key = dataKey(PREFIXES.value, 0, Buffer.from('k'))
     const stored = Buffer.from(state.stores.current().get(key)!)
     for (let at = 0; at < stored.length; at += 1) {
       const altered = Buffer.from(stored)
@@ -89,8 +89,8 @@ describe('get', () => {
 
   test('a record stored under a different key is RECORD_CORRUPT', async () => {
     await state.apply(set('k', 'value'))
-    const stored = state.stores.current().get(dataKey(VALUE_PREFIX, 0, Buffer.from('k')))!
-    const other = dataKey(VALUE_PREFIX, 0, Buffer.from('other'))
+    const stored = state.stores.current().get(dataKey(PREFIXES.value, 0, Buffer.from('k')))!
+    const other = dataKey(PREFIXES.value, 0, Buffer.from('other'))
     await state.stores.current().batch([{ type: 'put', key: other, value: stored }], { sync: false })
     expect(() => state.value('other')).toThrow(expect.objectContaining({ code: 'RECORD_CORRUPT' }))
   })

@@ -10,7 +10,7 @@ import type { DescribedCommand } from '../../../src/state/commands/command-kinds
 import type { Command, CommandOf } from '../../../src/state/commands/commands.ts'
 import { entityPayload } from '../../../src/state/tables/entity-table.ts'
 import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
-import { META_PREFIX, metaKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, metaKey } from '../../../src/storage/keyspace.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
 import { StateDriver, UNLIMITED, acquire, contentOf, createEntity, once, publish, set } from './state-fixtures.ts'
 
@@ -188,7 +188,7 @@ test('records', async () => {
     once(set('cached', 'value', { space: 'cache', entityId, evict: true }), { createdAtMs: timeMs }),
     { type: 'audit.note', timeMs, entityId, note: key },
   )
-  const isRecord = ({ key: [prefix], value }: StoreEntry): boolean => prefix !== META_PREFIX && value.length > 0
+  const isRecord = ({ key: [prefix], value }: StoreEntry): boolean => prefix !== PREFIXES.meta && value.length > 0
   const records = (await contentOf(driver.stores.current())).filter(isRecord)
   const payloads = records.map((one) => [
     RECORDS[one.key[0] ?? 0],

@@ -3,7 +3,7 @@ import type { Change } from '../../../src/state/changes.ts'
 import type { Command, CommandResult, Compare } from '../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
-import { VALUE_PREFIX, dataKey } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
 import {
   StateDriver,
@@ -427,7 +427,7 @@ test('a damaged value only affects commands that need it', async () => {
   const stores = new ReplaceableMemoryStore()
   state = await StateDriver.open(stores)
   await state.applyAll(set('k', 'value'), set('other', 'v'))
-  const storeKey = dataKey(VALUE_PREFIX, 0, Buffer.from('k'))
+  const storeKey = dataKey(PREFIXES.value, 0, Buffer.from('k'))
   const record = Buffer.from(stores.current().get(storeKey)!)
   record[record.length - 1]! ^= 1
   await stores.current().batch([{ type: 'put', key: storeKey, value: record }], { sync: true })

@@ -1,7 +1,6 @@
 import * as fc from 'fast-check'
 import {
-  CACHE_PREFIX,
-  VALUE_PREFIX,
+  PREFIXES,
   dataKey,
   dataRange,
   entityIdOfKey,
@@ -13,7 +12,7 @@ import {
 
 const key = fc.uint8Array({ maxLength: 20 })
 const entityId = fc.nat({ max: 0xffff_ffff })
-const prefix = fc.constantFrom(VALUE_PREFIX, CACHE_PREFIX)
+const prefix = fc.constantFrom(PREFIXES.value, PREFIXES.cache)
 const contains = ({ start, end }: { start: Buffer; end: Buffer }, found: Buffer): boolean =>
   start.compare(found) <= 0 && found.compare(end) < 0
 
@@ -31,9 +30,9 @@ describe('the key space', () => {
   })
 
   test('ranges work for the last entity and for keys that only consist of 0xff', () => {
-    const last = dataKey(CACHE_PREFIX, 0xffff_ffff, Buffer.from([255, 255]))
-    expect(contains(dataRange(CACHE_PREFIX, 0xffff_ffff, Buffer.from([255])), last)).toBe(true)
-    expect(contains(prefixRange(CACHE_PREFIX), last)).toBe(true)
+    const last = dataKey(PREFIXES.cache, 0xffff_ffff, Buffer.from([255, 255]))
+    expect(contains(dataRange(PREFIXES.cache, 0xffff_ffff, Buffer.from([255])), last)).toBe(true)
+    expect(contains(prefixRange(PREFIXES.cache), last)).toBe(true)
   })
 
   test('an expiry key contains the time and the key, and sorts by time within its entity', () => {
