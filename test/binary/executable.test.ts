@@ -5,8 +5,8 @@ import path from 'node:path'
 import { runInsid, startInsid } from '../cluster/insid-process.ts'
 import type { InsidProcess } from '../cluster/insid-process.ts'
 import { eventually } from '../support/eventually.ts'
-import { storeFirstValue } from '../support/first-start.ts'
-import { freePorts } from '../support/ports.ts'
+import { storeFirstValue } from '../support/examples/first-start.ts'
+import { freePorts } from '../support/connections/ports.ts'
 
 const BUILD = path.resolve(import.meta.dirname, '../../build')
 const TEST_TIMEOUT_MS = 120_000

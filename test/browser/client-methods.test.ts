@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { createServer, request as forward } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { METHODS } from '../support/client-methods.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { Chromium } from './chromium.ts'
 import type { Page } from './chromium.ts'
 

@@ -2,7 +2,7 @@
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Chromium } from './chromium.ts'
 import type { Page } from './chromium.ts'
 import { press, shows, submit } from './console-page.ts'

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { connect } from '../../src/client/client.ts'
 import type { Operation } from '../../src/client/transactions.ts'
 import bundlePrograms from '../support/bundle-programs.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Chromium } from './chromium.ts'
 import { shows, submit } from './console-page.ts'
 

@@ -1,6 +1,6 @@
 // The cache of three real processes: it outlives the leader and planned restarts, and deleted entries stay deleted.
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 let cluster: ProcessCluster
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import type { WatchFrame } from '../../src/client/watch.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const KEY_PREFIX = 'k'
 

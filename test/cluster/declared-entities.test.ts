@@ -1,7 +1,7 @@
 // Declared entities on three nodes: the first start, nodes with different keys, and a restore with another instance secret.
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const [OLD, NEW] = ['the old chosen key', 'the new chosen key']
 const TEST_TIMEOUT_MS = 90_000

@@ -1,9 +1,9 @@
 // Events on three real processes: from any node to any node, after the death of a subscriber's node, and slots that are released with it.
 import { WebSocket } from 'ws'
 import { eventually } from '../support/eventually.ts'
-import { openSocket, refusalOf } from '../support/event-client.ts'
-import type { SocketReader } from '../support/event-client.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { openSocket, refusalOf } from '../support/connections/event-client.ts'
+import type { SocketReader } from '../support/connections/event-client.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const SUBSCRIBE = '/db/api/v1/events/subscribe'
 const PUBLISH_PAUSE_MS = 10

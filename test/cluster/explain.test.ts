@@ -1,6 +1,6 @@
 // Where the time of a request goes, and what three real nodes report about themselves.
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 let cluster: ProcessCluster
 let leader: string

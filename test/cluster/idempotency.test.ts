@@ -1,8 +1,8 @@
 // Real processes: clients repeat writes with the same Idempotency-Key through all nodes, even while the leader is killed.
 import { eventually } from '../support/eventually.ts'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
-import type { Answer } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import type { Answer } from '../support/nodes/process-cluster.ts'
 
 const CLIENTS = 8
 const BUMPS_PER_CLIENT = 60

@@ -1,7 +1,7 @@
 // Nodes that reach each other and their clients over IPv6, as in pods that have no other address.
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const TEST_TIMEOUT_MS = 90_000
 

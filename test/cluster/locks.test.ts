@@ -3,7 +3,7 @@
 import { Redis } from 'ioredis'
 import { connect } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const TTL_MS = 2_000
 const WORKERS = 4

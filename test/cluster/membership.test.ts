@@ -1,8 +1,8 @@
 // Membership on three real processes: transfer, plan, removal of a dead node, replacement of a wiped one, the leave gate.
 import { rm } from 'node:fs/promises'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
-import type { Answer, ClusterStatus } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import type { Answer, ClusterStatus } from '../support/nodes/process-cluster.ts'
 
 interface Outcome {
   readonly changed: boolean

@@ -1,9 +1,9 @@
 // Redis clients that move on to another node when theirs is killed.
 import { Redis } from 'ioredis'
 import { eventually } from '../support/eventually.ts'
-import { freePorts } from '../support/ports.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
-import type { ClusterLayout } from '../support/process-cluster.ts'
+import { freePorts } from '../support/connections/ports.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import type { ClusterLayout } from '../support/nodes/process-cluster.ts'
 
 const WRITERS = 4
 /** Like rate limiters, which read and write in the same script. */

@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../../src/state/meta-records.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { eventually } from '../support/eventually.ts'
-import { NEXT_COMMAND_VERSION, ReplicaCluster } from '../support/replica-cluster.ts'
+import { NEXT_COMMAND_VERSION, ReplicaCluster } from '../support/nodes/replica-cluster.ts'
 
 async function withCluster(nodeCount: number, work: (cluster: ReplicaCluster) => Promise<void>): Promise<void> {
   const cluster = await ReplicaCluster.create(nodeCount, { leaderWaitMs: 1_000, readTimeoutMs: 1_000 })

@@ -1,6 +1,6 @@
 // Replicas on real disks and connections: how a cluster forms, changes and recovers. Faults at every moment are tested in test/sim.
 import { rm } from 'node:fs/promises'
-import { ReplicaCluster } from '../support/replica-cluster.ts'
+import { ReplicaCluster } from '../support/nodes/replica-cluster.ts'
 import { eventually } from '../support/eventually.ts'
 
 const VALUE = 'x'.repeat(1_000)

@@ -1,7 +1,7 @@
 // Deleted keys on three real nodes: once the deletion is acknowledged, no node accepts them, not even one that could not hear of it.
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
-import type { Answer } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import type { Answer } from '../support/nodes/process-cluster.ts'
 
 /**
  * The time for a deletion that every node confirms, and the maximum for one that some node does not; with some slack for a busy machine.

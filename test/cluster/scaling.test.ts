@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster, type ClusterLayout, type ClusterStatus } from '../support/process-cluster.ts'
+import { ProcessCluster, type ClusterLayout, type ClusterStatus } from '../support/nodes/process-cluster.ts'
 
 /** Acknowledged writes between two changes, so that each change happens under load. */
 const WRITES_BETWEEN = 50

@@ -2,8 +2,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
-import { openSocket } from '../support/event-client.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { openSocket } from '../support/connections/event-client.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 let cluster: ProcessCluster
 let secrets: readonly (readonly [string, string])[]

@@ -1,7 +1,7 @@
 // Three real processes with the sample file from the product's description: leader killed, all killed, a follower away.
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster, type ClusterLayout } from '../support/process-cluster.ts'
+import { ProcessCluster, type ClusterLayout } from '../support/nodes/process-cluster.ts'
 
 const FAILOVER_MS_MAX = 2_000
 const WRITERS = 16

@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { FIRST_COMMAND_VERSION as FIRST } from '../../src/replication/membership/command-versions.ts'
 import { COMMAND_VERSION as CURRENT } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
-import { NEXT_COMMAND_VERSION as NEXT, ReplicaCluster } from '../support/replica-cluster.ts'
+import { NEXT_COMMAND_VERSION as NEXT, ReplicaCluster } from '../support/nodes/replica-cluster.ts'
 
 /** A node that is away while these are written finds the log truncated, and needs a snapshot. */
 const ROUNDS = 30

@@ -1,10 +1,10 @@
 // Watches and subscriptions on three real processes: through followers, from node to node, and on a node that was away for so
 // long that it needs a snapshot.
 import { eventually } from '../support/eventually.ts'
-import { openSocket } from '../support/event-client.ts'
-import type { SocketReader } from '../support/event-client.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
-import type { Answer } from '../support/process-cluster.ts'
+import { openSocket } from '../support/connections/event-client.ts'
+import type { SocketReader } from '../support/connections/event-client.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import type { Answer } from '../support/nodes/process-cluster.ts'
 
 const API = '/db/api/v1'
 

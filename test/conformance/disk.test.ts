@@ -5,7 +5,7 @@ import path from 'node:path'
 import { systemRandom } from '../../src/base/random.ts'
 import { SegmentedLog } from '../../src/replication/log/segmented-log.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
-import { createSimDisk } from '../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../sim/world/sim-disk-fixture.ts'
 import { describeDisk } from './disk.suite.ts'
 
 const directories: string[] = []

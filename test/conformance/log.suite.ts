@@ -1,10 +1,10 @@
 // What a durable log guarantees on every disk, as a RaftLog and across restarts of its process. Run by log.test.ts.
-import { MemoryLog } from '../support/memory-log.ts'
+import { MemoryLog } from '../support/memory/memory-log.ts'
 import type { Entry } from '../../src/raft/types.ts'
 import { SegmentedLog, type SegmentedLogOptions } from '../../src/replication/log/segmented-log.ts'
 import type { Disk } from '../../src/storage/disk.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
-import { entryOf } from '../unit/replication/log-fixture.ts'
+import { entryOf } from '../unit/replication/log/log-fixture.ts'
 
 /** A disk that outlives its processes. */
 export interface LogDiskUnderTest {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
-import { createSimDisk } from '../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../sim/world/sim-disk-fixture.ts'
 import { describeLog } from './log.suite.ts'
 
 const directories: string[] = []

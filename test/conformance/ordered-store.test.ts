@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { ReplaceableMemoryStore } from '../../src/storage/memory-store.ts'
-import { ReplaceableMemoryStore as SimulatedStore } from '../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore as SimulatedStore } from '../support/memory/replaceable-memory-store.ts'
 import { describeOrderedStore, describeReplaceableStore } from './ordered-store.suite.ts'
 
 const directories: string[] = []

@@ -1,8 +1,8 @@
 // Runs the suite for peer transports on sockets with TLS and on the simulated network.
-import { SimNetwork } from '../sim/sim-network.ts'
+import { SimNetwork } from '../sim/world/sim-network.ts'
 import { eventually } from '../support/eventually.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
-import { TlsNodes } from '../support/tls-transport.ts'
+import { TlsNodes } from '../support/connections/tls-transport.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 import { describeTransport } from './transport-suite.ts'
 import type { SuiteNode, TransportHarness } from './transport-suite.ts'

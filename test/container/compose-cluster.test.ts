@@ -2,7 +2,7 @@
 // from a registry.
 import { randomBytes } from 'node:crypto'
 import { eventually } from '../support/eventually.ts'
-import { PrometheusApi } from '../support/prometheus-api.ts'
+import { PrometheusApi } from '../support/connections/prometheus-api.ts'
 import { composeProject } from './compose-project.ts'
 import type { ComposeProject } from './compose-project.ts'
 import { IMAGE, docker, requireImage } from './insi-container.ts'

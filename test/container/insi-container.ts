@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts'
 import { startInsiContainer } from '../../src/testing/start-insi-container.ts'
 import type { TestInsiContainer, TestNode } from '../../src/testing/start-insi-container.ts'
 import { eventually } from '../support/eventually.ts'
-import { freePorts } from '../support/ports.ts'
+import { freePorts } from '../support/connections/ports.ts'
 
 /** The image under test; see .ci/run. */
 export const IMAGE = process.env['INSI_IMAGE'] ?? 'insi:test'

@@ -4,7 +4,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { GenericContainer, type StartedTestContainer, Wait } from 'testcontainers'
-import { PrometheusApi } from '../support/prometheus-api.ts'
+import { PrometheusApi } from '../support/connections/prometheus-api.ts'
 import type { ContainerCluster } from './insi-container.ts'
 
 export const PROMETHEUS_IMAGE = 'insi-prometheus:test'

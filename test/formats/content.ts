@@ -1,7 +1,7 @@
 // The content of the data in this directory. It is read with plain HTTP requests, which every release understands.
 import { RedisClient } from '../../src/client/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
-import type { ProcessCluster } from '../support/process-cluster.ts'
+import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const API = '/db/api/v1'
 const NINE_YEARS_MS = 9 * 365 * 24 * 60 * 60 * 1000

@@ -12,7 +12,7 @@ import { PREFIXES, dataKey, expiryKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { read } from './content.ts'
 import type { Reading } from './content.ts'
 

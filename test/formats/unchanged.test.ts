@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdir, readFile, readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const SAMPLE = path.join(import.meta.dirname, '1606b950/one-node/killed.tar.gz')
 

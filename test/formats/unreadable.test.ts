@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts'
 import { APPLIED_KEY } from '../../src/state/meta-records.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { decodeRecord, encodeRecord } from '../../src/storage/record.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const SAMPLE = path.join(import.meta.dirname, 'b11ac11e/one-node/stopped.tar.gz')
 

@@ -7,7 +7,7 @@ import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { bundle } from '../support/bundle-programs.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSID, ROOT } from '../support/programs.ts'
 
 const TEST_TIMEOUT_MS = 300_000

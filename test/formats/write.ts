@@ -5,7 +5,7 @@ import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { readContent, writeContent } from './content.ts'
 import { sentMessages } from './peer-messages.ts'
 

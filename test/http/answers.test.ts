@@ -3,8 +3,8 @@ import { API_PREFIX } from '../../src/contract/route.ts'
 import type { Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { checkAnswer } from '../support/answer-check.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 const ALL = { space: 'value', key: 'k' }
 

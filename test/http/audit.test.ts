@@ -6,10 +6,10 @@ import type { Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { createRedactor } from '../../src/logging/redact.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer, CallOptions } from '../support/http-node.ts'
-import { RecordingLog } from '../support/recording-log.ts'
-import { SingleNodeAdmin } from '../support/single-node-admin.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer, CallOptions } from '../support/nodes/http-node.ts'
+import { RecordingLog } from '../support/memory/recording-log.ts'
+import { SingleNodeAdmin } from '../support/nodes/single-node-admin.ts'
 
 interface Entry {
   readonly id: number

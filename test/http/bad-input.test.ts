@@ -8,8 +8,8 @@ import type { FieldType } from '../../src/contract/field-schemas.ts'
 import type { RequestField, Method, Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { GOOD } from '../support/good-fields.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer, CallOptions } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer, CallOptions } from '../support/nodes/http-node.ts'
 import { runCount, sampled } from '../support/run-count.ts'
 
 let node: HttpNode

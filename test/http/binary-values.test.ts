@@ -1,6 +1,6 @@
 // Values that are not text, in every request and response that has values.
 import { eventually } from '../support/eventually.ts'
-import { HttpNode } from '../support/http-node.ts'
+import { HttpNode } from '../support/nodes/http-node.ts'
 import { InsiClient } from '../../src/client/client.ts'
 import type { WatchFrame } from '../../src/client/watch.ts'
 import { bytesOf } from '../../src/client/bytes.ts'

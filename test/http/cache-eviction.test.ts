@@ -1,6 +1,6 @@
 // The cache at the memory limit of its key, over HTTP, with eviction enabled in the configuration.
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 let node: HttpNode
 let token: string

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../src/contract/limits.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode, ROOT_KEY, SECRET } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 const SESSION = '/db/api/v1/console/session'

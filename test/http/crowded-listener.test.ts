@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import { WebSocket } from 'ws'
-import { openSocket } from '../support/event-client.ts'
+import { openSocket } from '../support/connections/event-client.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 test('a listener that is full of silent clients makes room for those that send requests', async () => {

@@ -6,8 +6,8 @@ import { text } from 'node:stream/consumers'
 import { SignJWT } from 'jose'
 import { PERMISSIONS } from '../../src/contract/grant.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 const API = '/db/api/v1'
 const TTL_MS = 2_000

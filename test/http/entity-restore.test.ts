@@ -6,9 +6,9 @@ import type { IncomingMessage } from 'node:http'
 import { zstdCompressSync } from 'node:zlib'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { eventually } from '../support/eventually.ts'
-import { openSocket } from '../support/event-client.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { openSocket } from '../support/connections/event-client.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 const API = '/db/api/v1'
 const BINARY = Buffer.from([0, 255, 10, 13])

@@ -1,8 +1,8 @@
 // What values and cache offer beyond set and get: TTLs, revisions, entries with cursors, counts, range deletion.
 import { connect } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode } from '../support/http-node.ts'
-import type { Answer, CallOptions } from '../support/http-node.ts'
+import { HttpNode } from '../support/nodes/http-node.ts'
+import type { Answer, CallOptions } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 let node: HttpNode

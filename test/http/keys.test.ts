@@ -1,6 +1,6 @@
 import { decodeCommand } from '../../src/state/commands/command-codec.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 import { eventually } from '../support/eventually.ts'
 
 interface Entity {

@@ -5,7 +5,7 @@ import type { AdjustableLog, LogLevel } from '../../src/base/log.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../src/contract/limits.ts'
 import { ACCESS_LINES_PER_SECOND_MAX } from '../../src/http/middleware/observe.ts'
-import { HttpNode, ROOT_KEY, SECRET } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 import { runCount } from '../support/run-count.ts'
 

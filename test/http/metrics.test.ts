@@ -3,8 +3,8 @@ import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
 import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import { metricsSourcesOf } from '../support/metrics-sources.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 
 const HTTP_ONLY_SERIES_MAX = 1_500
 const SERIES_MAX = 2_000

@@ -1,7 +1,7 @@
 import { ROUTES } from '../../src/contract/routes.ts'
 import { SERIES } from '../../src/metrics/catalog.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import { metricsSourcesOf } from '../support/metrics-sources.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 let node: HttpNode

@@ -1,5 +1,5 @@
 // Web pages of other sites cannot use the private listener or the root key, also if their name suddenly resolves to this machine.
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 
 const PAGE = { origin: 'https://evil.example', 'sec-fetch-site': 'cross-site' }
 const REBOUND = { host: 'evil.example:8081', origin: 'http://evil.example:8081' }

@@ -1,6 +1,6 @@
 // The overview of the cluster, and what its nodes have served.
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 let node: HttpNode

@@ -9,8 +9,8 @@ import type { Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { GOOD } from '../support/good-fields.ts'
 import { eventually } from '../support/eventually.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 interface KeyRequest {
   readonly permissions?: readonly Permission[]

@@ -1,5 +1,5 @@
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 let node: HttpNode

@@ -1,6 +1,6 @@
 // What a connection can carry: pipelined requests, and headers that contradict each other.
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import { sendRaw } from '../support/raw-http.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import { sendRaw } from '../support/connections/raw-http.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 let node: HttpNode

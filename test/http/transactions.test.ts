@@ -1,9 +1,9 @@
 // batch and txn: several operations in one commit.
 import { systemClock } from '../../src/base/clock.ts'
 import { ERRORS } from '../../src/contract/errors.ts'
-import { openSocket } from '../support/event-client.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { openSocket } from '../support/connections/event-client.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 let node: HttpNode
 let token: string

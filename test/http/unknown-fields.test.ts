@@ -2,8 +2,8 @@
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { PERMISSIONS } from '../../src/contract/grant.ts'
-import { HttpNode, ROOT_KEY } from '../support/http-node.ts'
-import type { Answer } from '../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer } from '../support/nodes/http-node.ts'
 
 let node: HttpNode
 let token: string

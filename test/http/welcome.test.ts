@@ -1,5 +1,5 @@
 // What a newcomer sees at the address of a node.
-import { HttpNode } from '../support/http-node.ts'
+import { HttpNode } from '../support/nodes/http-node.ts'
 
 let node: HttpNode
 afterEach(() => node.stop())

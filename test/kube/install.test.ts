@@ -1,7 +1,7 @@
 // Installs the chart on a real Kubernetes cluster, and tests the quick start, loss of the leader, a rolling restart, scaling up and a
 // reinstallation.
 import { execFileSync } from 'node:child_process'
-import { openSocket } from '../support/event-client.ts'
+import { openSocket } from '../support/connections/event-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { PortForward, helm, requireCluster, run } from './cluster-tools.ts'
 import { Release, pods, report } from './release.ts'

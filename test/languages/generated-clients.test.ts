@@ -7,8 +7,8 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { eventually } from '../support/eventually.ts'
-import { ExampleProgram } from '../support/example-program.ts'
-import { HttpNode } from '../support/http-node.ts'
+import { ExampleProgram } from '../support/examples/example-program.ts'
+import { HttpNode } from '../support/nodes/http-node.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
 const MANUAL = readFileSync(path.join(ROOT, 'docs/API.md'), 'utf8')

@@ -1,6 +1,6 @@
 // Fills in the variables of dashboard queries as Grafana does, for the cluster in scraped-cluster.ts.
 import type { Variable } from '../../scripts/boards/board.ts'
-import type { PrometheusApi, RangeOptions, RangeSeries } from '../support/prometheus-api.ts'
+import type { PrometheusApi, RangeOptions, RangeSeries } from '../support/connections/prometheus-api.ts'
 import { NAMESPACE, RELEASE } from './scraped-cluster.ts'
 
 /** Grafana uses at least four scrape intervals. This is also longer than a restart takes on a busy machine. */

@@ -1,7 +1,7 @@
 // A cluster with a history for dashboards: three nodes under load, a reconciler, a leader that was killed and restarted, and a Prometheus
 // that has scraped all of it.
 import { eventually } from '../support/eventually.ts'
-import type { RangeOptions } from '../support/prometheus-api.ts'
+import type { RangeOptions } from '../support/connections/prometheus-api.ts'
 import { ClusterLoad } from './cluster-load.ts'
 import { ScrapedCluster, chartRules } from './scraped-cluster.ts'
 

@@ -3,8 +3,8 @@
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { setInterval as every } from 'node:timers/promises'
-import { type SocketReader, openSocket } from '../support/event-client.ts'
-import type { ProcessCluster } from '../support/process-cluster.ts'
+import { type SocketReader, openSocket } from '../support/connections/event-client.ts'
+import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const ROUND_INTERVAL_MS = 25
 const TENANTS = ['shop', 'blog', 'billing', 'chat', 'forum', 'wiki', 'newsletter', 'analytics']

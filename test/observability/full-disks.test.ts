@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { StallableDisk, mayMount } from './stallable-disk.ts'
 
 const DISK_MIB = 640

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { cluster as ofCluster } from '../../scripts/boards/promql.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
 import { eventually } from '../support/eventually.ts'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Prometheus } from './prometheus.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { eventually } from '../support/eventually.ts'
-import { freePorts } from '../support/ports.ts'
-import { type Labels, PrometheusApi } from '../support/prometheus-api.ts'
+import { freePorts } from '../support/connections/ports.ts'
+import { type Labels, PrometheusApi } from '../support/connections/prometheus-api.ts'
 
 const PROGRAMS = ['prometheus', 'promtool'] as const
 const OUTPUT_BYTES_MAX = 1 << 18

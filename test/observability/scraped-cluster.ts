@@ -1,7 +1,7 @@
 // A cluster of insid processes that a Prometheus scrapes, with the same labels as on Kubernetes.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
-import { ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Prometheus, type Target } from './prometheus.ts'
 import { ScrapedReconciler } from './scraped-reconciler.ts'
 

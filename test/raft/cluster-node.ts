@@ -1,6 +1,6 @@
 // A node for cluster-fixture.ts: a Raft instance with an in-memory log, a simulated disk, and a state machine that records the
 // commands that it applies.
-import { MemoryLog } from '../support/memory-log.ts'
+import { MemoryLog } from '../support/memory/memory-log.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import type {
   Entry,

@@ -2,7 +2,7 @@
 // sent(). All options and message fields have defaults, so that a test sets only those that matter.
 import { must } from '../../src/base/assert.ts'
 import { EMPTY_MEMBERSHIP, encodeMembership } from '../../src/raft/membership.ts'
-import { MemoryLog } from '../support/memory-log.ts'
+import { MemoryLog } from '../support/memory/memory-log.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import { TEST_RAFT_OPTIONS } from './cluster-node.ts'
 import type {

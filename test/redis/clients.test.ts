@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis'
 import { createClient } from '@redis/client'
 import { eventually } from '../support/eventually.ts'
-import { RedisNode } from '../support/redis-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
 
 const COMMANDS = 2_000
 const KEYS = 1_000

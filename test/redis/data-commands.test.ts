@@ -1,5 +1,5 @@
-import { RedisNode } from '../support/redis-node.ts'
-import type { RedisClient, Reply } from '../support/redis-client.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 
 let node: RedisNode
 let client: RedisClient

@@ -2,8 +2,8 @@
 import { Redis } from 'ioredis'
 import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
 import { NO_DATABASE } from '../../src/redis/errors.ts'
-import type { RedisClient } from '../support/redis-client.ts'
-import { RedisNode } from '../support/redis-node.ts'
+import type { RedisClient } from '../support/connections/redis-client.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
 
 const REFUSED = new Error(NO_DATABASE)
 

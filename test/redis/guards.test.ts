@@ -1,8 +1,8 @@
 // What a restricted or deleted key cannot do, and what one client cannot do to others.
 import { SignJWT } from 'jose'
 import { eventually } from '../support/eventually.ts'
-import { RedisNode } from '../support/redis-node.ts'
-import type { RedisClient } from '../support/redis-client.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import type { RedisClient } from '../support/connections/redis-client.ts'
 
 let node: RedisNode
 let ownerKey: string

@@ -1,7 +1,7 @@
 // What Redis clients see when their entity has used up its share of the memory.
 import { eventually } from '../support/eventually.ts'
-import type { RedisClient } from '../support/redis-client.ts'
-import { RedisNode } from '../support/redis-node.ts'
+import type { RedisClient } from '../support/connections/redis-client.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { HeldBytes, Lifetime } from '../../src/services/fairness/byte-budget.ts'
 
 const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^TRYAGAIN .*too much memory/) })

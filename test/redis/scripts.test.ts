@@ -3,10 +3,10 @@ import { systemClock } from '../../src/base/clock.ts'
 import { SharedQueue } from '../../src/redis/scripts/shared-queue.ts'
 import { Scripts } from '../../src/redis/scripts/scripts.ts'
 import { ScriptThreads } from '../../src/redis/scripts/script-threads.ts'
-import { ROOT_KEY } from '../support/http-node.ts'
-import { ROOT_CALLER } from '../support/root-caller.ts'
-import { RedisNode } from '../support/redis-node.ts'
-import type { RedisClient, Reply } from '../support/redis-client.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 
 let node: RedisNode
 let key: string

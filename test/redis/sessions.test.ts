@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
-import { ROOT_KEY } from '../support/http-node.ts'
-import { RedisNode } from '../support/redis-node.ts'
-import { RedisClient } from '../support/redis-client.ts'
-import { SingleNodeReplicator } from '../support/single-node-replicator.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import { RedisClient } from '../support/connections/redis-client.ts'
+import { SingleNodeReplicator } from '../support/nodes/single-node-replicator.ts'
 
 let node: RedisNode
 let token: string

@@ -6,7 +6,7 @@ import { countWithRoom } from '../../src/redis/scripts/script-messages.ts'
 import type { Script } from '../../src/redis/scripts/script-messages.ts'
 import { SharedQueue, answerScripts } from '../../src/redis/scripts/shared-queue.ts'
 import type { Replicator } from '../../src/peers/replicator.ts'
-import { ROOT_CALLER } from '../support/root-caller.ts'
+import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
 const scriptWith = (argBytes: number): Script => ({

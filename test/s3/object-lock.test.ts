@@ -19,7 +19,7 @@ import { pipeline } from 'node:stream/promises'
 import type { Archive } from '../../src/archive/archive.ts'
 import { openLocation, removeSurplus } from '../../src/archive/location.ts'
 import { eventually } from '../support/eventually.ts'
-import { freePorts } from '../support/ports.ts'
+import { freePorts } from '../support/connections/ports.ts'
 
 const DOMAIN = 'storage.test'
 const START_TIMEOUT_MS = 30_000

@@ -3,7 +3,7 @@ import { delay } from '../../src/base/clock.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { must } from '../../src/base/assert.ts'
 import type { Services } from '../../src/services/services.ts'
-import { ROOT_CALLER } from '../support/root-caller.ts'
+import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 
 const KEY = Buffer.from('report')

@@ -2,7 +2,7 @@
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { PlainCluster } from './plain-cluster.ts'
-import type { SimNode } from './sim-node.ts'
+import type { SimNode } from './world/sim-node.ts'
 import { sampled } from '../support/run-count.ts'
 
 const HOUR_MS = 3_600_000

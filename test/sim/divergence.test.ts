@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { PlainCluster } from './plain-cluster.ts'
-import type { SimNode } from './sim-node.ts'
+import type { SimNode } from './world/sim-node.ts'
 import { runCount, sampled } from '../support/run-count.ts'
 
 const SEEDS = runCount(2)

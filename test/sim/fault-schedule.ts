@@ -1,10 +1,10 @@
 // Injects random faults into a simulated cluster, and repairs everything at the end.
-import type { SimClock } from './sim-clock.ts'
-import type { SimNetwork } from './sim-network.ts'
-import type { SimNode } from './sim-node.ts'
-import { hasMetRun, replaceData } from './sim-repair.ts'
-import type { SimRandom } from './sim-random.ts'
-import type { SimTrace } from './sim-trace.ts'
+import type { SimClock } from './world/sim-clock.ts'
+import type { SimNetwork } from './world/sim-network.ts'
+import type { SimNode } from './world/sim-node.ts'
+import { hasMetRun, replaceData } from './world/sim-repair.ts'
+import type { SimRandom } from './world/sim-random.ts'
+import type { SimTrace } from './world/sim-trace.ts'
 
 const PAUSE_BETWEEN_MS_MAX = 1_400
 const FAULT_MS_MIN = 50

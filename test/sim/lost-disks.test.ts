@@ -1,7 +1,7 @@
 // Restarts a cluster with every combination of lost disks and a node that starts late. A new cluster may be created only if all disks and
 // all identity markers are lost, and there must never be two clusters at the same time.
 import { PlainCluster } from './plain-cluster.ts'
-import type { SimNode } from './sim-node.ts'
+import type { SimNode } from './world/sim-node.ts'
 import { runCount, sampled } from '../support/run-count.ts'
 
 const SETTLE_MS = 8_000

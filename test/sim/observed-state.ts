@@ -5,7 +5,7 @@ import { APPLIED_KEY } from '../../src/state/meta-records.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
 import type { StateReader } from '../../src/state/state-reader.ts'
 import type { ReplaceableStore } from '../../src/storage/ordered-store.ts'
-import type { CommittedLog } from './committed-log.ts'
+import type { CommittedLog } from './checks/committed-log.ts'
 
 /** Replacing the database takes this many times as long as a single call. */
 const COMMIT_CALLS = 10

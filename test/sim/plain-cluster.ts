@@ -1,15 +1,15 @@
 // A simulated cluster without random faults, for tests that inject faults themselves.
 import { must } from '../../src/base/assert.ts'
-import { REPLICA_DEFAULTS } from '../support/replica-defaults.ts'
+import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
-import { CommittedLog } from './committed-log.ts'
-import { SimClock } from './sim-clock.ts'
-import { SimNetwork } from './sim-network.ts'
-import { SimNode } from './sim-node.ts'
-import { SimRandom } from './sim-random.ts'
-import { SimTrace } from './sim-trace.ts'
+import { CommittedLog } from './checks/committed-log.ts'
+import { SimClock } from './world/sim-clock.ts'
+import { SimNetwork } from './world/sim-network.ts'
+import { SimNode } from './world/sim-node.ts'
+import { SimRandom } from './world/sim-random.ts'
+import { SimTrace } from './world/sim-trace.ts'
 
 const WAIT_MS_MAX = 60_000
 /** Larger than what any test writes. */

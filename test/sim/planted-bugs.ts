@@ -8,7 +8,7 @@ import { ReadBarriers } from '../../src/replication/replica/reads.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { PLANTED_SERVICE_BUGS } from './planted-service-bugs.ts'
 import { replaceMethod } from './replace-method.ts'
-import type { PlantedBug } from './sim-world.ts'
+import type { PlantedBug } from './world/sim-world.ts'
 
 /** The leader commits entries as soon as it has stored them itself. */
 const COMMIT_WITHOUT_MAJORITY: PlantedBug = {

@@ -15,7 +15,7 @@ import { StateReader } from '../../src/state/state-reader.ts'
 import { UsageTable } from '../../src/state/tables/usage.ts'
 import { PREFIXES, prefixRange } from '../../src/storage/keyspace.ts'
 import { replaceMethod } from './replace-method.ts'
-import type { PlantedBug } from './sim-world.ts'
+import type { PlantedBug } from './world/sim-world.ts'
 
 const RESULTS_MAX = 10_000
 

@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { ReplicaMember } from '../../src/replication/replica/member.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import { replaceMethod } from './replace-method.ts'
-import type { SimNode } from './sim-node.ts'
+import type { SimNode } from './world/sim-node.ts'
 
 const LEADER_MS = 3_000
 const FORMER_LEADER = { nodeId: 'n9', memberId: 'n9/1', raftAddress: 'n9:7000' }

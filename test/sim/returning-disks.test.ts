@@ -3,8 +3,8 @@ import { must } from '../../src/base/assert.ts'
 import { ReturningMembers } from '../../src/replication/replica/returning.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import { replaceMethod } from './replace-method.ts'
-import type { SimNode } from './sim-node.ts'
-import { replaceData } from './sim-repair.ts'
+import type { SimNode } from './world/sim-node.ts'
+import { replaceData } from './world/sim-repair.ts'
 import { runCount } from '../support/run-count.ts'
 
 const SEEDS = runCount(10)

@@ -4,7 +4,7 @@ import { InsiError } from '../../src/base/errors.ts'
 import type { OrderedStore, StoreEntry } from '../../src/storage/ordered-store.ts'
 import { PREFIXES, prefixRange } from '../../src/storage/keyspace.ts'
 import { PlainCluster } from './plain-cluster.ts'
-import type { SimNode } from './sim-node.ts'
+import type { SimNode } from './world/sim-node.ts'
 import { runCount, sampled } from '../support/run-count.ts'
 
 const SEEDS = runCount(3)

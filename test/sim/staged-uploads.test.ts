@@ -2,7 +2,7 @@
 import { BLOB_TRANSFERS_PER_ENTITY_MAX } from '../../src/contract/limits.ts'
 import type { BlobService } from '../../src/services/blobs/blobs.ts'
 import { must } from '../../src/base/assert.ts'
-import { ROOT_CALLER } from '../support/root-caller.ts'
+import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 
 const SIZE_BYTES = 10

@@ -1,7 +1,7 @@
 // Generates random operations on one entity, also for txn and batch.
 import type { Compare, EntityId, OperationCommand, Space } from '../../src/state/commands/commands.ts'
 import type { UpdateChange, UpdateCondition } from '../../src/state/commands/update-codec.ts'
-import type { SimRandom } from './sim-random.ts'
+import type { SimRandom } from './world/sim-random.ts'
 
 const KEYS = ['a', 'b', 'c', 'd', 'p/1', 'p/2'] as const
 const COUNTERS = ['n', 'm'] as const

@@ -2,7 +2,7 @@
 import { UNLIMITED } from '../../src/contract/limits.ts'
 import type { CommandResult, DirectCommand, EntityId } from '../../src/state/commands/commands.ts'
 import type { RestoreEnding } from '../../src/state/commands/command-kinds.ts'
-import type { SimRandom } from './sim-random.ts'
+import type { SimRandom } from './world/sim-random.ts'
 
 interface Restore {
   readonly entityId: EntityId

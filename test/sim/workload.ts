@@ -12,12 +12,12 @@ import type {
   OnceCommand,
 } from '../../src/state/commands/commands.ts'
 import type { Caller } from '../../src/services/caller.ts'
-import { ROOT_CALLER } from '../support/root-caller.ts'
+import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { OperationSource } from './workload-operations.ts'
 import { RestoreSource } from './workload-restores.ts'
 import type { Target } from './workload-operations.ts'
-import type { Observation, ReadRequest } from './sim-reads.ts'
-import type { SimRandom } from './sim-random.ts'
+import type { Observation, ReadRequest } from './world/sim-reads.ts'
+import type { SimRandom } from './world/sim-random.ts'
 
 /** An operation of a client. `name` describes it in reports. */
 export type Work =

@@ -1,4 +1,4 @@
-// One call of every method of insi-client. test/browser runs them in a page and a worker, and test/http/client-methods.test.ts checks that
+// One call of every method of insi-client. test/browser runs them in a page and a worker, and test/http/clients/client-methods.test.ts checks that
 // the list is complete. This file must not import any code, because browsers load it.
 import type * as Exports from '../../src/client/index.ts'
 

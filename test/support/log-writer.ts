@@ -4,7 +4,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { must } from '../../src/base/assert.ts'
 import { SegmentedLog } from '../../src/replication/log/segmented-log.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
-import { entryOf } from '../unit/replication/log-fixture.ts'
+import { entryOf } from '../unit/replication/log/log-fixture.ts'
 
 const disk = new NodeDisk(must(process.argv[2], 'the data directory is the argument'))
 const random = systemRandom

@@ -1,7 +1,7 @@
 // Runs the queries of a panel, and names the results like its legend.
 import { REFERENCES } from '../../../scripts/boards/board.ts'
 import type { Panel } from '../../../scripts/boards/board.ts'
-import type { InstantSeries, Labels, PrometheusApi, RangeOptions } from '../../support/prometheus-api.ts'
+import type { InstantSeries, Labels, PrometheusApi, RangeOptions } from '../../support/connections/prometheus-api.ts'
 import { filledIn } from '../board-queries.ts'
 
 export interface NamedSeries {

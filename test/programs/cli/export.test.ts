@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { API_PREFIX } from '../../../src/contract/route.ts'
-import { HttpNode, ROOT_KEY } from '../../support/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { runInsic } from '../../support/insic-process.ts'
 import { PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 

@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { HttpNode } from '../../support/http-node.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 import { runInsic } from '../../support/insic-process.ts'
 import { PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 

@@ -6,7 +6,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { nameOf } from '../../../src/cli/command.ts'
 import { COMMANDS } from '../../../src/cli/commands.ts'
-import { HttpNode } from '../../support/http-node.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 import { RedisServer } from '../../support/redis-server.ts'
 

@@ -1,8 +1,8 @@
 // The example apps: their server delivers the page and tokens that can do exactly what the page needs.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
-import { withExampleApp } from '../../support/example-app.ts'
-import { HttpNode } from '../../support/http-node.ts'
+import { withExampleApp } from '../../support/examples/example-app.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 
 let node: HttpNode
 beforeAll(async () => {

@@ -4,8 +4,8 @@ import { createServer } from 'node:http'
 import type { ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { eventually } from '../../support/eventually.ts'
-import { ExampleProgram } from '../../support/example-program.ts'
-import { HttpNode } from '../../support/http-node.ts'
+import { ExampleProgram } from '../../support/examples/example-program.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 
 /** A request of a worker that has not been answered yet. */
 interface Visit {

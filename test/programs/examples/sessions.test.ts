@@ -1,8 +1,8 @@
 // The Express app in examples/sessions. Its visitors keep their sessions when the node or the app is killed.
 import { eventually } from '../../support/eventually.ts'
-import { ExampleProgram } from '../../support/example-program.ts'
-import { freePorts } from '../../support/ports.ts'
-import { ProcessCluster } from '../../support/process-cluster.ts'
+import { ExampleProgram } from '../../support/examples/example-program.ts'
+import { freePorts } from '../../support/connections/ports.ts'
+import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
 let cluster: ProcessCluster
 let env: Record<string, string>

@@ -2,8 +2,8 @@
 import { sign } from '../../../examples/webhooks/signature.ts'
 import { connect } from '../../../src/client/index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { ExampleProgram } from '../../support/example-program.ts'
-import { HttpNode } from '../../support/http-node.ts'
+import { ExampleProgram } from '../../support/examples/example-program.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 
 const SECRETS = { shop: 'whsec_c2VjcmV0', bank: 'whsec_b3RoZXI=' }
 

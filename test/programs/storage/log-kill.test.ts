@@ -6,7 +6,7 @@ import path from 'node:path'
 import { systemRandom } from '../../../src/base/random.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
-import { entryOf } from '../../unit/replication/log-fixture.ts'
+import { entryOf } from '../../unit/replication/log/log-fixture.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 4)
 const WRITER = path.join(import.meta.dirname, '../../support/log-writer.ts')

@@ -1,4 +1,4 @@
-// What the methods of the client send, and how they handle the response. test/http/client.test.ts tries the most common ones with a real node.
+// What the methods of the client send, and how they handle the response. test/http/clients/client.test.ts tries the most common ones with a real node.
 import { AdminClient } from '../../../src/client/admin-client.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import { API } from './client-call.ts'
@@ -33,15 +33,15 @@ test.each(CALLS)('$name', async ({ call, answer, sent, result }) => {
 
 test('every route of the API that needs a key has a method that is tested here', () => {
   const tried = new Set(CALLS.map(({ sent }) => sent.path))
-  // Tested in test/http/client.test.ts.
+  // Tested in test/http/clients/client.test.ts.
   const elsewhere = ['/blob/get', '/blob/set', '/bump', '/alias/set', '/alias/delete', '/events/subscribe']
     .concat(['get', 'set', 'setnx', 'cas', 'delete'].flatMap((name) => [`/${name}`, `/cache/${name}`]))
     .map((path) => API + path)
   // Tested in test/unit/cli/observing.test.ts.
   elsewhere.push(`${API}/admin/log/get`, `${API}/admin/log/set`, `${API}/admin/overview`, `${API}/admin/requests`)
-  // Tested in test/http/resumable-uploads.test.ts.
+  // Tested in test/http/blobs/resumable-uploads.test.ts.
   elsewhere.push(...['append', 'commit', 'received'].map((name) => `${API}/blob/${name}`))
-  // Only insic sends these. See test/http/client-cli.test.ts.
+  // Only insic sends these. See test/http/clients/client-cli.test.ts.
   elsewhere.push(...['uploads', 'cancel'].map((name) => `${API}/blob/${name}`))
   // Tested in test/http/entity-restore.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)

@@ -1,4 +1,4 @@
-// Acquiring and renewing a lock while responses are slow. test/http/locks.test.ts covers the rest.
+// Acquiring and renewing a lock while responses are slow. test/http/clients/locks.test.ts covers the rest.
 import type { HttpClient } from '../../../src/client/transport/http.ts'
 import { connect } from '../../../src/client/client.ts'
 import { acquireLock } from '../../../src/client/lock.ts'

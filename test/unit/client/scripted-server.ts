@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { ERRORS } from '../../../src/contract/errors.ts'
 import type { ErrorCode } from '../../../src/contract/errors.ts'
-import { freePorts } from '../../support/ports.ts'
+import { freePorts } from '../../support/connections/ports.ts'
 
 export interface ReceivedRequest {
   readonly method: string

@@ -4,7 +4,7 @@ import { ERRORS } from '../../../src/contract/errors.ts'
 import { openApiOf } from '../../../src/contract/openapi.ts'
 import { methodOf } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
-import { HttpNode } from '../../support/http-node.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
 
 interface Schema {
   readonly $ref?: string

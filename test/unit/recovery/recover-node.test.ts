@@ -13,7 +13,7 @@ import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
-import { configOf } from '../../support/config-of.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
 import { entriesOf, set } from '../state/state-fixtures.ts'
 
 const MEMBERS: readonly Member[] = ['node0/1', 'node1/1', 'node2/1'].map((id, at) => ({

@@ -2,7 +2,7 @@
 import { CommandVersions } from '../../../src/replication/membership/command-versions.ts'
 import { PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
 import { silentLog } from '../../../src/base/log.ts'
-import { createSimDisk } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
 test('a member of the first release that has connected counts, others may be unknown', async () => {
   const fixture = createSimDisk(1)

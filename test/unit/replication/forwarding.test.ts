@@ -6,7 +6,7 @@ import type { PeerMessage, ProposeRequest, ProposeResponse } from '../../../src/
 import { noLeader, outcomeUnknown, PendingProposals } from '../../../src/replication/proposals/pending-proposals.ts'
 import { ForwardedBatch, Forwarder, refusal } from '../../../src/replication/replica/forwarding.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
-import { silentObserver } from '../../support/silent-observer.ts'
+import { silentObserver } from '../../support/nodes/silent-observer.ts'
 
 const LEADER = 'leader:7000'
 const OPTIONS = { messageSizeBytesMax: 1_000, proposalTimeoutMs: 1_000, heartbeatMs: 50, electionTimeoutMs: 300 }

@@ -1,6 +1,6 @@
 // The identity file keeps the identity of a node across restarts, crashes, damage and mistakes.
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
-import { createSimDisk, type SimDiskFixture } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk, type SimDiskFixture } from '../../sim/world/sim-disk-fixture.ts'
 import { runCount } from '../../support/run-count.ts'
 
 function open(fixture: SimDiskFixture, nodeId = 'node-a'): Promise<NodeIdentity> {

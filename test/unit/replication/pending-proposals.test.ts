@@ -2,7 +2,7 @@
 import { PendingProposals } from '../../../src/replication/proposals/pending-proposals.ts'
 import type { ProposalOrigin } from '../../../src/replication/proposals/pending-proposals.ts'
 import type { InsiError } from '../../../src/base/errors.ts'
-import { entryOf } from './log-fixture.ts'
+import { entryOf } from './log/log-fixture.ts'
 
 const LIMITS = {
   pendingProposalsMax: 8,

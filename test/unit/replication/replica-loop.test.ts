@@ -1,6 +1,6 @@
 // The loop around the core runs one flush at a time, and does not send anything that requires durability before the flush.
 import { must } from '../../../src/base/assert.ts'
-import { MemoryLog } from '../../support/memory-log.ts'
+import { MemoryLog } from '../../support/memory/memory-log.ts'
 import { Raft } from '../../../src/raft/raft.ts'
 import type {
   AppendEntries,
@@ -14,7 +14,7 @@ import type {
 import type { DurableLog } from '../../../src/replication/ports.ts'
 import { ReplicaLog } from '../../../src/replication/replica/replica-log.ts'
 import { ReplicaLoop } from '../../../src/replication/replica/loop.ts'
-import { silentObserver } from '../../support/silent-observer.ts'
+import { silentObserver } from '../../support/nodes/silent-observer.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 /** A log whose disk operations are controlled by the test. */

@@ -5,7 +5,7 @@ import { nextRepair } from '../../../src/replication/membership/repair-record.ts
 import type { RepairRecord } from '../../../src/replication/membership/repair-record.ts'
 import { isBehind } from '../../../src/replication/replica/returning.ts'
 import { silentLog } from '../../../src/base/log.ts'
-import { createSimDisk } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
 const LOG_END = { term: 3, index: 10, lastTerm: 2 }
 const runs = (number: number, ...ids: string[]) => ({ number, ids, logEnd: LOG_END })

@@ -1,6 +1,6 @@
 // Tests the simulated disk itself: what a power failure keeps and loses, and that runs with the same seed are identical.
 import type { Disk } from '../../../src/storage/disk.ts'
-import { createSimDisk, type SimDiskFixture } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk, type SimDiskFixture } from '../../sim/world/sim-disk-fixture.ts'
 
 const SEEDS = 200
 

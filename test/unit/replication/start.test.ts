@@ -5,14 +5,14 @@ import type { SnapshotMeta } from '../../../src/raft/types.ts'
 import { alignLogWithState, assertFresh } from '../../../src/replication/membership/bootstrap.ts'
 import type { PeerRequests } from '../../../src/replication/peer-requests.ts'
 import type { PeerTransport, ReplicatedState } from '../../../src/replication/ports.ts'
-import { REPLICA_DEFAULTS } from '../../support/replica-defaults.ts'
+import { REPLICA_DEFAULTS } from '../../support/nodes/replica-defaults.ts'
 import type { NodeIdentity } from '../../../src/replication/membership/identity.ts'
 import { Joining } from '../../../src/replication/replica/joining.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
-import { createSimDisk } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
-import { entryOf } from './log-fixture.ts'
+import { entryOf } from './log/log-fixture.ts'
 
 /** A log with the entries 1 to `lastIndex` of term 1, completely synced. */
 async function openLog(lastIndex: number): Promise<{ log: SegmentedLog; run: <T>(promise: Promise<T>) => Promise<T> }> {

@@ -1,4 +1,4 @@
-import { silentObserver } from '../../support/silent-observer.ts'
+import { silentObserver } from '../../support/nodes/silent-observer.ts'
 import { WritePhases } from '../../../src/replication/proposals/write-phases.ts'
 import type { TracedWrite, WritePhase } from '../../../src/replication/replica-observer.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'

@@ -1,9 +1,9 @@
 import { must } from '../../../src/base/assert.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import type { Caller } from '../../../src/services/caller.ts'
-import { configOf } from '../../support/config-of.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 const OLD_SECRET = 'the-old-secret-of-this-cluster-0123456789abcdef'
 const NEW_SECRET = 'the-new-secret-of-this-cluster-0123456789abcdef'

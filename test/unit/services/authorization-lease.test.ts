@@ -1,7 +1,7 @@
 // How long an isolated node accepts the keys in its own state.
 import { AUTHORIZATION_LEASE_MS } from '../../../src/contract/limits.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 let node: ServiceNode
 let token: string

@@ -3,10 +3,10 @@ import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import type { Services } from '../../../src/services/services.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
-import { configOf } from '../../support/config-of.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 /** Does not support the cache in memory. */
 const EARLIER_VERSION = 2

@@ -2,8 +2,8 @@
 import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
 import type { Caller } from '../../../src/services/caller.ts'
 import { RecentMap } from '../../../src/base/recent-map.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 const MIB = 1024 * 1024
 

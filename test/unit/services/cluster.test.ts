@@ -3,13 +3,13 @@ import type { ClusterMember, ClusterView } from '../../../src/contract/cluster-v
 import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
-import { idleScrubber } from '../../support/idle-scrubber.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
+import { idleScrubber } from '../../support/nodes/idle-scrubber.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
-import { SingleNodeAdmin } from '../../support/single-node-admin.ts'
-import { SingleNodeReplicator } from '../../support/single-node-replicator.ts'
+import { SingleNodeAdmin } from '../../support/nodes/single-node-admin.ts'
+import { SingleNodeReplicator } from '../../support/nodes/single-node-replicator.ts'
 
 /** A cluster whose responses are set by the test. */
 class ScriptedAdmin extends SingleNodeAdmin implements ClusterAdmin {

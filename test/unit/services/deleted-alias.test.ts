@@ -2,8 +2,8 @@
 // still be in progress, so the cluster must reject the commands that they propose.
 import { keyIdOf } from '../../../src/services/authorization/tokens.ts'
 import type { Caller } from '../../../src/services/caller.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 const KEY_DELETED = { code: 'AUTHENTICATION_FAILED', message: 'Unauthorized: the API key was deleted.' }
 const KEY = Buffer.from('k')

@@ -2,9 +2,9 @@
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import type { Services } from '../../../src/services/services.ts'
-import { configOf } from '../../support/config-of.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
-import { serviceNode } from '../../support/service-node.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
 import { batch, set, setLimits } from '../state/state-fixtures.ts'
 
 /** More than a single log entry evicts. */

@@ -1,9 +1,9 @@
 // Expired data never gets in the way of new data, however much there is.
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
-import { serviceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
 import { batch, set, setLimits } from '../state/state-fixtures.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 
 /** More than a single log entry removes. */
 const EXPIRED_COUNT = 5_000

@@ -6,9 +6,9 @@ import { Tables } from '../../../src/state/tables/tables.ts'
 import type { EntryContext } from '../../../src/state/apply/entry-context.ts'
 import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { encodeLostRecord } from '../../../src/storage/record.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 
 const KEY = Buffer.from('k')
 

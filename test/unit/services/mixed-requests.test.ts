@@ -1,8 +1,8 @@
 // Requests that use both values and the cache, while others use the same cache entries.
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { CommandResult } from '../../../src/state/commands/commands.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 import { batch, bump, get, once, set, setnx, txn } from '../state/state-fixtures.ts'
 
 const inCache = { space: 'cache' } as const

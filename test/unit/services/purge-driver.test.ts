@@ -2,8 +2,8 @@ import type { Caller } from '../../../src/services/caller.ts'
 import { EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../../src/contract/limits.ts'
 import { PURGE_POLL_INTERVAL_MS } from '../../../src/services/entities/purge-driver.ts'
 import { eventually } from '../../support/eventually.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 async function withDeletedEntity(recordCount: number): Promise<ServiceNode> {
   const node = await serviceNode()

@@ -2,8 +2,8 @@
 import { DELETE_RANGE_KEYS_PER_STEP } from '../../../src/services/key-values.ts'
 import { keyIdOf } from '../../../src/services/authorization/tokens.ts'
 import type { Caller } from '../../../src/services/caller.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
 type Changeable = { -readonly [Name in keyof Caller]: Caller[Name] }
 

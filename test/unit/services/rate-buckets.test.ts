@@ -1,5 +1,5 @@
 import { TokenBuckets } from '../../../src/services/rates/buckets.ts'
-import { RateCluster } from '../../support/rate-cluster.ts'
+import { RateCluster } from '../../support/nodes/rate-cluster.ts'
 
 const OPTIONS = { entriesMax: 4, unknown: 'full', idleMsMax: 60_000, prefetchMs: 250 } as const
 

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check'
-import { LATENCY_MS_MAX, RateCluster } from '../../support/rate-cluster.ts'
+import { LATENCY_MS_MAX, RateCluster } from '../../support/nodes/rate-cluster.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { runCount } from '../../support/run-count.ts'
 

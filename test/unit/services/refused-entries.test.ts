@@ -1,8 +1,8 @@
 // A cache that is full and may not evict anything rejects only what would add to it.
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
-import { configOf } from '../../support/config-of.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
-import { serviceNode } from '../../support/service-node.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
 
 const CACHE_BYTES_MAX = 10_000
 

@@ -1,9 +1,9 @@
 // TTLs when wall clocks differ or jump.
 import { StateClock } from '../../../src/services/state-clock.ts'
-import { serviceNode } from '../../support/service-node.ts'
-import type { ServiceNode } from '../../support/service-node.ts'
+import { serviceNode } from '../../support/nodes/service-node.ts'
+import type { ServiceNode } from '../../support/nodes/service-node.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
-import { ROOT_CALLER } from '../../support/root-caller.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 
 const HOUR_MS = 3_600_000
 const KEY = Buffer.from('lock')

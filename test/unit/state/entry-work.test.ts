@@ -2,7 +2,7 @@
 import { READ_BYTES_PER_REQUEST_MAX, STORED_BYTES_PER_REQUEST_MAX } from '../../../src/contract/limits.ts'
 import type { CommandResult } from '../../../src/state/commands/commands.ts'
 import type { OrderedStore, WriteOp } from '../../../src/storage/ordered-store.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import { StateDriver, batch, deleteRange, entriesOf, expire, get, set, txn } from './state-fixtures.ts'
 

@@ -14,7 +14,7 @@ import {
   usageKey,
 } from '../../../src/storage/keyspace.ts'
 import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { must } from '../../../src/base/assert.ts'
 import {
   StateDriver,

@@ -22,7 +22,7 @@ import { batchesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, ReplaceableStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 
 export { UNLIMITED }
 

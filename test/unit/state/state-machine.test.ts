@@ -3,7 +3,7 @@ import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { PREFIXES, dataKey, usageKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import {
   StateDriver,
   bump,

@@ -1,7 +1,7 @@
 // Log entries that this release cannot apply.
 import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { set } from './state-fixtures.ts'
 
 test('invalid data in the log results in COMMAND_UNKNOWN and only changes the applied index', async () => {

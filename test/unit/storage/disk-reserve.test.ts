@@ -3,8 +3,8 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { Disk } from '../../../src/storage/disk.ts'
 import { DiskReserve, reservedDisk } from '../../../src/storage/disk-reserve.ts'
 import { spaceOf } from '../../../src/storage/disk-space.ts'
-import { createSimDisk } from '../../sim/sim-disk-fixture.ts'
-import type { SimDiskFixture } from '../../sim/sim-disk-fixture.ts'
+import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
+import type { SimDiskFixture } from '../../sim/world/sim-disk-fixture.ts'
 
 /** The thresholds are shares of the disk size on small disks, so a tiny disk is sufficient for the tests. */
 const SIZE_BYTES = 1024 * 1024

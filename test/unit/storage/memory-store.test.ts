@@ -1,6 +1,6 @@
-import { MemoryStore } from '../../support/memory-store.ts'
+import { MemoryStore } from '../../support/memory/memory-store.ts'
 import type { WriteOp } from '../../../src/storage/ordered-store.ts'
-import { ReplaceableMemoryStore } from '../../support/replaceable-memory-store.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 
 const put = (key: string, value: string): WriteOp => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(value) })
 const get = (store: MemoryStore, key: string): string | undefined => store.get(Buffer.from(key))?.toString()

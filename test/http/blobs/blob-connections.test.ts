@@ -1,0 +1,98 @@
+// What uploads and downloads mean for other requests, on the same connection and on others.
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import net from 'node:net'
+import { text as textOf } from 'node:stream/consumers'
+import { silentLog } from '../../../src/base/log.ts'
+import { BLOB_TRANSFERS_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
+import { eventually } from '../../support/eventually.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { sendRaw } from '../../support/connections/raw-http.ts'
+
+const SET = '/db/api/v1/blob/set'
+const GET = '/db/api/v1/blob/get'
+const MIB = 1024 * 1024
+
+let node: HttpNode
+let base: string
+let token: string
+beforeAll(async () => {
+  node = await HttpNode.start()
+  base = `http://127.0.0.1:${node.port('public')}`
+  token = await node.createKey()
+})
+afterAll(() => node.stop())
+
+async function upload(key: string, body: Buffer | string): Promise<void> {
+  const answer = await fetch(`${base}${SET}?key=${key}`, { method: 'PUT', headers: { Authorization: token }, body })
+  expect(answer.status).toBe(200)
+}
+
+test('stalled downloads do not block uploads or lists', async () => {
+  await upload('large', randomBytes(8 * MIB))
+  await upload('small', 'x')
+  const signal = AbortSignal.timeout(20_000)
+  const sockets = Array.from({ length: BLOB_TRANSFERS_PER_ENTITY_MAX }, () => {
+    const socket = net.connect(node.port('public'), '127.0.0.1').on('error', () => {})
+    socket.write(`GET ${GET}?key=large HTTP/1.1\r\nHost: insi\r\nAuthorization: ${token}\r\n\r\n`)
+    return socket
+  })
+  await Promise.all(sockets.map((socket) => once(socket, 'readable', { signal })))
+  const headers = { Authorization: token }
+  const list = await fetch(`${base}/db/api/v1/blob/iterate/prefix?prefix=large`, { headers, signal })
+  expect(await list.json()).toEqual({ data: ['large'] })
+  const stored = await fetch(`${base}${SET}?key=new`, { method: 'PUT', headers, body: 'x', signal })
+  expect(stored.status).toBe(200)
+  expect(await (await fetch(`${base}${GET}?key=small`, { headers, signal })).text()).toBe('x')
+  for (const socket of sockets) socket.destroy()
+})
+
+test('downloads that wait for an earlier response end with their connection, even after a CONNECT request', async () => {
+  await upload('waiting', randomBytes(MIB))
+  const get = `GET ${GET}?key=waiting HTTP/1.1\r\nHost: insi\r\nAuthorization: ${token}\r\n\r\n`
+  const requests = get.repeat(BLOB_TRANSFERS_PER_ENTITY_MAX + 1)
+  await sendRaw(node.port('public'), `${requests}CONNECT insi:1 HTTP/1.1\r\nHost: insi\r\n\r\n`)
+  const answer = await fetch(`${base}${GET}?key=waiting`, { headers: { Authorization: token } })
+  expect((await answer.arrayBuffer()).byteLength).toBe(MIB)
+})
+
+test('after an upload, the next request on the connection has a timeout again', async () => {
+  const quick = await HttpNode.start({ config: 'limits: { headersTimeout: 1s, requestTimeout: 1s }' })
+  const head = `HTTP/1.1\r\nHost: insi\r\nAuthorization: ${await quick.createKey()}\r\nContent-Length: 1\r\n\r\n`
+  const socket = net.connect(quick.port('public'), '127.0.0.1')
+  const responses = textOf(socket)
+  socket.write(`PUT ${SET}?key=a ${head}a`)
+  await once(socket, 'data')
+  socket.write(`POST /db/api/v1/set ${head}`)
+  expect(await responses).toContain('408 Request Timeout')
+  await quick.stop()
+})
+
+test('an upload whose client disconnects while it waits for others is not an internal error', async () => {
+  const lines: unknown[] = []
+  const log = { ...silentLog, error: (...line: unknown[]) => void lines.push(line) }
+  const crowded = await HttpNode.start({ log })
+  const own = await crowded.createKey()
+  const begin = (key: number, head: string): net.Socket => {
+    const socket = net.connect(crowded.port('public'), '127.0.0.1').on('error', () => {})
+    socket.write(`PUT ${SET}?key=${key} HTTP/1.1\r\nHost: insi\r\nAuthorization: ${own}\r\n${head}`)
+    return socket
+  }
+  const inFlight = async (count: number): Promise<void> => {
+    await eventually(`${count} requests in flight`, async () => {
+      const { text } = await crowded.call('private', '/metrics', { token: ROOT_KEY })
+      return text.includes(`insi_http_requests_in_flight ${count + 1}\n`) ? true : undefined
+    })
+  }
+  const held = Array.from({ length: BLOB_TRANSFERS_PER_ENTITY_MAX }, (_, key) =>
+    begin(key, 'Content-Length: 2\r\n\r\nx'),
+  )
+  await inFlight(held.length)
+  const waiting = begin(held.length, 'Content-Length: 1\r\n\r\nx')
+  await inFlight(held.length + 1)
+  waiting.resetAndDestroy()
+  for (const socket of held) socket.destroy()
+  await inFlight(0)
+  expect(lines).toEqual([])
+  await crowded.stop()
+})

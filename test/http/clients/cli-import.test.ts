@@ -1,0 +1,220 @@
+// insic import, batch and txn with files that other programs have written, against a real node.
+import { gzipSync } from 'node:zlib'
+import { API_PREFIX } from '../../../src/contract/route.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { run } from '../../unit/cli/run.ts'
+import type { Ran } from '../../unit/cli/run.ts'
+
+let node: HttpNode
+let environment: Readonly<Record<string, string>>
+beforeAll(async () => {
+  node = await HttpNode.start()
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  environment = { INSI_API_KEY: await node.createKey(), INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.port('public')}` }
+})
+
+const insic = (line: string, stdin: string | Uint8Array = ''): Promise<Ran> =>
+  run(line.split(' '), environment, { stdin })
+
+const utf16be = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()
+
+describe.each<[string, (text: string) => Uint8Array]>([
+  ['a byte order mark', (text) => Buffer.from(`\uFEFF${text}`)],
+  ['UTF-16', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le')],
+  ['big-endian UTF-16', utf16be],
+  ['gzip', (text) => gzipSync(text)],
+  ['two gzip files in one', (text) => Buffer.concat([gzipSync(text.slice(0, 5)), gzipSync(text.slice(5))])],
+  ['compressed UTF-16', (text) => gzipSync(utf16be(text))],
+])('a file with %s', (_name, encoded) => {
+  test('can be imported', async () => {
+    expect(await insic('import', encoded('{"key":"a","value":"ü😀"}\n'))).toMatchObject({
+      stdout: 'Imported 1 entry.\n',
+    })
+    expect(await insic('get a')).toMatchObject({ stdout: 'ü😀\n' })
+  })
+
+  test('can be a batch or a transaction', async () => {
+    expect(await insic('batch', encoded('[{"op":"set","key":"a","value":"ü😀"}]'))).toMatchObject({ code: 0 })
+    expect(await insic('txn', encoded('{"then":[{"op":"get","key":"a"}]}'))).toMatchObject({
+      stdout: expect.stringContaining('OK  get a: ü😀'),
+    })
+  })
+})
+
+test.each(['import', 'batch'])('%s reports damaged files', async (command) => {
+  const whole = gzipSync('{"key":"a","value":"1"}\n')
+  const { code, stderr } = await insic(command, whole.subarray(0, -4))
+  expect(code).toBe(1)
+  expect(stderr).toContain('Error: cannot read stdin: unexpected end of file')
+  expect((await insic(command, Buffer.of(0xff, 0xfe, 0x00, 0xdc))).stderr).toContain('Error: cannot read stdin: ')
+})
+
+test.each([
+  '{"key":"a","value":"1","expires_at":null}',
+  '{"key":"a","value":"1","ttl_ms":null,"encoding":null}',
+  '{"key":"a","value":"1","ttl_ms":-1}',
+  '{"Key":"a","VALUE":"1","ttlMs":-1}',
+  '{"key":"a","value":"1","revision":7,"expires_at":null}',
+])('%s is a key that does not expire', async (line) => {
+  expect(await insic('import', line)).toMatchObject({ code: 0, stderr: '' })
+  expect((await insic('get a')).stdout).toBe('1\n')
+  expect((await insic('ttl a')).stdout).toBe('never\n')
+})
+
+test('text that looks like base64 is not decoded because of another encoding', async () => {
+  const { stderr } = await insic('import', '{"key":"a","value":"password","encoding":"utf-8"}')
+  expect(stderr).toMatch(/^Error: line 1: .*encoding can only be base64/)
+})
+
+test.each([
+  '02.01.2031',
+  '2031-02-30',
+  '2031-02-30T00:00:00Z',
+  '2029-02-29T00:00:00+01:00',
+  '2031-13-01T00:00:00Z',
+  '2031-01-02T25:00:00Z',
+  '2031-01-02T03:04:05',
+  '2031-01-02 03:04:05',
+  'Thu, 02 Jan 2031 03:04:05',
+])('the expiration %s is rejected', async (date) => {
+  const { stderr } = await insic('import', JSON.stringify({ key: 'a', value: '1', expires_at: date }))
+  expect(stderr).toMatch(/^Error: line 1: .*expires_at must be an existing date with a time zone/)
+})
+
+test.each(['T01:00:00.123456+01:00', ' 00:00:00Z', 'T00:00Z'])('an expiration can end with %s', async (time) => {
+  const day = `${new Date().getUTCFullYear() + 1}-12-31`
+  await insic('import', JSON.stringify({ key: 'a', value: '1', expires_at: day + time }))
+  const { expires_at: expiresAt } = JSON.parse((await insic('-o json ttl a')).stdout) as { expires_at: string }
+  expect(Math.round(Date.parse(expiresAt) / 60_000)).toBe(Date.parse(day) / 60_000)
+})
+
+test.each([
+  ['an array', '[{"key":"a","value":"1"},{"key":"b","value":"{[\\"\\\\"}]'],
+  [
+    'a formatted array',
+    '[\n  {\n    "key": "a",\n    "value": "1"\n  }, {\n    "key": "b",\n    "value": "{[\\"\\\\"\n  }\n]\n',
+  ],
+  ['formatted objects', '{\n\t"key": "a",\n\t"value": "1"\n}\n{\n\t"key": "b",\n\t"value": "{[\\"\\\\"\n}\n'],
+  [
+    'Windows line breaks and empty lines',
+    '\r\n{"key":"a","value":"1"}\r\n\r\n  \r\n{"key":"b","value":"{[\\"\\\\"}\r\n\r\n',
+  ],
+  ['an array with an object on each line', '[{"key":"a","value":"1"}\n,{"key":"b","value":"{[\\"\\\\"}\n]'],
+  ['objects without line breaks', '{"key":"a","value":"1"}{"key":"b","value":"{[\\"\\\\"}'],
+])('a file with %s can be imported', async (_name, text) => {
+  expect(await insic('import', text)).toEqual({ code: 0, stdout: 'Imported 2 entries.\n', stderr: '' })
+  expect((await insic('get a')).stdout).toBe('1\n')
+  expect((await insic('get b')).stdout).toBe('{["\\\n')
+})
+
+test('the output of iterate entries can be imported, page by page and formatted', async () => {
+  const text = Array.from({ length: 1500 }, (_, at) => `{"key":"k${at}","value":"${at}"}\n`).join('')
+  await insic('import', text)
+  const pages = (await insic('-o json iterate entries * --all --limit 1200')).stdout
+  expect(pages.trim().split('\n')).toHaveLength(2)
+  for (const output of [pages, pages.replaceAll(/[{,]/g, '$&\n')]) {
+    environment = { ...environment, INSI_API_KEY: await node.createKey() }
+    expect((await insic('import', output)).stdout).toBe('Imported 1500 entries.\n')
+    expect((await insic('get k1499')).stdout).toBe('1499\n')
+  }
+})
+
+test.each([', {', '},\n{'])('an import of a formatted array can continue with --skip after %j', async (between) => {
+  const entries = Array.from({ length: 1100 }, (_, at) => `\n"key": "k${at}",\n"value": "1"\n`)
+  const text = `[{${entries.join(between === ', {' ? '}, {' : between)}}]`
+  const { stderr } = await insic('import', text.replace('"k1090"', '5'))
+  expect(stderr).toContain('Imported 1024 entries.')
+  const skip = /--skip \d+/.exec(stderr)?.[0] ?? ''
+  expect((await insic(`import - ${skip}`, text)).stdout).toMatch(/^Imported (76|1100) entries/)
+  expect((await insic('count *')).stdout).toBe('1100\n')
+})
+
+test.each([
+  ['key,value\na,1\n', 'line 1: not a JSON object. To convert CSV, see "From CSV" in docs/IMPORT.md'],
+  ['\uFEFF"key";"value"\r\n"a";"1"\r\n', 'line 1: not a JSON object. To convert CSV'],
+  ['[{"key":"a","value":"1"},\n', 'line 2: the file is incomplete'],
+  ['{"key":"a","value":"1"}\n\n{"key":"b,"value":"1"}\n{"key":"c","value":"1"}\n', 'line 3: '],
+  ['{"key":"a","value":"1"}\n{"key":"b","value":"1"\n{"key":"c","value":"1"}\n', 'line 2: '],
+  ['{\n"key": "a",\n"value": "1"\n}\n{\n"key": "b",\n"value": 1\n}\n', 'line 5: key "b": value: not a string'],
+  ['{"entries":[{"key":"a","value":"1"},null]}', 'line 1: not an object'],
+])('%j is rejected', async (text, reason) => {
+  expect((await insic('import', text)).stderr).toContain(`Error: ${reason}`)
+})
+
+describe('an error from the server names the line and the key', () => {
+  const invalid = { key: 'bad "key"', value: '1', ttl_ms: 0 }
+  const long = { key: 'x'.repeat(40_000), value: '1' }
+  test.each([
+    [invalid, 'line 702: key "bad \\"key\\"": '],
+    [long, `line 702: key "${'x'.repeat(100)}": `],
+    [{ key: '', value: '1' }, 'line 702: key "": '],
+    [{ key: 'large', value: 'x'.repeat(1_100_000) }, 'line 702: key "large": '],
+  ])('%# in a batch and alone', async (entry, place) => {
+    const before = Array.from({ length: 700 }, (_, at) => `{"key":"k${at}","value":"1"}\n`).join('')
+    const line = JSON.stringify(entry)
+    for (const text of [`${before}\n${line}\n{"key":"z","value":"1"}`, '\n'.repeat(701) + line]) {
+      expect((await insic('import', text)).stderr).toContain(place)
+      expect(JSON.parse((await insic('-o json import', text)).stderr)).toMatchObject({
+        message: expect.stringContaining(place),
+      })
+    }
+  })
+
+  test('when the entity reaches its quota', async () => {
+    const limits = { bytes_on_disk: 1000 }
+    const { INSI_API_KEY: key } = environment
+    const response = await node.call('private', `${API_PREFIX}/admin/limits/set`, {
+      token: ROOT_KEY,
+      body: { api_key: key, limits },
+    })
+    expect(response.status).toBe(200)
+    const lines = ['{"key":"a","value":"1"}', `{"key":"b","value":"${'x'.repeat(2000)}"}`]
+    expect((await insic('import', lines.join('\n'))).stderr).toContain('line 2: key "b"')
+    expect((await insic('import', lines[1])).stderr).toContain('line 1: key "b"')
+  })
+})
+
+test.each([
+  [
+    'batch',
+    '[\n{"op":"set","key":"}]\\"","value":"["},\n\n{"op":"set","key":"b","value":"1","ttl":5}]',
+    'line=4 key=b',
+  ],
+  ['batch', '{\n"operations": [\n{"op":"get","key":"a"}, {"op":"sett",\n"key":"b"}]}', 'line=3 key=b'],
+  [
+    'txn',
+    '{"compare":[{"op":"missing","key":"x"}],\n"then":[{"op":"set","key":"a","value":"1"},\n{"op":"bump","key":"a b"}]}',
+    'line=3 key="a b"',
+  ],
+  [
+    'txn',
+    '{\n"then":[],\n"else":[\n{"op":"set","key":"a","value":"1"},\n{"op":"setnx","key":"a","value":1}]}',
+    'line=5 key=a',
+  ],
+])('an error of %s names the line and the key of the operation: %j', async (command, text, place) => {
+  const { code, stderr } = await insic(command, text)
+  expect(code).toBe(1)
+  expect(stderr).toContain(`msg="The server rejected an operation" ${place}\n`)
+})
+
+describe.each(['a\0b', 'x'.repeat(40_000)])('an operation with an invalid key', (key) => {
+  test.each(['batch', 'txn'])('is located in a %s, in JSON too', async (command) => {
+    const list = command === 'batch' ? 'operations' : 'then'
+    const text = `{"${list}":[\n{"op":"get","key":"a"},\n{"op":"get","key":${JSON.stringify(key)}}]}`
+    expect((await insic(command, text)).stderr).toContain('msg="The server rejected an operation" line=3 ')
+    const { message } = JSON.parse((await insic(`-o json ${command}`, text)).stderr) as { readonly message: string }
+    expect(message).toMatch(/^line 3: /)
+  })
+})
+
+test.each([
+  ['[\n{"op":"get","key":a}]', "line 2: Unexpected token 'a'"],
+  ['[\n{"op":"get","key":"a"},\n\n]\n', "line 4: Unexpected token ']'"],
+  ['[\n{"op":"get",}]', 'line 2: Expected double-quoted property name\n'],
+  ['{"then":[\n{"op":"get","key":"a"}\n', "line 3: Expected ',' or ']'"],
+  ['{"then":[],\n"compares":[]}', "line 2: stdin has an unknown field 'compares'"],
+])('the error of a txn that is %j names the line', async (text, message) => {
+  expect((await insic('txn', text)).stderr).toContain(message)
+})

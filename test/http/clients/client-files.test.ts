@@ -1,0 +1,160 @@
+// Files as a page or a server has them, stored and read with the client.
+import { Readable } from 'node:stream'
+import { gzipSync } from 'node:zlib'
+import type { ApiKey } from '../../../src/client/options.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { connect } from '../../../src/client/client.ts'
+import type { InsiClient } from '../../../src/client/client.ts'
+import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
+import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+
+let node: HttpNode
+let key: string
+const url = (): string => `http://127.0.0.1:${node.port('public')}`
+beforeAll(async () => {
+  node = await HttpNode.start()
+  key = await node.createKey()
+})
+afterAll(() => node.stop())
+
+describe.each([
+  ['fetch', () => new FetchTransport(systemClock)],
+  ['node:http', () => new NodeTransport({ clock: systemClock })],
+])('with %s', (_name, createTransport) => {
+  let client: InsiClient
+  beforeAll(() => {
+    client = connect(url(), key, { transport: createTransport() })
+  })
+  afterAll(() => client.close())
+
+  test('a file that was stored compressed is decompressed', async () => {
+    const headers = { Authorization: `Bearer ${key}`, 'Content-Encoding': 'gzip' }
+    const stored = await fetch(`${url()}/db/api/v1/blob/set?key=c.txt&overwrite=true`, {
+      method: 'PUT',
+      headers,
+      body: gzipSync('text'),
+    })
+    expect(stored.status).toBe(200)
+    expect(await (await client.blobs.get('c.txt'))?.text()).toBe('text')
+    await client.blobs.delete('c.txt')
+  })
+
+  const bytes = new TextEncoder().encode('{"a":1}')
+  test.each([
+    ['text', () => '{"a":1}'],
+    ['a File', () => new File(['{"a":1}'], 'a.json')],
+    ['an ArrayBuffer', () => bytes.buffer],
+    ['bytes', () => bytes],
+    ['a ReadableStream', () => new Blob([bytes]).stream()],
+    [
+      'a ReadableStream that cannot be iterated over',
+      () => ({ getReader: () => new Blob([bytes]).stream().getReader() }),
+    ],
+    ['a Node.js stream', () => Readable.from([bytes])],
+    ['an object with a stream', () => ({ size: null, stream: () => new Blob([bytes]).stream() })],
+  ])('%s can be stored and replaced', async (_kind, contentOf) => {
+    for (const size of [undefined, bytes.length]) {
+      const content = contentOf() as ReadableStream<Uint8Array>
+      await client.blobs.set('a', content, size === undefined ? {} : { size })
+      expect(await (await client.blobs.get('a'))?.json()).toEqual({ a: 1 })
+    }
+    await client.blobs.delete('a')
+    await client.blobs.set('a', 'new')
+    expect(await (await client.blobs.get('a'))?.text()).toBe('new')
+  })
+
+  test('a file is read with its media type, and can be copied', async () => {
+    await client.blobs.set('picture', new Blob(['…'], { type: 'image/png' }))
+    await client.blobs.set('copy', (await client.blobs.get('picture')) ?? '')
+    const file = await client.blobs.get('copy')
+    expect(file).toMatchObject({ type: 'image/png', size: 3 })
+    expect(await file?.blob()).toMatchObject({ type: 'image/png', size: 3 })
+    const stream = (await client.blobs.get('copy'))?.stream
+    expect(await new Response(stream).text()).toBe('…')
+  })
+
+  test('a stream whose size is wrong is not stored', async () => {
+    for (const size of [6, 8]) {
+      await expect(client.blobs.set('wrong', Readable.from([bytes]), { size })).rejects.toThrow()
+      expect(await client.blobs.get('wrong')).toBeUndefined()
+    }
+  })
+
+  test.each([
+    ['a Response', new Response('x')],
+    ['an object', { a: 1 }],
+    ['a missing file', undefined],
+  ])('%s is refused before anything is sent', async (_kind, content) => {
+    const failure = { code: 'INVALID_ARGUMENT', message: 'the content must be text, bytes, a file or a stream' }
+    await expect(client.blobs.set('a', content as unknown as string)).rejects.toMatchObject(failure)
+  })
+
+  test('a file is not replaced if `overwrite` is false', async () => {
+    await client.blobs.set('kept', 'old')
+    await expect(client.blobs.set('kept', 'new', { overwrite: false })).rejects.toMatchObject({ code: 'BLOB_EXISTS' })
+  })
+})
+
+describe('a link to a file', () => {
+  test('works without a key, for this file only', async () => {
+    const client = connect(url(), key)
+    await client.blobs.set('a b/ü.txt', 'content')
+    await client.blobs.set('other', 'x')
+    const link = await client.blobs.url('a b/ü.txt', { expiresIn: 60 })
+    expect(await (await fetch(link)).text()).toBe('content')
+    const other = new URL(link)
+    other.searchParams.set('key', 'other')
+    expect((await fetch(other)).status).toBe(403)
+    await expect(client.blobs.url('a', { expiresIn: 100_000 })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    client.close()
+  })
+
+  test('contains the token of a page only if that cannot change anything', async () => {
+    const server = connect(url(), key)
+    await server.blobs.set('logo', 'content')
+    const page = connect(url(), () => server.keys.createToken({ permissions: ['read'] }))
+    expect(await (await fetch(await page.blobs.url('logo'))).text()).toBe('content')
+    const editor = connect(url(), () => server.keys.createToken({ permissions: ['read', 'write'] }))
+    await expect(editor.blobs.url('logo')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    for (const client of [server, page, editor]) client.close()
+  })
+
+  /** A client whose clock is wrong by `offsetMs`. */
+  const clientAt = (offsetMs: number, apiKey: ApiKey): InsiClient =>
+    connect(url(), apiKey, { clock: { ...systemClock, nowMs: () => Date.now() + offsetMs } })
+  const HOUR_MS = 3_600_000
+  const tokenLeft = (leftMs: number) => clientAt(leftMs - HOUR_MS, key).keys.createToken({ permissions: ['read'] })
+
+  test.each([-1_000, 30_000])('has a new token if the one of the page has %d ms left', async (leftMs) => {
+    await clientAt(0, key).blobs.set('logo', 'content')
+    const tokens = [await tokenLeft(leftMs), await tokenLeft(HOUR_MS)]
+    const newer = tokens[1]
+    const page = clientAt(0, () => tokens.shift() ?? '')
+    for (const link of [
+      ...(await Promise.all([page.blobs.url('logo'), page.blobs.url('logo')])),
+      await page.blobs.url('logo'),
+    ]) {
+      expect(new URL(link).searchParams.get('token')).toBe(newer)
+      expect((await fetch(link)).status).toBe(200)
+    }
+  })
+
+  test('is refused if there is only an expired token, but not if the clock of the page is ahead', async () => {
+    const expired = await tokenLeft(-1_000)
+    for (const apiKey of [expired, () => expired]) {
+      await expect(clientAt(0, apiKey).blobs.url('logo')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
+    }
+    const valid = await tokenLeft(HOUR_MS)
+    expect(await clientAt(2 * HOUR_MS, valid).blobs.url('logo')).toContain(valid)
+  })
+
+  test('cannot be signed with the root key, and neither can a token', async () => {
+    const root = clientAt(0, ROOT_KEY)
+    const rights = { permissions: ['read'] } as const
+    const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('not the root key') }
+    await expect(root.blobs.url('logo')).rejects.toMatchObject(refusal)
+    await expect(root.keys.createToken(rights)).rejects.toMatchObject(refusal)
+    await expect(clientAt(0, await tokenLeft(HOUR_MS)).keys.createToken(rights)).rejects.toMatchObject(refusal)
+  })
+})

@@ -1,0 +1,46 @@
+// Lists what subscribers and watchers must receive according to the committed log.
+import type { Expected } from '../../../src/check/stream-order.ts'
+import type { EntityId, Space } from '../../../src/state/commands/commands.ts'
+import type { CommittedHistory } from './committed-history.ts'
+import type { ModelWrite } from '../model/model-entity.ts'
+
+/** The events or writes that a stream must receive. */
+export type Interest = { readonly entityId: EntityId } & (
+  | { readonly type: 'events'; readonly scope: string; readonly topics: readonly string[] }
+  | { readonly type: 'writes'; readonly space: Space; readonly prefix: string }
+)
+
+/** Returns everything that a stream must receive after a position, in order. */
+export function expectedOf(interest: Interest, history: CommittedHistory, after = 0): readonly Expected[] {
+  const { entityId } = interest
+  if (interest.type === 'events') {
+    const { scope, topics } = interest
+    return history.events
+      .filter((event) => event.eventId > after && event.entityId === entityId && topics.includes(event.topic))
+      .map(({ eventId, topic, data, timeMs }) => {
+        const at = new Date(timeMs).toISOString()
+        return {
+          position: eventId,
+          json: `{"topic":"${scope}:${topic}","data":${data},"emitted_at":"${at}","id":${eventId}}`,
+        }
+      })
+  }
+  const revisions = new Map<number, string[]>()
+  for (const write of history.writes) {
+    const { revision, space, key } = write
+    if (revision <= after) continue
+    if (write.entityId !== entityId || space !== interest.space || !key.startsWith(interest.prefix)) continue
+    revisions.set(revision, [...(revisions.get(revision) ?? []), changeJson(write)])
+  }
+  return [...revisions].map(([revision, changes]) => ({
+    position: revision,
+    json: `{"revision":${revision},"changes":[${changes.join(',')}]}`,
+  }))
+}
+
+function changeJson({ key, record }: ModelWrite): string {
+  if (record === null) return `{"key":${JSON.stringify(key)},"value":null}`
+  const { value, expiresAtMs } = record
+  const expiry = expiresAtMs === 0 ? 'null' : `"${new Date(expiresAtMs).toISOString()}"`
+  return `{"key":${JSON.stringify(key)},"value":${JSON.stringify(value)},"expires_at":${expiry}}`
+}

@@ -1,0 +1,140 @@
+// The keys in the model of the state.
+import type { CommandOf, CommandResult, EntityId } from '../../../src/state/commands/commands.ts'
+import { byText, isOver } from './model-entity.ts'
+import type { ModelEntity, ModelStep } from './model-entity.ts'
+import { rejection } from './model-operations.ts'
+
+const ALIASES_MAX = 16
+const HOUR_MS = 3_600_000
+
+export interface ModelKey {
+  readonly entityId: EntityId
+  readonly kind: 'entity' | 'alias' | 'key'
+  readonly name: string
+  /** As JSON. */
+  readonly grant: string
+  readonly createdAtMs: number
+  readonly expiresAtMs: number
+  readonly usedAtMs: number
+  readonly ttlMs: number
+}
+
+export class ModelKeys {
+  sealedSecret = Buffer.alloc(0)
+  readonly #keys = new Map<string, ModelKey>()
+  /** Of the chosen keys, by their UUID. */
+  readonly #digests = new Map<string, string>()
+
+  get(keyUuid: string): ModelKey | undefined {
+    return this.#keys.get(keyUuid)
+  }
+
+  all(): [string, ModelKey][] {
+    return [...this.#keys]
+  }
+
+  isGone(keyUuid: string, timeMs: number): boolean {
+    const key = this.#keys.get(keyUuid)
+    return key === undefined || isOver(key.expiresAtMs, timeMs)
+  }
+
+  addOwn(entityId: EntityId, keyUuid: string, createdAtMs: number): void {
+    const times = { createdAtMs, expiresAtMs: 0, usedAtMs: 0, ttlMs: 0 }
+    this.#keys.set(keyUuid, { entityId, kind: 'entity', name: '', grant: 'null', ...times })
+  }
+
+  markDeclared({ profile: { keyUuid } }: ModelEntity): void {
+    this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: 'declared' })
+  }
+
+  chosenOf({ profile }: ModelEntity) {
+    const keyUuid = profile.otherKeyUuids.find((one) => this.#digests.has(one))
+    return keyUuid === undefined ? undefined : { keyUuid, digest: this.#digests.get(keyUuid) }
+  }
+
+  addChosen(
+    entity: ModelEntity,
+    { timeMs }: ModelStep,
+    chosen: CommandOf<'entity.declare'>['chosen'] & { type: 'set' },
+  ): void {
+    const { digest, isGuessable, keyUuid } = chosen
+    this.addOwn(entity.entityId, keyUuid, timeMs)
+    this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: isGuessable ? 'chosen, guessable' : 'chosen' })
+    this.#digests.set(keyUuid, Buffer.from(digest).toString('hex'))
+    listKeys(entity, [...entity.profile.otherKeyUuids, keyUuid])
+  }
+
+  create(entity: ModelEntity, { index, timeMs }: ModelStep, command: CommandOf<'key.create'>): CommandResult {
+    const { grant, keyUuid, name, ttlMs } = command
+    const others = entity.profile.otherKeyUuids
+    if (this.#keys.has(keyUuid)) {
+      return others.includes(keyUuid) ? { ok: true, revision: index } : rejection('KEY_EXISTS')
+    }
+    const kind = grant === null ? 'alias' : 'key'
+    const aliasCount = others.filter((other) => this.#keys.get(other)?.kind === 'alias').length
+    if (kind === 'alias' && aliasCount === ALIASES_MAX) return rejection('ALIAS_LIMIT_REACHED')
+    const times = { createdAtMs: timeMs, expiresAtMs: ttlMs === 0 ? 0 : timeMs + ttlMs, usedAtMs: 0, ttlMs }
+    this.#keys.set(keyUuid, { entityId: entity.entityId, kind, name, grant: JSON.stringify(grant), ...times })
+    listKeys(entity, [...others, keyUuid])
+    return { ok: true, revision: index }
+  }
+
+  rotate(entity: ModelEntity, { index, timeMs }: ModelStep, command: CommandOf<'key.rotate'>): CommandResult {
+    const { keyUuid, newKeyUuid, overlapMs } = command
+    const known = this.#keys.get(newKeyUuid)
+    if (known !== undefined) {
+      return known.entityId === entity.entityId ? { ok: true, revision: index } : rejection('KEY_EXISTS')
+    }
+    const old = this.#keys.get(keyUuid)
+    if (old?.entityId !== entity.entityId || isOver(old.expiresAtMs, timeMs)) return rejection('API_KEY_NOT_FOUND')
+    const expiresAtMs = old.ttlMs === 0 ? 0 : timeMs + old.ttlMs
+    this.#keys.set(newKeyUuid, { ...old, createdAtMs: timeMs, expiresAtMs, usedAtMs: 0 })
+    const { profile } = entity
+    const isOwn = profile.keyUuid === keyUuid
+    const others = profile.otherKeyUuids.filter((other) => other !== keyUuid)
+    if (overlapMs === 0) this.#keys.delete(keyUuid)
+    else {
+      const end = timeMs + overlapMs
+      this.#keys.set(keyUuid, { ...old, expiresAtMs: old.expiresAtMs === 0 ? end : Math.min(end, old.expiresAtMs) })
+      others.push(keyUuid)
+    }
+    if (isOwn) entity.profile = { ...profile, keyUuid: newKeyUuid }
+    listKeys(entity, isOwn ? others : [...others, newKeyUuid])
+    return { ok: true, revision: index }
+  }
+
+  remove(entity: ModelEntity, { index }: ModelStep, keyUuid: string): CommandResult {
+    const others = entity.profile.otherKeyUuids
+    if (!others.includes(keyUuid)) return rejection('API_KEY_NOT_FOUND')
+    this.#keys.delete(keyUuid)
+    listKeys(
+      entity,
+      others.filter((other) => other !== keyUuid),
+    )
+    return { ok: true, revision: index }
+  }
+
+  use(keyUuids: readonly string[], timeMs: number): void {
+    const usedAtMs = Math.floor(timeMs / HOUR_MS) * HOUR_MS
+    for (const keyUuid of keyUuids) {
+      const key = this.#keys.get(keyUuid)
+      if (key !== undefined) this.#keys.set(keyUuid, { ...key, usedAtMs: Math.max(key.usedAtMs, usedAtMs) })
+    }
+  }
+
+  /** Swaps the keys of two entities. */
+  exchange(one: EntityId, other: EntityId): void {
+    for (const [keyUuid, key] of this.#keys) {
+      if (key.entityId === one) this.#keys.set(keyUuid, { ...key, entityId: other })
+      if (key.entityId === other) this.#keys.set(keyUuid, { ...key, entityId: one })
+    }
+  }
+
+  forget(entityId: EntityId): void {
+    for (const [keyUuid, key] of this.#keys) if (key.entityId === entityId) this.#keys.delete(keyUuid)
+  }
+}
+
+function listKeys(entity: ModelEntity, otherKeyUuids: readonly string[]): void {
+  entity.profile = { ...entity.profile, otherKeyUuids: otherKeyUuids.toSorted(byText) }
+}

@@ -1,0 +1,73 @@
+// The results that the model remembers for the requests of one tenant. No run has so many that some would be dropped to make room.
+import type { CommandResult, OnceCommand } from '../../../src/state/commands/commands.ts'
+import { byText } from './model-entity.ts'
+import { rejection } from './model-operations.ts'
+
+const WINDOW_MS = 120_000
+const AHEAD_MS_MAX = 60_000
+const FORGOTTEN_PER_REQUEST = 4
+
+export interface ModelResult {
+  readonly fingerprint: string
+  readonly result: CommandResult
+}
+
+export class ModelResults {
+  /** By idempotency key in hexadecimal digits, which begin with its creation time. */
+  readonly all = new Map<string, ModelResult>()
+  /** The creation time of the newest key whose result is gone because the data of the entity was replaced. */
+  #forgottenThroughMs = 0
+
+  /** Applies a request unless it was applied before. */
+  once(command: OnceCommand, timeMs: number, apply: () => CommandResult): CommandResult {
+    const key = Buffer.from(command.idempotencyKey).toString('hex')
+    const fingerprint = Buffer.from(command.fingerprint).toString('hex')
+    const known = this.all.get(key)
+    if (known !== undefined) {
+      return known.fingerprint === fingerprint ? known.result : rejection('IDEMPOTENCY_KEY_REUSED')
+    }
+    if (createdAtMsOf(key) > timeMs + AHEAD_MS_MAX) return rejection('IDEMPOTENCY_KEY_TOO_NEW')
+    const isForgotten = createdAtMsOf(key) <= this.#forgottenThroughMs
+    if (isForgotten || isOver(key, timeMs)) return rejection('IDEMPOTENCY_KEY_EXPIRED')
+    const result = apply()
+    this.all.set(key, { fingerprint, result: withoutRecords(result) })
+    this.forget(timeMs, FORGOTTEN_PER_REQUEST)
+    return result
+  }
+
+  /** Rejects the requests that may have been applied to `replaced`, except those from more than a second in the future. */
+  forgetAllOf(replaced: ModelResults, timeMs: number): void {
+    const times = [...replaced.all.keys()].map(createdAtMsOf).filter((createdAtMs) => createdAtMs <= timeMs + 1_000)
+    this.#forgottenThroughMs = Math.max(replaced.#forgottenThroughMs, ...times)
+  }
+
+  /** Returns how many results it has removed, and how many there were to remove. */
+  forget(timeMs: number, countMax: number): readonly [removed: number, old: number] {
+    const old = [...this.all.keys()].filter((key) => isOver(key, timeMs)).toSorted(byText)
+    const removed = old.slice(0, countMax)
+    for (const key of removed) this.all.delete(key)
+    return [removed.length, old.length]
+  }
+
+  /** Removes the oldest results, even if they have not expired. Returns how many it has removed. */
+  remove(countMax: number): number {
+    const removed = [...this.all.keys()].toSorted(byText).slice(0, countMax)
+    for (const key of removed) this.all.delete(key)
+    return removed.length
+  }
+}
+
+/** Results of kv.update are remembered without the record that was there before. */
+export function withoutRecords(result: CommandResult): CommandResult {
+  if (!result.ok) return result
+  const { record: _record, results, ...others } = result
+  return { ...others, ...(results === undefined ? {} : { results: results.map(withoutRecords) }) }
+}
+
+function isOver(key: string, timeMs: number): boolean {
+  return createdAtMsOf(key) + WINDOW_MS <= timeMs
+}
+
+function createdAtMsOf(key: string): number {
+  return Number.parseInt(key.slice(0, 12), 16)
+}

@@ -1,0 +1,333 @@
+// The model of a sequential store. It applies the committed entries one by one, and shares only the codec of the commands with the state
+// machine, whose results and contents must match it after each entry.
+import { must } from '../../../src/base/assert.ts'
+import { decodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID, directOf } from '../../../src/state/commands/commands.ts'
+import type {
+  Command,
+  CommandOf,
+  CommandResult,
+  DirectCommand,
+  EntityId,
+  Space,
+} from '../../../src/state/commands/commands.ts'
+import { ModelAudit } from './model-audit.ts'
+import { declare } from './model-declarations.ts'
+import { ModelEntity, byText, isOver } from './model-entity.ts'
+import type { ModelProfile, ModelStep } from './model-entity.ts'
+import { ModelKeys } from './model-keys.ts'
+import { applyRestore } from './model-restore.ts'
+import { applyBatch, applyGuarded, applyTxn, deleteRange, operate, rejection } from './model-operations.ts'
+
+/** How many expired records of an entity are removed before a command that may need their space. */
+const ROOM_SWEEP_COUNT = 4_096
+const LONGEST_SUM = 512
+const SPACES: readonly Space[] = ['value', 'cache']
+
+const ROOT: ModelProfile = {
+  name: 'root',
+  keyUuid: '',
+  scopeUuid: '',
+  status: 'active',
+  limits: {
+    diskBytes: null,
+    memoryBytes: null,
+    eventsPerDay: null,
+    subscribers: null,
+    dataRequestsPerSecond: null,
+    eventRequestsPerSecond: null,
+  },
+  createdAtMs: 0,
+  otherKeyUuids: [],
+}
+
+/** The effects of an entry. `result` is undefined if the entry is not a command. */
+export interface ModelOutcome extends ModelStep {
+  readonly command: Command | undefined
+  readonly result: CommandResult | undefined
+}
+
+/** Whether a command can write a value. */
+function writes(command: Command): boolean {
+  if (command.type === 'txn') return [...command.then, ...command.else].some(writes)
+  if (command.type === 'batch' || command.type === 'guarded') return command.commands.some(writes)
+  return ['kv.set', 'kv.setnx', 'kv.cas', 'kv.cas-revision', 'kv.bump', 'kv.update', 'kv.copy'].includes(command.type)
+}
+
+/** The bytes that a command can store in addition to its own. */
+function extraBytes(command: Command): number {
+  if (command.type === 'txn') return sum([...command.then, ...command.else].map(extraBytes))
+  if (command.type === 'batch' || command.type === 'guarded') return sum(command.commands.map(extraBytes))
+  if (command.type === 'kv.copy') return command.isMove ? 0 : Infinity
+  if (command.type !== 'kv.update') return 0
+  const { change } = command
+  return change.type === 'splice' ? change.offset : change.type === 'add' ? LONGEST_SUM : 0
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((one, other) => one + other, 0)
+
+type NewEntity = Omit<CommandOf<'entity.create'>, 'type' | 'limits'> &
+  Partial<Pick<CommandOf<'entity.create'>, 'limits'>>
+
+export class StateModel {
+  readonly entities = new Map<EntityId, ModelEntity>([[ROOT_ENTITY_ID, new ModelEntity(ROOT_ENTITY_ID, ROOT)]])
+  readonly keys = new ModelKeys()
+  readonly audit = new ModelAudit()
+  timeMs = 0
+  #nextEntityId = ROOT_ENTITY_ID + 1
+  #nextEventId = 1
+
+  /** Applies the entry at `index`. `data` is null if it is not a command. */
+  apply(index: number, data: Uint8Array | null): ModelOutcome {
+    const command = data === null ? undefined : decodeCommand(data)
+    if (command !== undefined) this.timeMs = Math.max(this.timeMs, command.timeMs)
+    const nextEventId = this.#nextEventId
+    const step: ModelStep = { index, timeMs: this.timeMs, nextEventId, writes: [], events: [], places: [] }
+    if (data === null) return { ...step, command, result: undefined }
+    if (command === undefined) return { ...step, command, result: rejection('COMMAND_UNKNOWN') }
+    const entity = this.#entityShortOfRoom(command, data.length)
+    if (entity !== undefined) this.#sweep(step, entity, ROOM_SWEEP_COUNT)
+    const result = this.#evaluate(step, command)
+    this.#nextEventId += step.events.length
+    return { ...step, command, result }
+  }
+
+  #entityShortOfRoom(command: Command, sizeBytes: number): ModelEntity | undefined {
+    const direct = directOf(command)
+    const entity = 'entityId' in direct ? this.entities.get(direct.entityId) : undefined
+    if (entity?.isActive !== true || !writes(direct)) return undefined
+    const { diskBytes, memoryBytes } = entity.profile.limits
+    const more = sizeBytes + extraBytes(direct)
+    const used = [entity.usedBytes('value') + more, entity.usedBytes('cache') + more] as const
+    const isShort = (diskBytes !== null && used[0] > diskBytes) || (memoryBytes !== null && used[1] > memoryBytes)
+    return isShort ? entity : undefined
+  }
+
+  /** Removes up to `countMax` expired records. Returns how many it removed, and how many there were. */
+  #sweep(step: ModelStep, entity: ModelEntity, countMax: number): readonly [removed: number, expired: number] {
+    const expired = SPACES.flatMap((space) =>
+      [...entity.records[space]]
+        .filter(([, { expiresAtMs }]) => isOver(expiresAtMs, step.timeMs))
+        .map(([key, { expiresAtMs }]) => ({ space, key, expiresAtMs })),
+    )
+    expired.sort(
+      (one, other) =>
+        one.expiresAtMs - other.expiresAtMs ||
+        SPACES.indexOf(one.space) - SPACES.indexOf(other.space) ||
+        byText(one.key, other.key),
+    )
+    const removed = expired.slice(0, countMax)
+    for (const { space, key } of removed) entity.remove(step, space, key)
+    if (expired.length > 0) step.places.push('records expired')
+    return [removed.length, expired.length]
+  }
+
+  #evaluate(step: ModelStep, command: Command): CommandResult {
+    switch (command.type) {
+      case 'key.act':
+        if (this.keys.isGone(command.keyUuid, step.timeMs)) return rejection('ENTITY_NOT_FOUND')
+        return this.#isReplaced(command.keyUuid, directOf(command))
+          ? rejection('ENTITY_RESTORED')
+          : this.#evaluate(step, command.command)
+      case 'once': {
+        const entity = this.entities.get(command.entityId)
+        if (entity?.isActive !== true) return rejection('ENTITY_NOT_FOUND')
+        return entity.results.once(command, step.timeMs, () => this.#evaluate(step, command.command))
+      }
+      case 'audited':
+        return this.audit.audited(
+          step,
+          command,
+          () => this.#facts(),
+          () => this.#evaluate(step, command.command),
+        )
+      case 'audit.note':
+        this.audit.add(step, command)
+        return { ok: true, revision: step.index }
+      case 'audit.sweep':
+        return this.audit.sweep(step, command)
+      case 'keys.used':
+        this.keys.use(command.keyUuids, step.timeMs)
+        return { ok: true, revision: step.index }
+      case 'key-secret.set':
+        if (!this.keys.sealedSecret.equals(command.replaces)) return rejection('KEY_EXISTS')
+        this.keys.sealedSecret = Buffer.from(command.sealed)
+        return { ok: true, revision: step.index }
+      case 'cache.trim':
+        return rejection('COMMAND_UNKNOWN')
+      case 'restore.begin':
+      case 'restore.write':
+      case 'restore.end':
+        return applyRestore(this, step, command)
+      case 'entity.create':
+        return this.create(step, command)
+      case 'entity.declare':
+        return declare(this, step, command)
+      case 'entity.delete': {
+        const key = this.keys.get(command.keyUuid)
+        if (key?.kind !== 'entity') return rejection('API_KEY_NOT_FOUND')
+        const entity = must(this.entities.get(key.entityId), 'a key has an entity')
+        if (entity.profile.keyUuid !== command.keyUuid) {
+          return entity.isActive ? this.keys.remove(entity, step, command.keyUuid) : rejection('API_KEY_NOT_FOUND')
+        }
+        entity.profile = { ...entity.profile, status: 'deleting' }
+        return { ok: true, revision: step.index, entityId: entity.entityId }
+      }
+      case 'expiry.sweep': {
+        const entity = this.entities.get(command.entityId)
+        if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
+        const [sweptCount, expiredCount] = this.#sweep(step, entity, command.countMax)
+        const [forgottenCount, oldCount] = entity.results.forget(step.timeMs, command.countMax - sweptCount)
+        const removedCount = sweptCount + forgottenCount
+        return { ok: true, revision: step.index, removedCount, done: removedCount === expiredCount + oldCount }
+      }
+      case 'subscription.report':
+        for (const entity of this.entities.values()) {
+          const named = command.counts.findLast(([entityId]) => entityId === entity.entityId)
+          if (named === undefined) entity.slots.delete(command.memberId)
+          else if (entity.isActive) setSlots(entity, command.memberId, named[1])
+        }
+        return { ok: true, revision: step.index }
+      default: {
+        const entity = this.entities.get(command.entityId)
+        if (command.type === 'entity.purge') return this.#purge(step, entity, command.countMax)
+        if (entity === undefined)
+          return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
+        return this.#evaluateIn(entity, step, command)
+      }
+    }
+  }
+
+  #evaluateIn(
+    entity: ModelEntity,
+    step: ModelStep,
+    command: Exclude<
+      DirectCommand,
+      {
+        type:
+          | 'restore.begin'
+          | 'restore.write'
+          | 'restore.end'
+          | 'entity.create'
+          | 'entity.declare'
+          | 'entity.delete'
+          | 'entity.purge'
+          | 'expiry.sweep'
+          | 'subscription.report'
+          | 'keys.used'
+          | 'audit.note'
+          | 'audit.sweep'
+          | 'key-secret.set'
+          | 'cache.trim'
+      }
+    >,
+  ): CommandResult {
+    const { index } = step
+    if (command.type === 'subscription.release') {
+      const held = entity.slots.get(command.memberId) ?? 0
+      if (command.epoch === entity.epoch) setSlots(entity, command.memberId, Math.max(0, held - command.count))
+      return { ok: true, revision: index, epoch: entity.epoch }
+    }
+    if (!entity.isActive) return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
+    switch (command.type) {
+      case 'txn':
+        return applyTxn(entity, step, command)
+      case 'batch':
+        return applyBatch(entity, step, command)
+      case 'guarded':
+        return applyGuarded(entity, step, command)
+      case 'kv.delete-range':
+        return deleteRange(entity, step, command)
+      case 'limits.set':
+        entity.profile = { ...entity.profile, limits: { ...entity.profile.limits, ...command.limits } }
+        return { ok: true, revision: index }
+      case 'key.create':
+        return this.keys.create(entity, step, command)
+      case 'key.rotate':
+        return this.keys.rotate(entity, step, command)
+      case 'key.delete':
+        return this.keys.remove(entity, step, command.keyUuid)
+      case 'subscription.acquire': {
+        const limit = entity.profile.limits.subscribers
+        const current = entity.slotCount
+        if (limit !== null && current >= limit) return rejection('SUBSCRIBER_LIMIT_EXCEEDED', { current, limit })
+        setSlots(entity, command.memberId, (entity.slots.get(command.memberId) ?? 0) + 1)
+        return { ok: true, revision: index, epoch: entity.epoch }
+      }
+      case 'subscription.shake': {
+        const removedCount = entity.slotCount
+        entity.slots.clear()
+        entity.epoch += 1
+        return { ok: true, revision: index, removedCount, epoch: entity.epoch }
+      }
+      case 'session.end':
+        // The workload does not use the console.
+        return { ok: true, revision: index }
+      case 'blob.put': {
+        const key = Buffer.from(command.key).toString('latin1')
+        if (step.timeMs > command.deadlineMs) return rejection('UPLOAD_EXPIRED')
+        if (entity.blobs.has(key)) return rejection('BLOB_EXISTS')
+        const { sha256, sizeBytes } = command
+        entity.blobs.set(key, { sha256: Buffer.from(sha256).toString('hex'), sizeBytes })
+        return { ok: true, revision: index }
+      }
+      case 'blob.delete':
+        if (!entity.blobs.delete(Buffer.from(command.key).toString('latin1'))) return rejection('KEY_NOT_FOUND')
+        return { ok: true, revision: index }
+      default:
+        return operate(entity, step, command)
+    }
+  }
+
+  /** The data of the entity was replaced after the request had been authenticated. */
+  #isReplaced(keyUuid: string, command: DirectCommand): boolean {
+    return 'entityId' in command && command.entityId !== this.keys.get(keyUuid)?.entityId
+  }
+
+  /** Uses up the ID of an event. */
+  skipEvent(): void {
+    this.#nextEventId += 1
+  }
+
+  #facts(): string {
+    return JSON.stringify([[...this.entities.values()].map(({ profile }) => profile), this.keys.all()])
+  }
+
+  create(step: ModelStep, command: NewEntity): CommandResult {
+    const { keyUuid, scopeUuid, name, limits = ROOT.limits, timeMs: createdAtMs } = command
+    const known = this.keys.get(keyUuid)
+    if (known !== undefined) {
+      const isSame = known.kind === 'entity' && this.entities.get(known.entityId)?.profile.scopeUuid === scopeUuid
+      return isSame ? { ok: true, revision: step.index, entityId: known.entityId } : rejection('KEY_EXISTS')
+    }
+    const entityId = this.#nextEntityId++
+    const profile = { name, keyUuid, scopeUuid, status: 'active', limits, createdAtMs, otherKeyUuids: [] } as const
+    this.entities.set(entityId, new ModelEntity(entityId, profile))
+    this.keys.addOwn(entityId, keyUuid, createdAtMs)
+    return { ok: true, revision: step.index, entityId }
+  }
+
+  #purge(step: ModelStep, entity: ModelEntity | undefined, countMax: number): CommandResult {
+    if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
+    if (entity.profile.status !== 'deleting') return rejection('ENTITY_NOT_FOUND')
+    let removedCount = 0
+    for (const space of SPACES) {
+      for (const key of entity.keys(space, '').slice(0, countMax - removedCount)) {
+        entity.remove(step, space, key)
+        removedCount += 1
+      }
+    }
+    removedCount += entity.events.splice(0, countMax - removedCount).length
+    removedCount += entity.results.remove(countMax - removedCount)
+    if (removedCount === countMax) return { ok: true, revision: step.index, removedCount, done: false }
+    step.places.push('entity purged')
+    this.entities.delete(entity.entityId)
+    this.keys.forget(entity.entityId)
+    return { ok: true, revision: step.index, removedCount, done: true }
+  }
+}
+
+function setSlots(entity: ModelEntity, memberId: string, count: number): void {
+  if (count > 0) entity.slots.set(memberId, count)
+  else entity.slots.delete(memberId)
+}

@@ -1,0 +1,324 @@
+// Simulates the network between nodes, with latency, loss, duplication, reordering, partitions and crashes. Messages go through the real
+// codec. The same seed and the same calls always give the same run.
+import { assert, must } from '../../../src/base/assert.ts'
+import { InsiError } from '../../../src/base/errors.ts'
+import type { Clock } from '../../../src/base/clock.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
+import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
+import { OUTGOING_QUEUE_MESSAGES_MAX } from '../../../src/replication/transport/connection.ts'
+import type { PeerHandlers, PeerIdentity, PeerTransport } from '../../../src/replication/ports.ts'
+
+/** Rates are probabilities per message, in [0, 1]. */
+export interface SimFaults {
+  readonly latencyMsMin: number
+  readonly latencyMsMax: number
+  readonly dropRate: number
+  /** Only Raft messages are duplicated or reordered. This can happen when nodes reconnect, so the Raft core must tolerate it. */
+  readonly duplicateRate: number
+  readonly reorderRate: number
+  /** The connection breaks when a message is sent. */
+  readonly disconnectRate: number
+  /** How long a node may take to notice that a peer is unreachable. */
+  readonly detectionMsMax: number
+}
+
+const CALM: SimFaults = {
+  latencyMsMin: 1,
+  latencyMsMax: 5,
+  dropRate: 0,
+  duplicateRate: 0,
+  reorderRate: 0,
+  disconnectRate: 0,
+  detectionMsMax: 500,
+}
+
+/** The maximum latency of a duplicated or reordered message, as a multiple of the usual one. */
+const STRAY_LATENCY_FACTOR = 20
+const RATE_STEPS = 1_000_000
+
+/** The identity of a simulated node. Nodes of different clusters do not connect. No `clusterId`: it does not belong to a cluster yet. */
+export type SimIdentity = PeerIdentity & { readonly clusterId?: string | null }
+
+/** One process of a node. A restarted node has a new endpoint. */
+interface Endpoint {
+  readonly address: string
+  readonly identity: () => SimIdentity
+  handlers: PeerHandlers | null
+  /** Connections, by the address of the peer. */
+  readonly links: Map<string, Link>
+  alive: boolean
+  /** Messages from this endpoint that would arrive after this time are lost. */
+  sentUntilMs: number
+}
+
+/** One end's view of a connection. Both ends share `connection`. */
+interface Link {
+  readonly connection: Connection
+  readonly to: Endpoint
+  /** Encoded messages in transit to the peer, oldest first. */
+  readonly queue: { readonly bytes: Uint8Array; readonly from: PeerIdentity; readonly arrivesAtMs: number }[]
+  lastArrivalMs: number
+}
+
+interface Connection {
+  broken: boolean
+}
+
+export interface SimNetworkCounters {
+  sent: number
+  delivered: number
+  dropped: number
+  duplicated: number
+  reordered: number
+  disconnects: number
+}
+
+export class SimNetwork {
+  readonly counters: SimNetworkCounters = {
+    sent: 0,
+    delivered: 0,
+    dropped: 0,
+    duplicated: 0,
+    reordered: 0,
+    disconnects: 0,
+  }
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #endpoints = new Map<string, Endpoint>()
+  /** Pairs `from to` of addresses between which all messages are lost, in this direction. */
+  readonly #blocked = new Set<string>()
+  #faults: SimFaults
+
+  constructor(options: { readonly clock: Clock; readonly random: Random; readonly faults?: Partial<SimFaults> }) {
+    this.#clock = options.clock
+    this.#random = options.random
+    this.#faults = { ...CALM, ...options.faults }
+  }
+
+  /** Returns the transport of a running node. Its address is the raftAddress of `identity`, which must not change. */
+  attach(identity: () => SimIdentity): PeerTransport {
+    const address = identity().raftAddress
+    assert(this.#endpoints.get(address)?.alive !== true, `a node is already attached at ${address}`)
+    const endpoint: Endpoint = {
+      address,
+      identity,
+      handlers: null,
+      links: new Map(),
+      alive: true,
+      sentUntilMs: Infinity,
+    }
+    this.#endpoints.set(address, endpoint)
+    return {
+      start: async (handlers) => {
+        assert(endpoint.handlers === null, 'a transport starts once')
+        endpoint.handlers = handlers
+      },
+      send: (raftAddress, message) => this.#send(endpoint, raftAddress, message),
+      disconnect: (raftAddress) => this.#disconnect(endpoint, raftAddress),
+      close: async () => this.#stop(endpoint, Infinity),
+    }
+  }
+
+  /** Simulates a crash of the node at `address`. Some of the messages that it has sent still arrive, and all messages to it are lost. */
+  detach(address: string): void {
+    const endpoint = this.#endpoints.get(address)
+    if (endpoint === undefined || !endpoint.alive) return
+    this.#stop(endpoint, this.#clock.monotonicMs() + this.#random.int(2 * this.#faults.latencyMsMax + 1))
+  }
+
+  setFaults(faults: Partial<SimFaults>): void {
+    this.#faults = { ...this.#faults, ...faults }
+  }
+
+  /** Allows connections only within each group. Nodes in no group are isolated. Replaces the previous partition. */
+  partition(groups: readonly (readonly string[])[]): void {
+    this.#blocked.clear()
+    const addresses = new Set([...this.#endpoints.keys(), ...groups.flat()])
+    for (const from of addresses) {
+      for (const to of addresses) {
+        if (from !== to && !groups.some((group) => group.includes(from) && group.includes(to))) this.block(from, to)
+      }
+    }
+  }
+
+  /** Drops all messages from `from` to `to`, but not in the other direction. */
+  block(from: string, to: string): void {
+    this.#blocked.add(`${from} ${to}`)
+    const link = this.#endpoints.get(from)?.links.get(to)
+    if (link !== undefined) this.#breakLater(link.connection, from, to)
+  }
+
+  /** Ends all partitions and blocks. Does not change the rates of setFaults(). */
+  heal(): void {
+    this.#blocked.clear()
+  }
+
+  /** Returns whether all messages between two nodes arrive, in both directions. */
+  connects(one: string, other: string): boolean {
+    const { disconnectRate, dropRate } = this.#faults
+    const isBlocked = this.#blocked.has(`${one} ${other}`) || this.#blocked.has(`${other} ${one}`)
+    return !isBlocked && dropRate === 0 && disconnectRate === 0
+  }
+
+  #send(from: Endpoint, address: string, message: PeerMessage): boolean {
+    if (!from.alive || from.handlers === null) return false
+    const bytes = encodeOrNull(message)
+    if (bytes === null) return false
+    const link = from.links.get(address) ?? this.#connect(from, address)
+    if (link === null) return this.#chance(0.5) && this.#loseUnderway(from, address)
+    if (link.queue.length >= OUTGOING_QUEUE_MESSAGES_MAX) return false
+    this.counters.sent += 1
+    if (this.#chance(this.#faults.disconnectRate)) {
+      this.#break(link.connection)
+      return this.#loseUnderway(from, address)
+    }
+    if (this.#blocked.has(`${from.address} ${address}`) || this.#chance(this.#faults.dropRate)) {
+      this.counters.dropped += 1
+      return true
+    }
+    const { clusterId: _, ...identity } = from.identity()
+    if (message.type === 'Raft' && this.#chance(this.#faults.duplicateRate)) {
+      this.counters.duplicated += 1
+      this.#deliverAstray(from, link, identity, bytes)
+    }
+    if (message.type === 'Raft' && this.#chance(this.#faults.reorderRate)) {
+      this.counters.reordered += 1
+      this.#deliverAstray(from, link, identity, bytes)
+      return true
+    }
+    this.#deliverInOrder(from, link, identity, bytes)
+    return true
+  }
+
+  /** Connects to the node at `address`. Returns null if it is unreachable. */
+  #connect(from: Endpoint, address: string): Link | null {
+    const to = this.#endpoints.get(address)
+    if (to === undefined || !to.alive || to.handlers === null || to === from) return null
+    if (this.#blocked.has(`${from.address} ${address}`) || this.#blocked.has(`${address} ${from.address}`)) return null
+    if (!sameCluster(from.identity(), to.identity())) return null
+    const stale = to.links.get(from.address)
+    if (stale !== undefined) {
+      stale.connection.broken = true
+      this.#clock.after(this.#latencyMs(), () => this.#report(to, from.address))
+    }
+    const connection = { broken: false }
+    const readyAtMs = this.#clock.monotonicMs() + 2 * this.#latencyMs()
+    const link = { connection, to, queue: [], lastArrivalMs: readyAtMs }
+    from.links.set(address, link)
+    to.links.set(from.address, { connection, to: from, queue: [], lastArrivalMs: readyAtMs })
+    return link
+  }
+
+  /** Accepts and drops a message. The sender is notified later, as if the connection had broken. */
+  #loseUnderway(from: Endpoint, address: string): true {
+    this.counters.dropped += 1
+    this.#clock.after(this.#latencyMs(), () => this.#report(from, address))
+    return true
+  }
+
+  #deliverInOrder(from: Endpoint, link: Link, identity: PeerIdentity, bytes: Uint8Array): void {
+    const nowMs = this.#clock.monotonicMs()
+    const arrivesAtMs = Math.max(link.lastArrivalMs, nowMs + this.#latencyMs())
+    link.lastArrivalMs = arrivesAtMs
+    link.queue.push({ bytes, from: identity, arrivesAtMs })
+    this.#clock.after(arrivesAtMs - nowMs, () => {
+      const first = link.queue.shift()
+      if (first !== undefined && !link.connection.broken)
+        this.#deliver(from, link, first.from, first.bytes, first.arrivesAtMs)
+    })
+  }
+
+  #deliverAstray(from: Endpoint, link: Link, identity: PeerIdentity, bytes: Uint8Array): void {
+    const delayMs = this.#latencyMs() * (1 + this.#random.int(STRAY_LATENCY_FACTOR))
+    const arrivesAtMs = this.#clock.monotonicMs() + delayMs
+    this.#clock.after(delayMs, () => this.#deliver(from, link, identity, bytes, arrivesAtMs))
+  }
+
+  #deliver(from: Endpoint, link: Link, identity: PeerIdentity, bytes: Uint8Array, arrivesAtMs: number): void {
+    const blocked = this.#blocked.has(`${from.address} ${link.to.address}`)
+    if (blocked || !link.to.alive || arrivesAtMs > from.sentUntilMs) {
+      this.counters.dropped += 1
+      return
+    }
+    this.counters.delivered += 1
+    const message = must(decodePeerMessage(bytes), 'all nodes know all types of messages')
+    link.to.handlers?.onMessage(identity, message)
+  }
+
+  #disconnect(from: Endpoint, address: string): void {
+    const link = from.links.get(address)
+    if (link === undefined) return
+    from.links.delete(address)
+    this.#breakLater(link.connection, from.address, address)
+  }
+
+  /** Stops an endpoint. Its peers notice after a while, independently of each other. */
+  #stop(endpoint: Endpoint, sentUntilMs: number): void {
+    if (!endpoint.alive) return
+    endpoint.alive = false
+    endpoint.sentUntilMs = sentUntilMs
+    for (const link of endpoint.links.values()) {
+      const lastArrivalInMs = Math.max(0, link.lastArrivalMs - this.#clock.monotonicMs())
+      const noticedInMs = lastArrivalInMs + this.#latencyMs() + 1
+      this.#clock.after(noticedInMs, () => this.#breakEnd(link.to, endpoint.address, link.connection))
+    }
+    endpoint.links.clear()
+  }
+
+  /** Breaks a connection after a while, unless the block between the nodes has ended by then. */
+  #breakLater(connection: Connection, from: string, to: string): void {
+    this.#clock.after(1 + this.#random.int(this.#faults.detectionMsMax + 1), () => {
+      const usable = this.#endpoints.get(from)?.links.get(to)?.connection === connection
+      const blocked = this.#blocked.has(`${from} ${to}`) || this.#blocked.has(`${to} ${from}`)
+      if (blocked || !usable) this.#break(connection)
+    })
+  }
+
+  #break(connection: Connection): void {
+    if (connection.broken) return
+    connection.broken = true
+    for (const endpoint of this.#endpoints.values()) {
+      for (const [address, link] of endpoint.links) {
+        if (link.connection !== connection) continue
+        this.#clock.after(this.#latencyMs(), () => this.#breakEnd(endpoint, address, connection))
+      }
+    }
+  }
+
+  #breakEnd(endpoint: Endpoint, address: string, connection: Connection): void {
+    connection.broken = true
+    if (endpoint.links.get(address)?.connection !== connection) return
+    endpoint.links.delete(address)
+    this.#report(endpoint, address)
+  }
+
+  #report(endpoint: Endpoint, address: string): void {
+    if (!endpoint.alive) return
+    this.counters.disconnects += 1
+    endpoint.handlers?.onDisconnect(address)
+  }
+
+  #latencyMs(): number {
+    const { latencyMsMin, latencyMsMax } = this.#faults
+    return latencyMsMin + this.#random.int(latencyMsMax - latencyMsMin + 1)
+  }
+
+  #chance(rate: number): boolean {
+    return rate > 0 && this.#random.int(RATE_STEPS) < rate * RATE_STEPS
+  }
+}
+
+function encodeOrNull(message: PeerMessage): Uint8Array | null {
+  try {
+    return encodePeerMessage(message)
+  } catch (error) {
+    if (error instanceof InsiError) return null
+    throw error
+  }
+}
+
+function sameCluster(one: SimIdentity, other: SimIdentity): boolean {
+  const clusterId = one.clusterId ?? other.clusterId
+  return clusterId === (other.clusterId ?? clusterId)
+}

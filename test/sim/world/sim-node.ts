@@ -1,0 +1,415 @@
+// A simulated node. Its disk, database and address survive crashes. At most one process runs on it, with the production code for the
+// identity, log, state machine, Raft and replication.
+import { delay } from '../../../src/base/clock.ts'
+import { InsiError, messageOf } from '../../../src/base/errors.ts'
+import { silentLog } from '../../../src/base/log.ts'
+import type { Entry } from '../../../src/raft/types.ts'
+import { FIRST_COMMAND_VERSION, versionOfCommand } from '../../../src/replication/membership/command-versions.ts'
+import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
+import type { DurableLog } from '../../../src/replication/ports.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
+import { silentObserver } from '../../support/nodes/silent-observer.ts'
+import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
+import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
+import type { Services } from '../../../src/services/services.ts'
+import { StateMachine } from '../../../src/state/state-machine.ts'
+import type { DiskRoomWatch } from '../../../src/storage/disk-space.ts'
+import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
+import { copyDisk, EMPTY_DISK, putDisk } from './disk-copy.ts'
+import type { DiskCopy } from './disk-copy.ts'
+import { gated } from './gated-transport.ts'
+import { ObservedState } from '../observed-state.ts'
+import { ProcessClock } from './sim-clock.ts'
+import { SimDisk } from './sim-disk.ts'
+import { SimHang } from './sim-hang.ts'
+import { SimMarker } from './sim-marker.ts'
+import type { SimRandom } from './sim-random.ts'
+import { mountWithReserve } from './sim-reserve.ts'
+import { createSimServices } from './sim-services.ts'
+import type { SimServices } from './sim-services.ts'
+import { SlowStores } from './sim-store.ts'
+import type { SimWorld } from './sim-world.ts'
+
+/** Small enough that the log uses several segments, and truncates and recovers them, within seconds. */
+const SEGMENT_SIZE_BYTES = 3 * 1024
+const DISK_SIZE_BYTES = 256 * 1024
+const CACHE_SIZE_BYTES = 4 * 1024
+/** Maximum duration of a call to the database. */
+const STATE_MS_MAX = 4
+/** How far wall clocks may be ahead or behind. */
+const CLOCK_SKEW_MS_MAX = 3_600_000
+
+/** The probability that a process crashes after it has reached a rare situation, and how soon. */
+const CRASH_RATE = 0.1
+const CRASH_DELAY_MS_MAX = 30
+
+/** How long it takes until a process that has exited is restarted. */
+const RESTART_MS = 200
+
+export interface SimHardware {
+  readonly diskLatencyMsMax: number
+  /** By default, the disk is so small that it sometimes runs low on space. */
+  readonly diskSizeBytes?: number
+  readonly random: SimRandom
+}
+
+interface SimProcess {
+  readonly clock: ProcessClock
+  identity: NodeIdentity | null
+  replica: Replica | null
+  log: DurableLog | null
+  state: ObservedState | null
+  services: SimServices | null
+  isStopping: boolean
+}
+
+export class SimNode {
+  readonly nodeId: string
+  readonly options: ReplicaOptions
+  readonly #world: SimWorld
+  readonly #random: SimRandom
+  readonly #diskLatencyMsMax: number
+  readonly #diskSizeBytes: number
+  #disk: SimDisk
+  #stores = new ReplaceableMemoryStore()
+  #process: SimProcess | null = null
+  #isDiskFailing = false
+  /** The newest commands that the running process supports. */
+  #commandVersion: number
+  /** The next process belongs to a release that only supports the oldest commands. Later ones belong to the current release. */
+  isOutdated = false
+  readonly marker = new SimMarker()
+  /** Sometimes crash the process just after it has reached a rare situation. */
+  crashesAtRarePlaces = false
+  /** Called when the node quarantines itself because its data is damaged or outdated. If this is null, a quarantine is a bug. */
+  onQuarantined: (() => void) | null = null
+  /** How far the wall clock of the next process is ahead. Null: random. */
+  clockSkewMs: number | null = null
+  /** Additional latency of disk operations. */
+  diskDelayMs = 0
+  readonly hang: SimHang
+
+  constructor(world: SimWorld, nodeId: string, options: ReplicaOptions, hardware: SimHardware) {
+    this.#world = world
+    this.nodeId = nodeId
+    this.options = options
+    this.#commandVersion = options.commandVersion
+    this.#random = hardware.random
+    this.#diskLatencyMsMax = hardware.diskLatencyMsMax
+    this.#diskSizeBytes = hardware.diskSizeBytes ?? DISK_SIZE_BYTES
+    this.hang = new SimHang(world, nodeId)
+    this.#disk = this.#makeDisk()
+  }
+
+  /** The current time according to its services. */
+  get nowMs(): number {
+    return this.replica?.clusterTimeMs ?? Math.floor((this.#process?.clock ?? this.#world.clock).nowMs())
+  }
+
+  get isRunning(): boolean {
+    return this.#process !== null
+  }
+
+  get isStopping(): boolean {
+    return this.#process?.isStopping === true
+  }
+
+  get isPaused(): boolean {
+    return this.#process?.clock.isPaused === true
+  }
+
+  /** The replica of the running process. Null if there is no process, or while it is starting. */
+  get replica(): Replica | null {
+    return this.#process?.replica ?? null
+  }
+
+  /** The role of the running replica. Null if there is none. */
+  get role(): string | null {
+    return this.replica?.status().role ?? null
+  }
+
+  get memberId(): string | null {
+    return this.replica?.status().memberId ?? null
+  }
+
+  /** Null while the node is stopping, because the log may already be closed. */
+  get log(): DurableLog | null {
+    return this.isStopping ? null : (this.#process?.log ?? null)
+  }
+
+  get identity(): NodeIdentity | null {
+    return this.#process?.identity ?? null
+  }
+
+  get state(): ObservedState | null {
+    return this.#process?.state ?? null
+  }
+
+  /** The services of the running process. Null whenever `replica` is null. */
+  get services(): Services | null {
+    return this.#process?.services?.services ?? null
+  }
+
+  /** Delivers an external event to the process. */
+  run(callback: () => void): void {
+    this.#process?.clock.run(callback)
+  }
+
+  /** Starts a process, unless one is running. */
+  start(): void {
+    if (this.#process !== null) return
+    const skewMs = this.clockSkewMs ?? this.#random.between(-CLOCK_SKEW_MS_MAX, CLOCK_SKEW_MS_MAX)
+    const process = {
+      clock: new ProcessClock(this.#world.clock, skewMs),
+      identity: null,
+      replica: null,
+      log: null,
+      state: null,
+      services: null,
+      isStopping: false,
+    }
+    this.#process = process
+    this.#commandVersion = this.isOutdated ? FIRST_COMMAND_VERSION : this.options.commandVersion
+    this.isOutdated = false
+    this.#world.trace.line(`${this.nodeId} starts with command version ${this.#commandVersion}`)
+    this.#boot(process).catch((error: unknown) => this.#onDeath(process, `did not start: ${messageOf(error)}`))
+  }
+
+  /** Simulates a power failure. Unsynced data is lost, kept or torn. */
+  crash(): void {
+    if (this.#end('crashes') === null) return
+    this.#disk.crash()
+    this.#stores = this.#stores.crash(this.#random.int(this.#stores.current().unsyncedBatchCount + 1))
+  }
+
+  /** Simulates kill -9. Unsynced data survives in the page cache. */
+  kill(): void {
+    if (this.#end('is killed') === null) return
+    this.#disk.kill()
+    this.#stores = this.#stores.crash(Number.POSITIVE_INFINITY)
+  }
+
+  /** Shuts the node down cleanly. It can be started again when `onStopped` is called. */
+  stop(onStopped: () => void): void {
+    const process = this.#process
+    if (process === null || process.replica === null || process.isStopping) return
+    this.#world.trace.line(`${this.nodeId} stops`)
+    process.isStopping = true
+    const { replica, services } = process
+    void Promise.resolve(services?.stop()).then(async () => {
+      await replica.stop()
+      if (this.#process !== process) return
+      this.kill()
+      onStopped()
+    })
+  }
+
+  /** Replaces the disk with an empty one. */
+  wipe(): void {
+    this.crash()
+    this.#world.trace.line(`${this.nodeId} loses its disk`)
+    this.#world.trace.reach('disk lost')
+    this.putDisk(EMPTY_DISK)
+    this.#isDiskFailing = false
+  }
+
+  /** Copies the disk of a stopped node, for putDisk(). */
+  copyDisk(): Promise<DiskCopy> {
+    return copyDisk(this.#disk.files, this.#stores)
+  }
+
+  putDisk(copy: DiskCopy): void {
+    this.#disk = this.#makeDisk()
+    this.#stores = putDisk(copy, this.#disk.files)
+  }
+
+  /** Makes the next sync fail. The process must then exit, and the data of that sync is lost. */
+  failDisk(): void {
+    if (this.#process === null || this.#isDiskFailing) return
+    this.#world.trace.line(`the disk of ${this.nodeId} fails its next sync`)
+    this.#isDiskFailing = true
+    this.#disk.failNextSync()
+  }
+
+  get disk(): SimDisk {
+    return this.#disk
+  }
+
+  pause(): void {
+    if (this.#process === null || this.#process.clock.isPaused) return
+    this.#world.trace.line(`${this.nodeId} pauses`)
+    this.#process.clock.pause()
+  }
+
+  resume(): void {
+    if (this.#process === null || !this.#process.clock.isPaused) return
+    this.#world.trace.line(`${this.nodeId} resumes`)
+    this.#process.clock.resume()
+  }
+
+  #makeDisk(): SimDisk {
+    return new SimDisk({
+      clock: this.#world.clock,
+      random: this.#random.fork(),
+      latencyMsMax: this.#diskLatencyMsMax,
+      sizeBytes: this.#diskSizeBytes,
+      schedule: (callback) => {
+        const run = (): void => this.hang.whenOver('log', () => this.#process?.clock.run(callback))
+        if (this.diskDelayMs === 0) run()
+        else this.#world.clock.after(this.diskDelayMs, run)
+      },
+    })
+  }
+
+  async #boot(process: SimProcess): Promise<void> {
+    const { bug, committed, trace } = this.#world
+    const { clock } = process
+    const random = this.#random.fork()
+    const { disk, reserve } = await mountWithReserve(this.#disk, { clock, random })
+    const identity = await NodeIdentity.open({ disk, nodeId: this.nodeId, random })
+    const opened = await SegmentedLog.open({
+      disk,
+      directory: 'log',
+      random,
+      create: identity.clusterId === null,
+      segmentSizeBytes: SEGMENT_SIZE_BYTES,
+      cacheSizeBytes: CACHE_SIZE_BYTES,
+    })
+    const log = bug?.wrapLog?.(opened) ?? opened
+    const work = async (): Promise<void> => {
+      await delay(clock, random.int(STATE_MS_MAX))
+      await new Promise<void>((resolve) => this.hang.whenOver('state', () => clock.run(resolve)))
+    }
+    const pause = (): Promise<void> | undefined => (random.int(16) === 0 ? work() : undefined)
+    const stores = new SlowStores(this.#stores, { work, isVisibleEarly: () => random.int(2) === 0 })
+    const state = new ObservedState(await StateMachine.open(stores, { pause }), this.#stores, {
+      nodeId: this.nodeId,
+      committed,
+      work,
+      onInstalling: () => this.#comeTo('snapshot installing'),
+      seen: (entries) => {
+        this.#checkVersions(entries)
+        return bug?.seen?.(entries, clock) ?? entries
+      },
+    })
+    const replica = this.#makeReplica(process, { identity, log, state, random, diskRoom: reserve })
+    process.identity = identity
+    process.log = log
+    process.state = state
+    const { appliedIndex } = state
+    const from = committed.lastIndex + 1
+    if (appliedIndex >= from) {
+      committed.recovered(log.entries(from, appliedIndex + 1, Number.POSITIVE_INFINITY) ?? [])
+    }
+    if ((state.installedSnapshot?.index ?? 0) > log.base.index) trace.reach('log behind the state')
+    const services = await createSimServices({ clock, random, disk: this.#disk }, state.inner, replica)
+    await replica.start()
+    services.start()
+    process.services = services
+    process.replica = replica
+    // It was quarantined before it crashed.
+    if (identity.quarantined !== null) this.onQuarantined?.()
+  }
+
+  /** A node of an earlier release stops at a command that it does not support. */
+  #checkVersions(entries: readonly Entry[]): void {
+    const newer = entries.find(({ data, kind }) => kind === 'command' && versionOfCommand(data) > this.#commandVersion)
+    if (newer !== undefined) this.#world.trace.violate(`${this.nodeId} does not support the command at ${newer.index}`)
+  }
+
+  #makeReplica(
+    process: SimProcess,
+    parts: {
+      identity: NodeIdentity
+      log: DurableLog
+      state: ObservedState
+      random: SimRandom
+      diskRoom: DiskRoomWatch
+    },
+  ): Replica {
+    const { committed, network, trace } = this.#world
+    const { clock } = process
+    const { diskRoom, identity, log, state, random } = parts
+    const { memberId, nodeId } = identity
+    const { raftAddress } = this.options
+    const commandVersion = this.#commandVersion
+    const peer = network.attach(() => {
+      const { clusterId, runs } = identity
+      return { nodeId, memberId, raftAddress, commandVersion, clusterId, ...(runs === undefined ? {} : { runs }) }
+    })
+    return new Replica(
+      {
+        identity,
+        log,
+        state,
+        transport: gated(peer, clock),
+        diskRoom,
+        clock,
+        random,
+        logger: silentLog,
+        observer: {
+          ...silentObserver,
+          onRole: ({ role, term, leader }) => {
+            trace.line(`${this.nodeId} is ${role} in term ${term} under ${leader ?? 'no leader'}`)
+            if (role !== 'leader') return
+            this.#comeTo('election won')
+            committed.leads(this.nodeId, term, log)
+          },
+          onSnapshot: ({ direction, ok }) => {
+            trace.line(`${this.nodeId} snapshot ${direction} ${ok ? 'ok' : 'failed'}`)
+            this.#comeTo(`snapshot ${direction} ${ok ? 'ok' : 'failed'}`)
+          },
+          onLogCut: ({ entryCount }) => {
+            trace.line(`${this.nodeId} cuts ${entryCount} entries`)
+            this.#comeTo('log cut')
+          },
+          onProposalOutcome: (outcome) => trace.reach(`proposal ${outcome}`),
+        },
+        schedule: (callback) => queueMicrotask(() => clock.run(callback)),
+        onFatal: (error) => {
+          const isQuarantined = error instanceof InsiError && error.code === 'NODE_QUARANTINED'
+          if (isQuarantined && this.onQuarantined !== null) this.onQuarantined()
+          else this.#onDeath(process, error.message)
+        },
+        marker: this.marker.open(this.#world.marker?.() ?? null),
+      },
+      { ...this.options, commandVersion },
+    )
+  }
+
+  /** Handles a process that exits by itself. This is a bug, unless its disk has failed or is full. */
+  #onDeath(process: SimProcess, reason: string): void {
+    if (process !== this.#process || !process.clock.isAlive) return
+    if (this.#isDiskFailing || this.#disk.isFilled || this.#disk.hasRunOut) {
+      this.#world.trace.line(`${this.nodeId} gives up: ${reason}`)
+      this.#world.trace.reach('disk failed')
+      this.#isDiskFailing = this.#disk.isSyncFailing
+      this.crash()
+      this.#world.clock.after(RESTART_MS, () => this.start())
+      return
+    }
+    this.#world.trace.violate(`${this.nodeId} failed: ${reason}`)
+  }
+
+  #comeTo(place: string): void {
+    const { clock, trace } = this.#world
+    trace.reach(place)
+    if (!this.crashesAtRarePlaces || !this.#random.chance(CRASH_RATE)) return
+    const process = this.#process
+    clock.after(this.#random.int(CRASH_DELAY_MS_MAX), () => {
+      if (process !== this.#process) return
+      this.crash()
+      clock.after(RESTART_MS, () => this.start())
+    })
+  }
+
+  #end(how: string): SimProcess | null {
+    const process = this.#process
+    if (process === null) return null
+    this.#world.trace.line(`${this.nodeId} ${how}`)
+    this.#process = null
+    process.clock.kill()
+    this.#world.network.detach(this.options.raftAddress)
+    return process
+  }
+}

@@ -1,0 +1,67 @@
+// Runs the production services on a simulated node: subscribers, watchers, subscriber slots, and the removal of deleted entities.
+import { delay } from '../../../src/base/clock.ts'
+import type { Clock } from '../../../src/base/clock.ts'
+import { silentLog } from '../../../src/base/log.ts'
+import type { Random } from '../../../src/base/random.ts'
+import type { Replica } from '../../../src/replication/replica/replica.ts'
+import { openCacheState } from '../../../src/cache/cache-state.ts'
+import { createServices } from '../../../src/services/services.ts'
+import type { Services } from '../../../src/services/services.ts'
+import type { StateMachine } from '../../../src/state/state-machine.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
+import { unwatched } from '../../support/nodes/unwatched.ts'
+import { mountBlobFiles } from './sim-blob-files.ts'
+import type { SimDisk } from './sim-disk.ts'
+
+const CONFIG = configOf()
+/** How long services may take to stop, like in production. */
+const STOP_MS_MAX = 2_000
+
+export interface SimServices {
+  readonly services: Services
+  start(): void
+  /** Resolves after STOP_MS_MAX at the latest. */
+  stop(): Promise<void>
+}
+
+export async function createSimServices(
+  { clock, disk, random }: { readonly clock: Clock; readonly random: Random; readonly disk: SimDisk },
+  state: StateMachine,
+  replica: Replica,
+): Promise<SimServices> {
+  const services = createServices({
+    ...unwatched(clock),
+    config: CONFIG,
+    clock,
+    random,
+    log: silentLog,
+    reader: state.reader,
+    replicator: replica,
+    clusterAdmin: replica.admin,
+    snapshots: state,
+    cacheState: await openCacheState(state, Number.POSITIVE_INFINITY),
+    blobFiles: mountBlobFiles(disk.blobFiles, clock, random),
+    version: '1.2.3',
+    liveMembers: () => liveMembersOf(replica),
+  })
+  state.setChangeListener(services.changes)
+  return {
+    services,
+    start: () => {
+      services.upkeep.start()
+      services.subscriptions.start()
+      services.cacheGroup.start()
+    },
+    stop: async () => {
+      const ended = Promise.all([services.subscriptions.stop(), services.upkeep.stop(), services.cacheGroup.stop()])
+      await Promise.race([ended, delay(clock, STOP_MS_MAX)])
+    },
+  }
+}
+
+function liveMembersOf(replica: Replica): ReadonlySet<string> | null {
+  const raft = replica.raftStatus()
+  if (raft === undefined || raft.role !== 'leader') return null
+  const live = [...raft.peers].filter(([, peer]) => peer.active).map(([memberId]) => memberId)
+  return new Set([replica.status().memberId, ...live])
+}

@@ -1,0 +1,34 @@
+// Extracts the JavaScript examples from the documentation, so that tests can run them.
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+
+const ROOT = path.resolve(import.meta.dirname, '../../..')
+
+/** Returns the first example after `heading`. */
+function exampleOf(document: string, heading = ''): string {
+  const text = readFileSync(path.join(ROOT, document), 'utf8')
+  return /^```js\n(.*?)^```$/ms.exec(text.slice(text.indexOf(heading)))?.[1] ?? ''
+}
+
+/** Makes an example use the given URL. It imports the package, and reads the API key from the environment. */
+function withClient(example: string, url: string): string {
+  const own = example.replace('http://localhost:8080', url)
+  if (!own.includes("'insi-client'") || !own.includes(url)) throw new Error('the document has no example of the client')
+  return own
+}
+
+/** The example from README.md. */
+export const clientExample = (url: string): string => withClient(exampleOf('README.md'), url)
+
+/** The worker from docs/API.md. */
+export const workerExample = (url: string): string =>
+  withClient(exampleOf('docs/API.md', '\n## Distribute jobs to workers\n'), url)
+
+/** The example of event streams from docs/API.md, with this URL and API key. */
+export function javascriptExample(url: string, key: string): string {
+  const own = exampleOf('docs/API.md', '\n## Event streams\n')
+    .replace('http://localhost:8080', url)
+    .replace("'insi_…'", `'${key}'`)
+  if (!own.includes(url) || !own.includes(key)) throw new Error('docs/API.md has no example with an address and a key')
+  return own
+}

@@ -1,0 +1,169 @@
+// Simulates the rate limiters of several nodes with a virtual clock. Messages have a latency and can be lost, and the leader can change.
+import { systemRandom } from '../../../src/base/random.ts'
+import { RateExcess } from '../../../src/check/rate-excess.ts'
+import type { RateClass, TokenDemand } from '../../../src/peers/service-messages.ts'
+import type { EntityId } from '../../../src/state/commands/commands.ts'
+import type { EntityRecord } from '../../../src/state/state-reader.ts'
+import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
+import { PeerRequests } from '../../../src/replication/peer-requests.ts'
+import type { PeerChannel } from '../../../src/peers/replicator.ts'
+import { RateLimiter } from '../../../src/services/rates/limiter.ts'
+import { SeededRandom } from '../seeded-random.ts'
+import { VirtualClock } from '../virtual-clock.ts'
+
+export const LATENCY_MS_MAX = 10
+const CHANCES = 1_000_000
+const ENTITY: EntityId = 7
+
+export interface Network {
+  /** Probability that a message is lost. */
+  lossRate: number
+  /** Messages from or to these nodes are lost. */
+  cutOff: ReadonlySet<string>
+  /** The minimum latency of every message, in addition to the random part. */
+  delayMs: number
+}
+
+export class RateCluster {
+  readonly clock = new VirtualClock()
+  readonly network: Network = { lossRate: 0, cutOff: new Set(), delayMs: 0 }
+  readonly limiters: ReadonlyMap<string, RateLimiter>
+  /** When requests were allowed, on all nodes. */
+  readonly allowedMs: number[] = []
+  /** What followers asked their leader for. */
+  readonly demands: TokenDemand[] = []
+  refused = 0
+  leader: string | null
+  limit: number | null
+  /** The limit on nodes that have not applied the latest change yet. */
+  readonly formerLimits = new Map<string, number>()
+  #epoch = 1
+  #leadsSinceMs = Number.NEGATIVE_INFINITY
+  readonly #random: SeededRandom
+  readonly #requests = new Map<string, PeerRequests>()
+
+  constructor(nodeCount: number, limit: number | null, seed: number) {
+    const nodeIds = Array.from({ length: nodeCount }, (_, at) => `node${at}`)
+    this.#random = new SeededRandom(seed)
+    this.limit = limit
+    this.leader = 'node0'
+    const limiters = nodeIds.map((nodeId) => {
+      const requests = new PeerRequests(
+        this.clock,
+        { send: (to, message) => this.#send(nodeId, to, message) },
+        systemRandom,
+      )
+      this.#requests.set(nodeId, requests)
+      const limiter = new RateLimiter({
+        clock: this.clock,
+        reader: { entity: () => this.#entity(nodeId), key: () => undefined },
+        channel: this.#channel(nodeId, nodeIds, requests),
+        observer: { onLimited: () => {}, onTokenRequest: () => {} },
+      })
+      return [nodeId, limiter] as const
+    })
+    this.limiters = new Map(limiters)
+  }
+
+  /** null: no leader. */
+  setLeader(nodeId: string | null): void {
+    this.leader = nodeId
+    this.#epoch += 1
+    this.#leadsSinceMs = this.clock.monotonicMs()
+  }
+
+  /** Sends a request that counts as `count` requests. */
+  request(nodeId: string, count = 1, rateClass: RateClass = 'data'): void {
+    const verdict = this.limiters.get(nodeId)?.admit({ entityId: ENTITY, rateClass, keyUuid: null }, count)
+    if (verdict instanceof Promise) void verdict.then((later) => this.#count(later === null, count))
+    else this.#count(verdict === null, count)
+  }
+
+  /** Advances the clock in steps of 1 ms, and delivers messages on the way. */
+  async pass(durationMs: number, eachMs: () => void = () => {}): Promise<void> {
+    for (let step = 0; step < durationMs; step++) {
+      eachMs()
+      this.clock.advance(1)
+      await Promise.resolve()
+      await Promise.resolve()
+    }
+  }
+
+  /** Returns by how many requests the nodes together exceeded limit · t + burst, in the worst time span that starts with a request. */
+  excess(limit: number, burst: number): number {
+    const excess = new RateExcess(limit, burst)
+    for (const atMs of this.allowedMs) excess.allowed(atMs)
+    return excess.worst
+  }
+
+  #count(isAllowed: boolean, count: number): void {
+    if (!isAllowed) this.refused += count
+    else for (let at = 0; at < count; at++) this.allowedMs.push(this.clock.monotonicMs())
+  }
+
+  #entity(nodeId: string): EntityRecord {
+    const limit = this.formerLimits.get(nodeId) ?? this.limit
+    return {
+      entityId: ENTITY,
+      name: 'tenant',
+      keyUuid: 'key',
+      scopeUuid: 'scope',
+      status: 'active',
+      limits: {
+        diskBytes: null,
+        memoryBytes: null,
+        eventsPerDay: null,
+        subscribers: null,
+        dataRequestsPerSecond: limit,
+        eventRequestsPerSecond: limit,
+      },
+      createdAtMs: 0,
+      otherKeyUuids: [],
+    }
+  }
+
+  #chance(): number {
+    return this.#random.int(CHANCES) / CHANCES
+  }
+
+  #channel(nodeId: string, nodeIds: readonly string[], requests: PeerRequests): PeerChannel {
+    const leadsSinceMs = (): number | null => (this.leader === nodeId ? this.#leadsSinceMs : null)
+    const leaderAddress = (): string | null => (this.leader === nodeId ? null : this.leader)
+    const epoch = (): number => this.#epoch
+    return {
+      get leadsSinceMs() {
+        return leadsSinceMs()
+      },
+      get leadershipEpoch() {
+        return epoch()
+      },
+      get leaderAddress() {
+        return leaderAddress()
+      },
+      voters: { count: 0, isSelfVoter: false, addresses: [] },
+      memberCount: nodeIds.length,
+      commandVersion: 1,
+      leaderCommandVersion: 1,
+      startNumber: 1,
+      otherAddresses: () => nodeIds.filter((other) => other !== nodeId),
+      appliedMembers: undefined,
+      ask: (to, request, timeoutMs) => requests.ask(to, request, timeoutMs),
+      respond: (type, responder) => requests.respond(type, (from, request) => responder(request, from.raftAddress)),
+      setCopying: () => {},
+      schedule: (callback) => void this.clock.after(0, callback),
+    }
+  }
+
+  #send(from: string, to: string, message: PeerMessage): boolean {
+    const { cutOff, lossRate } = this.network
+    const delayMs = this.network.delayMs + this.#chance() * LATENCY_MS_MAX
+    if (cutOff.has(from) || cutOff.has(to) || this.#chance() < lossRate) return true
+    this.clock.after(delayMs, () => {
+      const sender = { nodeId: from, memberId: from, raftAddress: from }
+      if (message.type === 'Request' && message.request.type === 'tokens') this.demands.push(...message.request.demands)
+      if (message.type === 'Request') void this.#requests.get(to)?.onRequest(sender, message)
+      else if (message.type === 'Response') this.#requests.get(to)?.onResponse(message)
+    })
+    return true
+  }
+}

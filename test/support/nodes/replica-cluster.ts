@@ -1,0 +1,279 @@
+// A cluster of replicas in this process, with real disks, databases and TLS connections.
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import os from 'node:os'
+import path from 'node:path'
+import { must } from '../../../src/base/assert.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { silentLog } from '../../../src/base/log.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
+import { TlsPeerTransport } from '../../../src/replication/transport/peer-transport.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
+import { silentObserver } from './silent-observer.ts'
+import { REPLICA_DEFAULTS } from './replica-defaults.ts'
+import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
+import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
+import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+import type { Command, CommandResult } from '../../../src/state/commands/commands.ts'
+import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
+import { StateMachine } from '../../../src/state/state-machine.ts'
+import type { DiskRoom, DiskRoomWatch } from '../../../src/storage/disk-space.ts'
+import { ownMarker } from '../../../src/storage/marker-file.ts'
+import { NodeDisk } from '../../../src/storage/node-disk.ts'
+import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
+import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
+import { eventually } from '../eventually.ts'
+import { freePorts } from '../connections/ports.ts'
+import { RecordingLog } from '../memory/recording-log.ts'
+import type { LogLine } from '../memory/recording-log.ts'
+import type { TcpProxy } from '../connections/tcp-proxy.ts'
+
+/** The version of the commands that the next release will add. */
+export const NEXT_COMMAND_VERSION = COMMAND_VERSION + 1
+
+const HOST = '127.0.0.1'
+
+interface Running {
+  readonly replica: Replica
+  readonly state: StateMachine
+  readonly log: SegmentedLog
+  /** The fatal error of the replica, if there was one. */
+  failure: Error | null
+  installedCount: number
+}
+
+export class ReplicaCluster {
+  readonly nodeIds: readonly string[]
+  /** The log lines of all replicas. */
+  readonly lines: LogLine[] = []
+  /** The external identity marker of all nodes. null: each node has its own. Takes effect when a node starts. */
+  marker: string | null = null
+  /** The command version that each node claims to support. Default: 1. */
+  readonly commandVersions = new Map<string, number>()
+  /** The free disk space that each node reports. Default: ample. */
+  readonly diskRooms = new Map<string, DiskRoom>()
+  /** Proxies through which the others reach a node. Takes effect when the nodes start. */
+  readonly proxies = new Map<string, TcpProxy>()
+  readonly #directory: string
+  readonly #options: Partial<ReplicaOptions>
+  readonly #ports = new Map<string, number>()
+  readonly #running = new Map<string, Running>()
+  #nextTimeMs = 1
+
+  private constructor(directory: string, nodeCount: number, options: Partial<ReplicaOptions>) {
+    this.#directory = directory
+    this.#options = options
+    this.nodeIds = Array.from({ length: nodeCount }, (_, position) => `n${position}`)
+  }
+
+  static async create(nodeCount: number, options: Partial<ReplicaOptions> = {}): Promise<ReplicaCluster> {
+    const directory = await mkdtemp(path.join(os.tmpdir(), 'insi-replicas-'))
+    const cluster = new ReplicaCluster(directory, nodeCount, options)
+    await cluster.chooseAddresses()
+    return cluster
+  }
+
+  /** Gives every node a new address. It takes effect when the node is restarted. */
+  async chooseAddresses(): Promise<void> {
+    const ports = await freePorts(this.nodeIds.length)
+    for (const [at, nodeId] of this.nodeIds.entries()) this.#ports.set(nodeId, must(ports[at], 'every node has a port'))
+  }
+
+  addressOf(nodeId: string): string {
+    return this.proxies.get(nodeId)?.address ?? `${HOST}:${must(this.#ports.get(nodeId), 'every node has a port')}`
+  }
+
+  replica(nodeId: string): Replica {
+    return must(this.#running.get(nodeId), `${nodeId} runs`).replica
+  }
+
+  failure(nodeId: string): Error | null {
+    return must(this.#running.get(nodeId), `${nodeId} runs`).failure
+  }
+
+  /** The first and last index in the log of a running node. */
+  logEnds(nodeId: string): { readonly firstIndex: number; readonly lastIndex: number } {
+    const { firstIndex, lastIndex } = must(this.#running.get(nodeId), `${nodeId} runs`).log
+    return { firstIndex, lastIndex }
+  }
+
+  /** Number of snapshots that the node has installed since it started. */
+  installedCount(nodeId: string): number {
+    return must(this.#running.get(nodeId), `${nodeId} runs`).installedCount
+  }
+
+  async start(nodeId: string): Promise<void> {
+    const root = this.#rootOf(nodeId)
+    await mkdir(root, { recursive: true })
+    const disk = new NodeDisk(root)
+    const identity = await NodeIdentity.open({ disk, nodeId, random: systemRandom })
+    const create = identity.clusterId === null
+    const log = await SegmentedLog.open({ disk, directory: 'log', random: systemRandom, create })
+    const state = await StateMachine.open(await ReplaceableLevelStore.open(path.join(root, 'state')))
+    const raftAddress = this.addressOf(nodeId)
+    const { memberId } = identity
+    const commandVersion = this.commandVersions.get(nodeId) ?? COMMAND_VERSION
+    const transport = new TlsPeerTransport({
+      listen: { host: HOST, port: must(this.#ports.get(nodeId), 'every node has a port') },
+      secrets: ['a secret of this test alone'],
+      identity: () => {
+        const { clusterId, runs } = identity
+        return { nodeId, memberId, raftAddress, commandVersion, clusterId, ...(runs === undefined ? {} : { runs }) }
+      },
+      clock: systemClock,
+      random: systemRandom,
+      log: silentLog,
+      onError: (error) => {
+        throw error
+      },
+    })
+    const replica = new Replica(
+      {
+        identity,
+        log,
+        state,
+        transport,
+        diskRoom: roomOf(() => this.diskRooms.get(nodeId)),
+        clock: systemClock,
+        random: systemRandom,
+        logger: new RecordingLog(this.lines),
+        observer: {
+          ...silentObserver,
+          onSnapshot: ({ direction, ok }) => {
+            if (direction === 'installed' && ok) running.installedCount++
+          },
+        },
+        schedule: (callback) => void setImmediate(callback),
+        onFatal: (error) => {
+          running.failure = error
+        },
+        marker:
+          this.marker === null
+            ? ownMarker(this.#directory, nodeId)
+            : { path: 'kept', read: () => Promise.resolve(this.marker), write: null },
+      },
+      {
+        ...REPLICA_DEFAULTS,
+        raftAddress,
+        peers: this.nodeIds
+          .filter((peerId) => peerId !== nodeId)
+          .map((peerId) => ({ nodeId: peerId, raftAddress: this.addressOf(peerId) })),
+        mayBootstrap: nodeId === this.nodeIds[0],
+        commandVersion,
+        stateHashIntervalEntries: STATE_HASH_INTERVAL,
+        ...this.#options,
+      },
+    )
+    const running: Running = { replica, state, log, failure: null, installedCount: 0 }
+    this.#running.set(nodeId, running)
+    await replica.start()
+  }
+
+  async startAll(): Promise<void> {
+    await Promise.all(this.nodeIds.map((nodeId) => this.start(nodeId)))
+  }
+
+  async stop(nodeId: string): Promise<void> {
+    const running = this.#running.get(nodeId)
+    this.#running.delete(nodeId)
+    await running?.replica.stop()
+  }
+
+  /** Deletes the data directory of a stopped node. */
+  async wipe(nodeId: string): Promise<void> {
+    await rm(this.#rootOf(nodeId), { recursive: true, force: true, maxRetries: 5 })
+  }
+
+  /** Moves the data directory of a stopped node away. restore() brings it back. */
+  async setAside(nodeId: string): Promise<void> {
+    await rename(this.#rootOf(nodeId), `${this.#rootOf(nodeId)}.aside`)
+  }
+
+  /** Replaces the node's current data with the data that setAside() moved away. */
+  async restore(nodeId: string): Promise<void> {
+    await this.wipe(nodeId)
+    await rename(`${this.#rootOf(nodeId)}.aside`, this.#rootOf(nodeId))
+  }
+
+  async removeIdentity(nodeId: string): Promise<void> {
+    await rm(path.join(this.#rootOf(nodeId), 'identity.json'))
+  }
+
+  /** Changes the database of a stopped node. */
+  async tamper(nodeId: string, change: (store: OrderedStore) => Promise<void>): Promise<void> {
+    const stores = await ReplaceableLevelStore.open(path.join(this.#rootOf(nodeId), 'state'))
+    await change(stores.current())
+    await stores.close()
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all(this.nodeIds.map((nodeId) => this.stop(nodeId)))
+    await rm(this.#directory, { recursive: true, force: true, maxRetries: 5 })
+  }
+
+  /** Waits until every running node is a voter and knows the leader. Returns the leader. */
+  formed(timeoutMs = 20_000): Promise<string> {
+    return eventually(
+      'every node votes and knows the leader',
+      () => {
+        const states = [...this.#running.values()].map(({ replica }) => replica.status())
+        const isFormed = states.every(
+          ({ leader, role }) => leader !== null && (role === 'leader' || role === 'follower'),
+        )
+        return isFormed ? states.find(({ role }) => role === 'leader')?.nodeId : undefined
+      },
+      { timeoutMs },
+    )
+  }
+
+  async set(nodeId: string, key: string, value: string): Promise<CommandResult> {
+    return this.propose(nodeId, { type: 'kv.set', ...this.#target(key), value: Buffer.from(value), ttlMs: 0 })
+  }
+
+  async bump(nodeId: string, key: string): Promise<CommandResult> {
+    return this.propose(nodeId, { type: 'kv.bump', ...this.#target(key), ttlMs: 0, delta: 1n, min: null })
+  }
+
+  async propose(nodeId: string, command: Command): Promise<CommandResult> {
+    return (await this.replica(nodeId).propose(encodeCommand(command))) as CommandResult
+  }
+
+  /** Copies a value, which only nodes with command version 2 can do. */
+  async copy(nodeId: string, key: string, to: string): Promise<CommandResult> {
+    const flags = { isMove: false, isNew: false }
+    return this.propose(nodeId, { type: 'kv.copy', ...this.#target(key), target: Buffer.from(to), ...flags })
+  }
+
+  /** Proposes a write with a newer command version, like a node of a later release. */
+  async setNewer(nodeId: string, key: string): Promise<unknown> {
+    const target = this.#target(key)
+    const command = encodeCommand({ type: 'kv.set', ...target, value: Buffer.from('newer'), ttlMs: 0 })
+    command[0] = NEXT_COMMAND_VERSION
+    return this.replica(nodeId).propose(command)
+  }
+
+  /** Reads a value (linearizable). */
+  async get(nodeId: string, key: string): Promise<string | undefined> {
+    const { replica, state } = must(this.#running.get(nodeId), `${nodeId} runs`)
+    await replica.readBarrier()
+    return state.reader.get('value', ROOT_ENTITY_ID, Buffer.from(key), 0)?.value.toString()
+  }
+
+  #rootOf(nodeId: string): string {
+    return path.join(this.#directory, nodeId)
+  }
+
+  #target(key: string): { space: 'value'; entityId: number; key: Buffer; timeMs: number } {
+    return { space: 'value', entityId: ROOT_ENTITY_ID, key: Buffer.from(key), timeMs: this.#nextTimeMs++ }
+  }
+}
+
+function roomOf(room: () => DiskRoom | undefined): DiskRoomWatch {
+  return {
+    get room() {
+      return room() ?? 'ample'
+    },
+    allowSpending() {},
+  }
+}

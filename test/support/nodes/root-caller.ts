@@ -1,0 +1,13 @@
+// The caller that services get for a request with the root key.
+import type { Caller } from '../../../src/services/caller.ts'
+import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+
+export const ROOT_CALLER: Caller = {
+  kind: 'root',
+  entityId: ROOT_ENTITY_ID,
+  keyUuid: 'root',
+  presentedKeyUuid: 'root',
+  scope: 'root',
+  grants: [],
+  endsAtMs: null,
+}

@@ -1,0 +1,76 @@
+// The services of a single node without HTTP listeners, with an in-memory state machine and no replication.
+import { silentLog } from '../../../src/base/log.ts'
+import type { Log } from '../../../src/base/log.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import type { Config } from '../../../src/config/config.ts'
+import { Proposer } from '../../../src/services/proposer.ts'
+import { ReadGate } from '../../../src/services/read-gate.ts'
+import { openCacheState } from '../../../src/cache/cache-state.ts'
+import { createServices } from '../../../src/services/services.ts'
+import type { Services } from '../../../src/services/services.ts'
+import type { CommonParts } from '../../../src/services/parts.ts'
+import { StateMachine } from '../../../src/state/state-machine.ts'
+import { ReplaceableMemoryStore } from '../memory/replaceable-memory-store.ts'
+import { CACHE_BYTES_MAX, startCache } from './start-cache.ts'
+import { configOf } from './config-of.ts'
+import { MemoryBlobFiles } from '../memory/memory-blob-files.ts'
+import { SingleNodeAdmin } from './single-node-admin.ts'
+import { SingleNodeReplicator } from './single-node-replicator.ts'
+import { unwatched } from './unwatched.ts'
+import { VirtualClock } from '../virtual-clock.ts'
+
+export interface ServiceNode {
+  readonly services: Services
+  readonly state: StateMachine
+  readonly replicator: SingleNodeReplicator
+  readonly clock: VirtualClock
+}
+
+/** `state`: the state of a previous node, to reuse it with a different configuration. */
+export async function serviceNode(
+  options: {
+    readonly config?: Config
+    readonly state?: StateMachine
+    readonly clock?: VirtualClock
+    readonly blobFiles?: MemoryBlobFiles
+    readonly log?: Log
+    /** What all members support. */
+    readonly commandVersion?: number
+    readonly cacheBytesMax?: number
+    readonly heapBytes?: number
+  } = {},
+): Promise<ServiceNode> {
+  const state = options.state ?? (await StateMachine.open(new ReplaceableMemoryStore()))
+  const replicator = new SingleNodeReplicator(state)
+  if (options.commandVersion !== undefined) replicator.announce(options.commandVersion)
+  const clock = options.clock ?? new VirtualClock()
+  const config = options.config ?? configOf()
+  const clusterAdmin = new SingleNodeAdmin()
+  const log = options.log ?? silentLog
+  const deps = { config, clock, random: systemRandom, log, reader: state.reader, replicator, clusterAdmin }
+  const services = createServices({
+    ...unwatched(clock),
+    ...deps,
+    ...(options.heapBytes === undefined ? {} : { heapBytes: options.heapBytes }),
+    snapshots: state,
+    cacheState: await openCacheState(state, options.cacheBytesMax ?? CACHE_BYTES_MAX),
+    blobFiles: options.blobFiles ?? new MemoryBlobFiles(),
+    version: '1.2.3',
+  })
+  state.setChangeListener(services.changes)
+  if (options.commandVersion === undefined) await startCache(services.cacheGroup)
+  else services.cacheGroup.start()
+  return { services, state, replicator, clock }
+}
+
+/** For services that a test creates itself. */
+export function sharedDeps({
+  clock,
+  replicator,
+  services: { cacheGroup },
+  state: { reader },
+}: ServiceNode): CommonParts {
+  const proposer = new Proposer({ cacheGroup, clock, replicator })
+  const readGate = new ReadGate({ cacheGroup, reader, replicator })
+  return { clock, random: systemRandom, log: silentLog, reader, readGate, replicator, proposer }
+}

@@ -1,0 +1,32 @@
+// What one node shows about all nodes.
+import { createReports } from '../../../../src/services/observe/node-reports.ts'
+import { serviceNode } from '../../../support/nodes/service-node.ts'
+import { unwatched } from '../../../support/nodes/unwatched.ts'
+
+const LOAD = [{ time: '2026-01-02T03:04:00.000Z' }]
+
+test('nodes are sorted, and those that do not respond or have a different release are left out', async () => {
+  const { clock, replicator, services, state } = await serviceNode()
+  const reports: Readonly<Record<string, object | null>> = {
+    a: { node_id: 'node10', load: LOAD, slowest: [], more: 1 },
+    b: { node_id: 'node9', load: 'in another format' },
+    c: null,
+    d: { node_id: 'node2', load: [], slowest: [] },
+  }
+  const channel = {
+    ...replicator.channel,
+    otherAddresses: () => Object.keys(reports),
+    ask: async (address: string) => {
+      const report = reports[address] ?? null
+      return report === null ? null : ({ type: 'requests', json: JSON.stringify(report) } as never)
+    },
+  }
+  const { requestsOfAll } = createReports({
+    ...unwatched(clock),
+    clock,
+    reader: state.reader,
+    health: services.health,
+    replicator: { channel, status: () => replicator.status() } as never,
+  })
+  expect((await requestsOfAll()).map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])
+})

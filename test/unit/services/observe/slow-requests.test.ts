@@ -1,0 +1,31 @@
+// Which requests a node remembers as slow.
+import { SlowRequests } from '../../../../src/services/observe/request-history.ts'
+import { VirtualClock } from '../../../support/virtual-clock.ts'
+
+const HOUR_MS = 3_600_000
+
+function noted() {
+  const clock = new VirtualClock()
+  const slow = new SlowRequests({ clock, reader: { entity: () => undefined } })
+  const note = (durationMs: number): void =>
+    slow.note({ route: 'value.get', status: 200, requestId: 'a', durationMs, caller: null, trace: null })
+  return { clock, note, durations: () => slow.slowest.map(({ durationMs }) => durationMs) }
+}
+
+test('only the fifty slowest requests are remembered, and no fast ones', () => {
+  const { durations, note } = noted()
+  for (let at = 0; at < 200; at += 1) note(10 + ((at * 37) % 200))
+  expect(durations()).toEqual(Array.from({ length: 50 }, (_, at) => 209 - at))
+})
+
+test('requests are forgotten after an hour, so that there is room for new ones', () => {
+  const { clock, durations, note } = noted()
+  for (let at = 0; at < 60; at += 1) note(5_000)
+  clock.advance(HOUR_MS - 10_000)
+  note(200)
+  expect(durations()).toHaveLength(50)
+  clock.advance(10_000)
+  expect(durations()).toEqual([])
+  note(300)
+  expect(durations()).toEqual([300])
+})

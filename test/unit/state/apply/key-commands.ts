@@ -1,0 +1,32 @@
+// Random commands for keys.
+import * as fc from 'fast-check'
+import type { DescribedCommand } from '../../../../src/state/commands/command-kinds.ts'
+
+interface Parts {
+  readonly timeMs: fc.Arbitrary<number>
+  readonly entityId: fc.Arbitrary<number>
+  readonly keyUuid: fc.Arbitrary<string>
+}
+
+export function keyCommands({ timeMs, entityId, keyUuid }: Parts): fc.Arbitrary<DescribedCommand> {
+  const tokenDigest = fc.constant(Buffer.alloc(32, 9))
+  const grant = fc.constantFrom(null, {
+    permissions: ['read'] as const,
+    spaces: ['value', 'blob'] as const,
+    keyPrefixes: ['a'],
+    topics: null,
+    requestsPerSecond: 7,
+  })
+  const durationMs = fc.constantFrom(0, 10)
+  const target = { timeMs, entityId, keyUuid }
+  const type = <const Type extends string>(name: Type): fc.Arbitrary<Type> => fc.constant(name)
+  const name = fc.constant('key')
+  const sessionId = fc.constantFrom(1, 2, 3).map((byte) => Buffer.alloc(16, byte))
+  return fc.oneof(
+    fc.record({ type: type('key.create'), ...target, tokenDigest, name, grant, ttlMs: durationMs }),
+    fc.record({ type: type('key.rotate'), ...target, newKeyUuid: keyUuid, tokenDigest, overlapMs: durationMs }),
+    fc.record({ type: type('key.delete'), ...target }),
+    fc.record({ type: type('keys.used'), timeMs, keyUuids: fc.array(keyUuid) }),
+    fc.record({ type: type('session.end'), timeMs, entityId, sessionId }),
+  )
+}
