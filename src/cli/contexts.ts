@@ -135,7 +135,7 @@ async function askForKey({ output, input }: CommandContext): Promise<string> {
   const key = apiKeyIn(text) ?? secretOf(text)
   if (!key.includes('\n')) return key
   throw new CommandFailure([
-    'Error: this is not an API key. To create one, run: insic admin create-key NAME --key-only',
+    'Error: this is not an API key. To create one, run: insic admin ensure-key NAME --key-only',
   ])
 }
 

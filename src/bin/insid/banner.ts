@@ -19,6 +19,8 @@ export interface BannerContext {
   /** The server uses its own certificate, so curl must not verify it. */
   readonly skipVerify: boolean
   readonly hasConsole: boolean
+  /** The configuration has the key of an entity. */
+  readonly hasChosenKey: boolean
 }
 
 /** `nodes` must not be empty. */
@@ -29,8 +31,12 @@ export function bannerOf(nodes: readonly ListeningNode[], context: BannerContext
   const publicUrl = reachable(first.publicUrl)
   const curl = context.skipVerify ? 'curl -k' : 'curl'
   return [
-    'Create an API key in another terminal, then store a value with it:',
-    `  export INSI_API_KEY=$(${insic} admin create-key myapp --key-only)`,
+    ...(context.hasChosenKey
+      ? ['In another terminal, set INSI_API_KEY to the key that you have chosen, then store a value with it:']
+      : [
+          'Create an API key in another terminal, then store a value with it:',
+          `  export INSI_API_KEY=$(${insic} admin ensure-key myapp --key-only)`,
+        ]),
     `  ${insic} set user Alice`,
     '',
     'Read it over HTTP:',

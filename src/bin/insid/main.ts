@@ -216,6 +216,7 @@ async function runServer(given: Flags, program: Command): Promise<number> {
       (needsHome ? `INSI_HOME=${shellQuoted(home)} ` : '') +
       (flags.config === findConfig() ? insic : `${insic} --config ${flags.config}`),
     skipVerify: loaded.config.tls === null && loaded.config.serverMustUseTls,
+    hasChosenKey: loaded.config.entities.some(({ apiKey }) => apiKey !== null),
     hasConsole: loaded.config.console !== 'none',
   }
   const nodeId = flags.as ?? (ids.length === 1 ? ids[0] : undefined)

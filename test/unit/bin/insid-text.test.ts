@@ -51,7 +51,13 @@ const NODE = {
 }
 
 test('the banner shows addresses that this machine can use', () => {
-  const context = { home: '/var/lib/insi', insicCommand: 'insic --config my.yaml', skipVerify: true, hasConsole: true }
+  const context = {
+    home: '/var/lib/insi',
+    insicCommand: 'insic --config my.yaml',
+    skipVerify: true,
+    hasConsole: true,
+    hasChosenKey: false,
+  }
   const banner = bannerOf([NODE], context)
   expect(banner.split('\n')[2]).toBe('  insic --config my.yaml set user Alice')
   expect(banner).toContain('data in /var/lib/insi')
@@ -59,11 +65,12 @@ test('the banner shows addresses that this machine can use', () => {
   expect(banner).toContain('insic --config my.yaml set user Alice')
   expect(banner).toContain('Or open the console: http://127.0.0.1:8081/')
   expect(bannerOf([NODE], { ...context, hasConsole: false })).not.toContain('console')
+  expect(bannerOf([NODE], { ...context, hasChosenKey: true })).not.toContain('ensure-key')
   expect(banner).toMatch(/curl -k .*http:\/\/127\.0\.0\.1:8080\/db\/api\/v1\/get/)
 })
 
 test('the banner shows how to use redis-cli if it works without further options', () => {
-  const context = { home: 'data', insicCommand: 'insic', skipVerify: false, hasConsole: false }
+  const context = { home: 'data', insicCommand: 'insic', skipVerify: false, hasConsole: false, hasChosenKey: false }
   const bannerWith = (changes: Partial<ListeningNode>) => bannerOf([{ ...NODE, ...changes }], context)
   expect(bannerWith({ redisAddress: '127.0.0.1:6379' })).toContain('  REDISCLI_AUTH=$INSI_API_KEY redis-cli get user\n')
   expect(bannerWith({ redisAddress: '127.0.0.1:6380' })).toContain('redis-cli -p 6380 get user')
