@@ -1,5 +1,5 @@
-// Writes the route and error sections of docs/API.md from src/contract. A test fails if you change the contract without running
-// this script.
+// Writes the routes and errors in docs/API-REFERENCE.md, and the operations in docs/API.md, from src/contract. A test fails if you change
+// the contract without running this script.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { ERRORS } from '../src/contract/errors.ts'
@@ -13,22 +13,31 @@ import { ROUTES } from '../src/contract/routes.ts'
 import { ROOT, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const FILE = 'docs/API.md'
+/** Returns the current content of the guide and the reference. */
+export async function renderApiDocs(): Promise<GeneratedFile[]> {
+  const routes = linkedToGuide(ROUTES.map(routeSection).join('\n\n'))
+  return [
+    await withSections('docs/API.md', { operations: variantTable(OPERATIONS), comparisons: variantTable(COMPARISONS) }),
+    await withSections('docs/API-REFERENCE.md', { routes, errors: errorTable() }),
+  ]
+}
 
-/** Returns the current content of docs/API.md. */
-export async function renderApiDocs(): Promise<GeneratedFile> {
-  const sections = {
-    routes: ROUTES.map(routeSection).join('\n\n'),
-    operations: variantTable(OPERATIONS),
-    comparisons: variantTable(COMPARISONS),
-    errors: errorTable(),
-  }
-  let document = await readFile(path.join(ROOT, FILE), 'utf8')
+async function withSections(file: string, sections: Readonly<Record<string, string>>): Promise<GeneratedFile> {
+  let document = await readFile(path.join(ROOT, file), 'utf8')
   for (const [name, content] of Object.entries(sections)) {
     document = replaceSection(document, name, content, 'src/contract')
   }
-  return markdownFile(FILE, document)
+  return markdownFile(file, document)
 }
+
+/** Descriptions in the contract refer to sections of the guide, with a link or by their title. */
+const linkedToGuide = (text: string): string =>
+  text
+    .replaceAll('](#', '](API.md#')
+    .replace(
+      /(?<=[Ss]ee )"([^"]+)"/g,
+      (_, title: string) => `[${title}](API.md#${title.toLowerCase().replaceAll(' ', '-')})`,
+    )
 
 function routeSection(route: Route): string {
   const facts = [`Listener: ${route.listener === 'ops' ? 'private and ops' : route.listener}`, `API key: ${route.auth}`]

@@ -1,4 +1,4 @@
-// Builds the OpenAPI 3.1 description of the API from the route table. It is the machine-readable version of docs/API.md.
+// Builds the OpenAPI 3.1 description of the API from the route table. It is the machine-readable version of docs/API-REFERENCE.md.
 import { ERRORS } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
 import type { JsonObject } from './shape.ts'
