@@ -3,7 +3,7 @@
 // members.
 //
 // Every node detects a disk that is older than the latest run it has seen (PeerMemory). The leader also detects a disk that is missing
-// entries that the member has acknowledged to this leader. docs/ARCHITECTURE.md lists the cases that cannot be detected.
+// entries that the member has acknowledged to this leader. docs/architecture/failures.md lists the cases that cannot be detected.
 import { messageOf } from '../../base/errors.ts'
 import type { LogIndex, MemberId, RaftStatus, Term } from '../../raft/types.ts'
 import type { MemberRuns, PeerIdentity } from '../ports.ts'
