@@ -16,9 +16,20 @@ export function filesBelow(folder: string, endings: readonly string[]): SourceFi
   const found: SourceFile[] = []
   for (const entry of readdirSync(path.join(ROOT, folder), { recursive: true, withFileTypes: true })) {
     if (!entry.isFile() || !endings.some((ending) => entry.name.endsWith(ending))) continue
-    const absolute = path.join(entry.parentPath, entry.name)
-    const text = readFileSync(absolute, 'utf8')
-    found.push({ path: path.relative(ROOT, absolute).replaceAll('\\', '/'), text, lines: text.split('\n') })
+    found.push(fileAt(path.join(entry.parentPath, entry.name)))
   }
   return found.sort((a, b) => (a.path < b.path ? -1 : 1))
 }
+
+function fileAt(absolute: string): SourceFile {
+  const text = readFileSync(absolute, 'utf8')
+  return { path: path.relative(ROOT, absolute).replaceAll('\\', '/'), text, lines: text.split('\n') }
+}
+
+/** The Markdown pages for users and contributors. */
+export const documents: readonly SourceFile[] = [
+  ...['docs', 'charts', 'src'].flatMap((folder) => filesBelow(folder, ['.md'])),
+  ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'examples/README.md'].map((name) =>
+    fileAt(path.join(ROOT, name)),
+  ),
+]

@@ -1,14 +1,10 @@
 // The house rules that a type checker cannot check. Each failure says what to do.
 import { existsSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { ROOT, filesBelow } from './source-files.ts'
+import { ROOT, documents, filesBelow } from './source-files.ts'
 
 const sources = filesBelow('src', ['.ts'])
 const tests = filesBelow('test', ['.ts'])
-const documents = [
-  ...filesBelow('docs', ['.md']),
-  ...filesBelow('.', ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md']).filter((file) => !file.path.includes('/')),
-]
 
 interface BannedCall {
   readonly pattern: RegExp
@@ -105,6 +101,26 @@ describe('the tree stays tidy', () => {
         .map((named) => `${file.path} names ${named}`),
     )
     expect(missing).toEqual([])
+  })
+
+  test('every link in a document leads to a file, and to a heading in it', () => {
+    const anchorsOf = (file: string): string[] =>
+      (readFileSync(file, 'utf8').match(/(?<=^#+ ).*/gm) ?? []).map((heading) =>
+        heading
+          .toLowerCase()
+          .replace(/[^\w -]/g, '')
+          .replaceAll(' ', '-'),
+      )
+    const broken = documents.flatMap((file) =>
+      (file.text.match(/(?<=\]\()[\w./@#-]+(?=\))/g) ?? [])
+        .filter((link) => {
+          const [name = '', anchor] = link.split('#')
+          const target = path.join(ROOT, file.path, name === '' ? '' : '..', name)
+          return !existsSync(target) || (anchor !== undefined && !anchorsOf(target).includes(anchor))
+        })
+        .map((link) => `${file.path} links to ${link}`),
+    )
+    expect(broken).toEqual([])
   })
 
   test('package-lock.json locks the optional packages of every platform: run `node scripts/complete-lockfile.ts`', () => {
