@@ -4,6 +4,7 @@ import { measureBackup } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
 import { measureCache } from './cache.ts'
 import { measureCalls } from './calls.ts'
+import { compareWith } from './compare.ts'
 import { measureRedis } from './redis.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
@@ -27,6 +28,8 @@ const HELP = `npm run bench -- [options]
   --warm-up N      seconds of load before each row is measured (default 8)
   --only TEXT      measure only targets whose name contains TEXT (bare, 1 node, 3 nodes, etcd)
 To measure something else instead:
+  --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
+  --quick          with --compare, fewer and shorter rounds: about two minutes instead of twelve
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --redis          the Redis protocol, compared with etcd's gRPC and Valkey
   --cache          cache entries, compared with Valkey without persistence
@@ -45,7 +48,8 @@ To measure something else instead:
   --startup        startup time and memory of an empty node, for each way to run it
 Examples:
   npm run bench
-  npm run bench -- --only "1 node" --runs 1`
+  npm run bench -- --only "1 node" --runs 1
+  npm run bench -- --compare main --quick`
 
 const options = parseCommandLine(
   {
@@ -54,6 +58,8 @@ const options = parseCommandLine(
     connections: { type: 'string', default: '64' },
     'warm-up': { type: 'string', default: '8' },
     only: { type: 'string', default: '' },
+    compare: { type: 'string' },
+    quick: { type: 'boolean', default: false },
     backup: { type: 'boolean', default: false },
     blobs: { type: 'boolean', default: false },
     cache: { type: 'boolean', default: false },
@@ -173,6 +179,8 @@ function printTable(rows: readonly Row[]): void {
 }
 
 async function main(): Promise<void> {
+  if (options.compare !== undefined)
+    return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })
   if (options.backup) return measureBackup()
   if (options.blobs) return measureBlobs(runCount)
   if (options.cache) return measureCache(runCount, seconds)

@@ -28,7 +28,7 @@ export function cpuMs(pid: number): number {
   return 10 * (Number(fields[11]) + Number(fields[12]))
 }
 
-const ROOT = path.resolve(import.meta.dirname, '..')
+export const ROOT = path.resolve(import.meta.dirname, '..')
 const START_TIMEOUT_MS = 30_000
 
 export async function freePorts(count: number): Promise<number[]> {
@@ -89,18 +89,21 @@ export function rootKey(secret: string): string {
   return Buffer.from(createHash('sha256').update(secret).digest('hex')).toString('base64')
 }
 
-/** Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. */
+/** Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. `checkout` has the source. */
 export async function startInsi(
   count: number,
   folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-')),
   keep = false,
+  checkout = ROOT,
 ): Promise<Target> {
+  // Earlier commits reject the option.
+  const hasRedis = existsSync(path.join(checkout, 'src/redis'))
   const ports = await freePorts(count * 4)
   const redisPorts = ports.slice(count * 3)
   const nodes = Array.from(
     { length: count },
     (_, at) =>
-      `  node${at}:\n    publicBinding: "127.0.0.1:${ports[at * 3]}"\n    privateBinding: "127.0.0.1:${ports[at * 3 + 1]}"\n    raftBinding: "127.0.0.1:${ports[at * 3 + 2]}"\n    redisBinding: "127.0.0.1:${redisPorts[at]}"\n`,
+      `  node${at}:\n    publicBinding: "127.0.0.1:${ports[at * 3]}"\n    privateBinding: "127.0.0.1:${ports[at * 3 + 1]}"\n    raftBinding: "127.0.0.1:${ports[at * 3 + 2]}"\n${hasRedis ? `    redisBinding: "127.0.0.1:${redisPorts[at]}"\n` : ''}`,
   )
   const file = path.join(folder, 'cluster.yaml')
   writeFileSync(
@@ -108,7 +111,7 @@ export async function startInsi(
     `instanceSecret: ${SECRET}\ndefaultLeader: node0\ninsiHome: ${folder}/data\nlogging: { level: error }\nrateLimiters: {}\nnodes:\n${nodes.join('')}`,
   )
   const children = Array.from({ length: count }, (_, at) =>
-    spawn(process.execPath, [path.join(ROOT, 'src/bin/insid.ts'), '--as', `node${at}`, '--config', file], {
+    spawn(process.execPath, [path.join(checkout, 'src/bin/insid.ts'), '--as', `node${at}`, '--config', file], {
       stdio: ['ignore', 'ignore', 'inherit'],
     }),
   )
@@ -129,13 +132,16 @@ export async function startInsi(
       if (leader < 0) return false
     }
     return true
+  }).catch(async (error: unknown) => {
+    await stopAll(children, keep ? null : folder)
+    throw error
   })
   const pids = pidsOf(children)
   return {
     name: `insi, ${count} node${count > 1 ? 's' : ''}`,
     url: publicUrls[leader] ?? '',
     privateUrl: `http://127.0.0.1:${ports[leader * 3 + 1]}`,
-    redisPort: redisPorts[leader] ?? 0,
+    ...(hasRedis ? { redisPort: redisPorts[leader] ?? 0 } : {}),
     token,
     pids,
     nodes: publicUrls

@@ -1,0 +1,111 @@
+// Sends sets or gets over HTTP or the Redis protocol, and counts them. It needs no other program, and checks every reply.
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import type { Target } from './targets.ts'
+
+const KEY_COUNT = 500
+const VALUE = 'v'.repeat(100)
+
+export interface Workload {
+  readonly protocol: 'HTTP' | 'Redis'
+  readonly space: 'values' | 'cache'
+  readonly operation: 'set' | 'get'
+}
+
+interface Dialog {
+  readonly port: number
+  /** What a connection sends first. */
+  readonly greeting: readonly string[]
+  request(key: string): string
+  isComplete(reply: string): boolean
+  readonly success: RegExp
+}
+
+function httpDialog({ token, url }: Target, { operation, space }: Workload): Dialog {
+  const { host, port } = new URL(url)
+  const route = `/db/api/v1/${space === 'cache' ? 'cache/' : ''}${operation}`
+  const head = `HTTP/1.1\r\nHost: ${host}\r\nAuthorization: ${token}\r\n`
+  return {
+    port: Number(port),
+    greeting: [],
+    request(key) {
+      if (operation === 'get') return `GET ${route}?key=${key} ${head}\r\n`
+      const body = JSON.stringify({ key, value: VALUE })
+      return `POST ${route} ${head}Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`
+    },
+    isComplete(reply) {
+      const end = reply.indexOf('\r\n\r\n')
+      return end >= 0 && reply.length >= end + 4 + Number(/content-length: (\d+)/i.exec(reply)?.[1] ?? 0)
+    },
+    success: /^HTTP\/1\.1 200 /,
+  }
+}
+
+function redisDialog({ redisPort = 0, token }: Target, { operation, space }: Workload): Dialog {
+  const command = (...words: string[]): string =>
+    `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
+  return {
+    port: redisPort,
+    greeting: [command('AUTH', token), command('SELECT', space === 'cache' ? '1' : '0')],
+    request: (key) => (operation === 'get' ? command('GET', key) : command('SET', key, VALUE)),
+    isComplete: (reply) => reply.endsWith('\r\n') && !/^\$\d+\r\n$/.test(reply),
+    success: /^(\+OK|\$\d)/,
+  }
+}
+
+/** Sends one request after another, until `next` has none left. */
+function converse(socket: Socket, dialog: Dialog, next: () => string | undefined): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let reply = ''
+    const send = (): void => {
+      reply = ''
+      const request = next()
+      if (request === undefined) resolve()
+      else socket.write(request)
+    }
+    socket.removeAllListeners('data').on('error', reject)
+    socket.on('close', () => reject(new Error('The node closed a connection')))
+    socket.on('data', (chunk: string) => {
+      reply += chunk
+      if (!dialog.isComplete(reply)) return
+      if (dialog.success.test(reply)) send()
+      else reject(new Error(`A request failed:\n${reply}`))
+    })
+    send()
+  })
+}
+
+/**
+ * Keeps all connections busy for `ms`, and at least until every key was used, so that gets find what sets have written. Returns by how
+ * much `meter` has grown per request. Opening the connections does not count.
+ */
+export async function costPerRequest(
+  target: Target,
+  workload: Workload,
+  { connections, ms }: { readonly connections: number; readonly ms: number },
+  meter: () => number,
+): Promise<number> {
+  const dialog = (workload.protocol === 'HTTP' ? httpDialog : redisDialog)(target, workload)
+  const requests = Array.from({ length: KEY_COUNT }, (_, at) => dialog.request(`key${at}`))
+  const sockets = Array.from({ length: connections }, () =>
+    connect({ host: '127.0.0.1', port: dialog.port, noDelay: true }).setEncoding('latin1'),
+  )
+  try {
+    await Promise.all(
+      sockets.map(async (socket) => {
+        await once(socket, 'connect')
+        const greeting = [...dialog.greeting]
+        await converse(socket, dialog, () => greeting.shift())
+      }),
+    )
+    const before = meter()
+    const end = performance.now() + ms
+    let count = 0
+    const next = (): string | undefined =>
+      count < KEY_COUNT || performance.now() < end ? requests[count++ % KEY_COUNT] : undefined
+    await Promise.all(sockets.map((socket) => converse(socket, dialog, next)))
+    return (meter() - before) / count
+  } finally {
+    for (const socket of sockets) socket.destroy()
+  }
+}
