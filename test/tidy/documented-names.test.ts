@@ -8,12 +8,22 @@ type Tree = { readonly [name: string]: Tree | undefined }
 
 const EXEMPT = new Set([
   // These belong to other programs.
-  ...['ignoreDifferences', 'jsonPointers', 'timeoutSec', 'allowVolumeExpansion', 'redis.setresp', 'enabled'],
-  ...['--insecure-ignore-tlog', '--listTests', '--force-conflicts'],
+  'ignoreDifferences',
+  'jsonPointers',
+  'timeoutSec',
+  'allowVolumeExpansion',
+  'redis.setresp',
+  'enabled',
+  '--insecure-ignore-tlog',
+  '--listTests',
+  '--force-conflicts',
   // These only look like options.
-  ...['camelCase', 'limits.set'],
+  'camelCase',
+  'limits.set',
   // An upgrade step says that these are gone.
-  ...['leaderService', 'readService', '--leader-endpoint-slice'],
+  'leaderService',
+  'readService',
+  '--leader-endpoint-slice',
 ])
 
 /** test/surface/surface.test.ts checks that these records match the code. */
@@ -46,7 +56,7 @@ function unknown(namesIn: (text: string) => string[], exists: (name: string) => 
 }
 
 /** The dotted paths of all leaves. */
-const pathsOf = (tree: unknown, isLeaf = (_: Tree): boolean => false): string[] =>
+const pathsOf = (tree: unknown, isLeaf: (tree: Tree) => boolean = () => false): string[] =>
   typeof tree !== 'object' || tree === null || Array.isArray(tree) || isLeaf(tree as Tree)
     ? []
     : Object.entries(tree).flatMap(([name, inner]) => {
