@@ -29,7 +29,7 @@ const HELP = `npm run bench -- [options]
   --only TEXT      measure only targets whose name contains TEXT (bare, 1 node, 3 nodes, etcd)
 To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
-  --quick          with --compare, fewer and shorter rounds: about two minutes instead of twelve
+  --quick          with --compare, fewer and shorter rounds: about two minutes instead of fifteen
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --redis          the Redis protocol, compared with etcd's gRPC and Valkey
   --cache          cache entries, compared with Valkey without persistence

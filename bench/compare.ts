@@ -3,12 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { costPerRequest, type Workload } from './round-trips.ts'
+import { KEY_COUNT, openTraffic, type Workload } from './round-trips.ts'
 import { ROOT, cpuMs, startInsi, type Target } from './targets.ts'
 
-/** A process keeps the luck that it had with the just-in-time compiler, so the full form starts the nodes several times. */
-const FULL = { starts: 3, warmUpRounds: 3, rounds: 6, ms: 700 }
-const QUICK = { starts: 1, warmUpRounds: 2, rounds: 6, ms: 350 }
+// The just-in-time compiler optimizes each process differently, so the full form starts the nodes several times. A round has a minimum of
+// requests, so that the nodes also warm up on a busy machine.
+const FULL = { starts: 3, warmUpRounds: 3, rounds: 6, round: { requests: 4_000, ms: 700 } }
+const QUICK = { starts: 1, warmUpRounds: 2, rounds: 6, round: { requests: 2_000, ms: 300 } }
 
 const WORKLOADS = (['HTTP', 'Redis'] as const).flatMap((protocol) =>
   (['values', 'cache'] as const).flatMap((space) =>
@@ -55,7 +56,7 @@ export async function compareWith(commit: string, settings: Settings): Promise<v
 async function* measure(
   checkout: string,
   nodeCount: number,
-  { ms, rounds, warmUpRounds }: typeof FULL,
+  { round, rounds, warmUpRounds }: typeof FULL,
   { connections, only }: Settings,
 ): AsyncGenerator<[string, Pair]> {
   const nameOf = ({ operation, protocol, space }: Workload): string =>
@@ -68,22 +69,34 @@ async function* measure(
     const [ours, theirs] = targets as [Target, Target]
     const workloads = wanted.filter(({ protocol }) => protocol === 'HTTP' || theirs.redisPort !== undefined)
     if (workloads.length < wanted.length) process.stderr.write('Skipping Redis: the other commit does not support it\n')
-    const cost = (target: Target, workload: Workload, duration = ms): Promise<number> =>
-      costPerRequest(target, workload, { connections, ms: duration }, () =>
-        target.pids.reduce((sum, pid) => sum + 1000 * cpuMs(pid), 0),
-      )
-    // Gets need their keys, even if no sets are measured.
-    for (const target of targets)
-      for (const space of ['values', 'cache'] as const)
-        await cost(target, { protocol: 'HTTP', space, operation: 'set' }, 0)
-    for (let round = -warmUpRounds; round < rounds; round++) {
-      for (const workload of workloads) {
+    const meterOf = async (target: Target, workload: Workload): Promise<() => Promise<number>> => {
+      const used = (): number => target.pids.reduce((sum, pid) => sum + 1000 * cpuMs(pid), 0)
+      // Gets need their keys, even if no sets are measured.
+      const sets = await openTraffic(target, { ...workload, operation: 'set' }, 8)
+      await sets.send({ requests: KEY_COUNT, ms: 0 })
+      const traffic = await openTraffic(target, workload, connections)
+      await traffic.send({ requests: KEY_COUNT, ms: 0 })
+      return async () => {
+        const before = used()
+        const count = await traffic.send(round)
+        return (used() - before) / count
+      }
+    }
+    const rows = []
+    for (const workload of workloads)
+      rows.push({
+        name: nameOf(workload),
+        ours: await meterOf(ours, workload),
+        theirs: await meterOf(theirs, workload),
+      })
+    for (let at = -warmUpRounds; at < rounds; at++) {
+      for (const row of rows) {
         // The sides take turns at going first, because the second one runs while the first one is still cleaning up.
         const pair =
-          round % 2 === 0
-            ? { ours: await cost(ours, workload), theirs: await cost(theirs, workload) }
-            : { theirs: await cost(theirs, workload), ours: await cost(ours, workload) }
-        if (round >= 0) yield [nameOf(workload), pair]
+          at % 2 === 0
+            ? { ours: await row.ours(), theirs: await row.theirs() }
+            : { theirs: await row.theirs(), ours: await row.ours() }
+        if (at >= 0) yield [row.name, pair]
       }
     }
   } finally {

@@ -1,9 +1,8 @@
 // Sends sets or gets over HTTP or the Redis protocol, and counts them. It needs no other program, and checks every reply.
-import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import type { Target } from './targets.ts'
 
-const KEY_COUNT = 500
+export const KEY_COUNT = 500
 const VALUE = 'v'.repeat(100)
 
 export interface Workload {
@@ -63,8 +62,10 @@ function converse(socket: Socket, dialog: Dialog, next: () => string | undefined
       if (request === undefined) resolve()
       else socket.write(request)
     }
-    socket.removeAllListeners('data').on('error', reject)
-    socket.on('close', () => reject(new Error('The node closed a connection')))
+    const onClose = (): void => reject(new Error('The node closed a connection'))
+    if (socket.destroyed) return onClose()
+    for (const event of ['data', 'error', 'close']) socket.removeAllListeners(event)
+    socket.on('error', reject).on('close', onClose)
     socket.on('data', (chunk: string) => {
       reply += chunk
       if (!dialog.isComplete(reply)) return
@@ -75,37 +76,31 @@ function converse(socket: Socket, dialog: Dialog, next: () => string | undefined
   })
 }
 
-/**
- * Keeps all connections busy for `ms`, and at least until every key was used, so that gets find what sets have written. Returns by how
- * much `meter` has grown per request. Opening the connections does not count.
- */
-export async function costPerRequest(
-  target: Target,
-  workload: Workload,
-  { connections, ms }: { readonly connections: number; readonly ms: number },
-  meter: () => number,
-): Promise<number> {
+export interface Traffic {
+  /** Keeps all connections busy until both minimums are reached. Returns the number of requests. */
+  send(least: { readonly requests: number; readonly ms: number }): Promise<number>
+}
+
+/** The connections stay open until the node stops, so that opening and closing them is not measured. */
+export async function openTraffic(target: Target, workload: Workload, connections: number): Promise<Traffic> {
   const dialog = (workload.protocol === 'HTTP' ? httpDialog : redisDialog)(target, workload)
-  const requests = Array.from({ length: KEY_COUNT }, (_, at) => dialog.request(`key${at}`))
-  const sockets = Array.from({ length: connections }, () =>
-    connect({ host: '127.0.0.1', port: dialog.port, noDelay: true }).setEncoding('latin1'),
+  const texts = Array.from({ length: KEY_COUNT }, (_, at) => dialog.request(`key${at}`))
+  const sockets = await Promise.all(
+    Array.from({ length: connections }, async () => {
+      const socket = connect({ host: '127.0.0.1', port: dialog.port, noDelay: true }).setEncoding('latin1')
+      const greeting = [...dialog.greeting]
+      await converse(socket, dialog, () => greeting.shift())
+      return socket
+    }),
   )
-  try {
-    await Promise.all(
-      sockets.map(async (socket) => {
-        await once(socket, 'connect')
-        const greeting = [...dialog.greeting]
-        await converse(socket, dialog, () => greeting.shift())
-      }),
-    )
-    const before = meter()
-    const end = performance.now() + ms
-    let count = 0
-    const next = (): string | undefined =>
-      count < KEY_COUNT || performance.now() < end ? requests[count++ % KEY_COUNT] : undefined
-    await Promise.all(sockets.map((socket) => converse(socket, dialog, next)))
-    return (meter() - before) / count
-  } finally {
-    for (const socket of sockets) socket.destroy()
+  return {
+    async send({ ms, requests }) {
+      const end = performance.now() + ms
+      let count = 0
+      const next = (): string | undefined =>
+        count < requests || performance.now() < end ? texts[count++ % KEY_COUNT] : undefined
+      await Promise.all(sockets.map((socket) => converse(socket, dialog, next)))
+      return count
+    },
   }
 }
