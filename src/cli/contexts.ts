@@ -145,7 +145,10 @@ async function textWithKey(chunks: AsyncIterable<Buffer>): Promise<string> {
   for await (const chunk of chunks) {
     text += chunk.toString()
     const lines = text.split('\n').slice(0, -1)
-    for (const part of [lines[0] ?? '', lines.join('\n')]) if (apiKeyIn(part) !== undefined) return part
+    const [first] = lines
+    if (first !== undefined && first.trim() !== '' && !/^(API Key Name|Key ID):/.test(first))
+      return first.replace(/\r$/, '')
+    if (apiKeyIn(lines.join('\n')) !== undefined) return lines.join('\n')
   }
   return text
 }

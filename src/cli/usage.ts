@@ -61,7 +61,7 @@ const FIRST_COMMANDS: Readonly<Record<string, string>> = {
   'publish <topic> <data>': 'Publish an event.',
   'subscribe <topic>': 'Print events live.',
   'blob upload <key> <file>': 'Store a file.',
-  'admin create-key <name>': 'Create an API key.',
+  'admin ensure-key <name>': 'Get an API key.',
   '--root top': 'Show nodes and their load.',
 }
 

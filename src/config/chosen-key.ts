@@ -19,9 +19,10 @@ interface Secrets {
 export function chosenKeyFault(key: string, { instanceSecret, previousInstanceSecret }: Secrets): string | null {
   if (key === '') return 'is empty'
   if (Buffer.byteLength(key) > CHOSEN_KEY_BYTES_MAX) return `is longer than ${CHOSEN_KEY_BYTES_MAX} bytes`
-  if (!key.isWellFormed() || /[\uFFFD\0]/.test(key)) return 'is not text in UTF-8'
+  if (!key.isWellFormed() || /[\uFFFD\0]/.test(key)) return 'is not valid UTF-8'
+  if (key.endsWith('\n')) return 'ends with an empty line'
   if (GENERATED_KEY.test(key.trim())) {
-    return 'begins with insi_, like those that Insi generates. To keep such a key, leave it out and set the ID of its entity'
+    return 'begins with insi_, which is reserved for generated keys. To keep such a key, leave it out and set the ID of its entity'
   }
   if (SIGNED_TOKEN.test(key)) return 'looks like a signed token'
   if (key === CONSOLE_API_KEY || key.startsWith(`${CONSOLE_API_KEY}:insi_`)) return 'is reserved for the console'

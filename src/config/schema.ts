@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { LOG_LEVELS } from '../base/log.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { KEY_UUID } from '../contract/key-shapes.ts'
 import { ANSWER_TIMEOUT_MS, CONNECTIONS_MAX, REQUEST_TIMEOUT_MS, VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
 import { address, addressList, amount, boolean, choice, duration, integer, option } from './option.ts'
 import { rate, section, size, sizeOrUnlimited, string } from './option.ts'
@@ -33,8 +34,6 @@ const UNUSED = { description: 'Not used. Accepted for compatibility with existin
 /** Node IDs are used as directory names. */
 export const NODE_ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
 
-/** A key UUID, or the ID of a key. Errors do not show other text, because it may be the key itself. */
-const ENTITY_ID_PATTERN = /^([\dA-Fa-f]{8}(-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}|insi_[\w-]{24})$/
 const SAME_LIMIT = { description: 'As in entityDefaults. Default: unchanged, or that default for a new entity.' }
 
 function limiter(name: string, routes: string, defaultLimit: number | 'unlimited') {
@@ -134,7 +133,7 @@ export const entitySchema = z
       secret: true,
     }),
     apiKeyFile: option(string().optional(), { description: 'File with that key. It is read when the node starts.' }),
-    id: option(string({ pattern: ENTITY_ID_PATTERN, expected: 'the key UUID of an entity' }).optional(), {
+    id: option(string({ pattern: KEY_UUID, expected: 'the key UUID of an entity' }).optional(), {
       description: 'The key UUID of an existing entity, to take it over or to rename it.',
       secret: true,
     }),

@@ -7,7 +7,7 @@ import type * as Dictionaries from '@zxcvbn-ts/language-common'
 /** Stands for the secret that an installation creates for itself. */
 export const GENERATED_SECRET = 'generated'
 
-const SECRET_CHARS_MIN = 16
+export const SECRET_CHARS_MIN = 16
 const CHARACTER_BITS_MIN = 48
 const EASY_TO_GUESS = 'is too easy to guess'
 /**

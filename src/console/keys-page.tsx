@@ -43,7 +43,13 @@ export function ApiKeysPage() {
       <Table label="API keys" columns={['Name', 'May', 'Only', 'Last used', 'Expires']} hasActions>
         {keys.map((key) => (
           <tr key={key.id}>
-            <td title={key.id}>{key.kind === 'entity' ? <em>the entity’s own key</em> : nameText(key.name)}</td>
+            <td title={key.id}>
+              {key.kind === 'entity' ? (
+                <em>{key.name.startsWith('chosen') ? 'the chosen key' : 'the entity’s own key'}</em>
+              ) : (
+                nameText(key.name)
+              )}
+            </td>
             <td>{key.permissions?.join(', ') ?? 'everything'}</td>
             <td>{nameText([...spacesOf(key), ...(key.keyPrefixes ?? []), ...(key.topics ?? [])].join(', '))}</td>
             <td>{key.lastUsedAt === null ? 'never' : time(key.lastUsedAt)}</td>

@@ -10,3 +10,6 @@ export const SIGNED_TOKEN = /^[\w-]{40,}\.[\w-]*\.[\w-]*$/
 export function isIssued(text: string): boolean {
   return [GENERATED_KEY, ROOT_KEY, SIGNED_TOKEN].some((shape) => shape.test(text))
 }
+
+/** The `id` of a declaration. Errors do not show other text, because it may be a key. */
+export const KEY_UUID = /^[\dA-Fa-f]{8}(-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}$/

@@ -202,7 +202,9 @@ export function createServices(given: ServicesDeps) {
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
         for (const listener of [events.hub, watches, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
-        if (ends.length > 0) cacheWatches.onApplied(ends)
+        if (ends.length === 0) return
+        cacheWatches.onApplied(ends)
+        revocations.noteDeletion()
       },
     } satisfies ChangeListener,
   }

@@ -52,7 +52,7 @@ function spawnNode(directory: string): ChildProcess {
   const words = ['--as', 'node0', '--config', 'cluster.yaml', '--supervised']
   return spawn(process.execPath, ['--import', preload, fileURLToPath(programOf('insid')), ...words], {
     cwd: directory,
-    // Variables such as INSI_HOME and NODE_OPTIONS are meant for others.
+    // The test's INSI_HOME and NODE_OPTIONS must not affect the node.
     env: {},
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     // A signal to the tests' process group would end it before it can delete its directory.

@@ -42,7 +42,7 @@ test(
     expect(wrongRefusals).toBe(0)
 
     await restart('node0', NEW)
-    await until('node0 reports it', async () => cluster.output('node0').includes('Most nodes do not have the same'))
+    await until('node0 reports it', async () => cluster.output('node0').includes('No majority of the nodes has'))
     expect([await statuses(OLD), await statuses(NEW)]).toEqual([
       [200, 200, 200],
       [401, 401, 401],
@@ -51,7 +51,7 @@ test(
     await restart('node1', NEW)
     await until('the new key works', async () => (await statuses(NEW)).every((status) => status === 200))
     await restart('node2', OLD)
-    await until('node2 reports it', async () => cluster.output('node2').includes('Most nodes do not have the same'))
+    await until('node2 reports it', async () => cluster.output('node2').includes('No majority of the nodes has'))
     expect(await statuses(OLD)).toEqual([401, 401, 401])
 
     const limits = { api_key: NEW, limits: { bytes_on_disk: 1 } }

@@ -2,6 +2,7 @@
 import { connect } from '../../src/client/node-client.ts'
 import type { InsiClient } from '../../src/client/node-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
+import { insiError } from '../../src/contract/errors.ts'
 import { createServices } from '../../src/services/services.ts'
 import { ROOT_REQUESTER } from '../../src/services/idempotency.ts'
 import { ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
@@ -111,6 +112,24 @@ test('changing a chosen key revokes the old one, also on open connections, and i
   expect(await entityOf('one')).toBe('AUTHENTICATION_FAILED')
 })
 
+test('the line break at the end of a file is not part of a key', async () => {
+  expect(await root.entities.ensure('shop', { apiKey: 'one\r\n' })).toMatchObject({ key: 'one' })
+  expect(await Promise.all(['one', 'one\n'].map(entityOf))).toEqual(['shop', 'shop'])
+})
+
+test('the ID of a chosen key does not delete its entity, and a key is not taken for an ID', async () => {
+  await root.entities.ensure('shop', { apiKey: STRONG })
+  const [, chosen] = await root.withKey(STRONG).keys.list()
+  await expect(root.entities.delete(chosen!.id)).rejects.toMatchObject(refusal('INVALID_TARGET_KEY', 'chosen key'))
+  await expect(root.entities.ensure('shop', { id: STRONG })).rejects.toMatchObject(refusal('INVALID_FIELD'))
+  expect(await entityOf(STRONG)).toBe('shop')
+})
+
+test('a node that may have missed the first chosen key does not refuse it', async () => {
+  node.http.replicator.readBarrier = () => Promise.reject(insiError('NO_LEADER'))
+  expect((await node.http.call('public', '/db/api/v1/ping', { token: STRONG })).status).toBe(503)
+})
+
 test('two entities cannot share a key, until one is deleted', async () => {
   await root.entities.ensure('shop', { apiKey: 'one' })
   const other = () => root.entities.ensure('blog', { apiKey: 'one' })
@@ -156,7 +175,7 @@ test('a guessable key is neither accepted nor declared once other machines can c
   await expect(async () => authenticator.authenticate('secret')).rejects.toMatchObject({
     code: 'AUTHENTICATION_FAILED',
   })
-  const weak = declarations.ensure({ name: 'blog', id: null, limits: {}, apiKey: 'password' }, ROOT_REQUESTER)
+  const weak = declarations.ensure({ name: 'shop', id: null, limits: {}, apiKey: 'secret' }, ROOT_REQUESTER)
   await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
 })
 

@@ -32,7 +32,7 @@ interface StoreTexts {
 
 type StoreCommand = (context: CommandContext, store: KeyValueStore) => Promise<void>
 
-/** Commands that do more than send their arguments, keyed by their names in table/data.ts. */
+/** Commands that do more than send their arguments, keyed by their names in table/key-values.ts. */
 const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   get: async (context, store) => printValue(context, await store.getBytes(argument(context, 0))),
   async cas(context, store) {

@@ -183,7 +183,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
   'admin create-key': {
     summary: 'Create a tenant (entity) and print its API key, using the root key from the configuration.',
     details:
-      'Does the same as api add, but does not need --root. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
+      'Each run creates another tenant. To get the same one, use admin ensure-key. Does the same as api add, but does not need --root. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
     args: [NAME],
     access: 'implied-root',
     failure: 'API key creation failed',

@@ -13,7 +13,9 @@ const PRINTABLE = /^[\x21-\x7e]+$/
 
 /** The Authorization header for a key. The server takes `session:` for the beginning of a request of the console. */
 export function authorizationOf(apiKey: string): string {
-  return PRINTABLE.test(apiKey) && !/^session:(?!insi_)/.test(apiKey) ? apiKey : `Basic ${base64Of(`:${apiKey}`)}`
+  const isPlain = PRINTABLE.test(apiKey) && !/^session:(?!insi_)/.test(apiKey)
+  // The line break at the end of a file is never part of a key.
+  return isPlain ? apiKey : `Basic ${base64Of(`:${apiKey.replace(/\r?\n$/, '')}`)}`
 }
 
 export class ApiKeySource {

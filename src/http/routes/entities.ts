@@ -1,4 +1,5 @@
 // The routes for entities: their keys and aliases, usage and limits, and restoring one from a backup.
+import { secretOf } from '../../config/secret-text.ts'
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
@@ -36,7 +37,10 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ),
     ...routeHandler(ENTITY_ENSURE, ({ apiKey, id, keyName, limits: changes }, { caller }) => {
       const wanted = { name: keyName.trim(), id: id?.trim() ?? null, limits: changes ?? {} }
-      return declarations.ensure({ ...wanted, apiKey: apiKey === false ? null : (apiKey ?? undefined) }, caller)
+      return declarations.ensure(
+        { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },
+        caller,
+      )
     }),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
     ...routeHandler(ENTITY_KEYS.create, ({ name, ttlMs, ...grant }, { caller }) =>

@@ -3,8 +3,10 @@ import { timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { RecentMap } from '../../base/recent-map.ts'
+import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
+import { ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
@@ -173,8 +175,10 @@ export class Authenticator {
   #mayBecomeKnown(token: string): boolean {
     const { declared, lease, reader, secret } = this.#deps
     if (parseToken(token) !== undefined) return secret.codec === undefined
-    if (token.length > CHOSEN_KEY_BYTES_MAX) return false
-    return (reader.hasChosenKeys && !lease.isHeld()) || declared.declares(tokenDigest(token))
+    if (token.length > CHOSEN_KEY_BYTES_MAX || (isIssued(token) && !ROOT_KEY.test(token))) return false
+    // A wrong root key is refused at once, because it may be needed to end an outage.
+    const mayBeChosen = reader.hasChosenKeys || (token.length >= SECRET_CHARS_MIN && !ROOT_KEY.test(token))
+    return (mayBeChosen && !lease.isHeld()) || declared.declares(tokenDigest(token))
   }
 
   async #authenticateUnknown(token: string): Promise<Caller> {

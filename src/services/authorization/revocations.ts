@@ -76,6 +76,7 @@ type RevocationsDeps = Parts<'clock' | 'log' | 'replicator'>
 
 export class Revocations {
   readonly #deps: RevocationsDeps
+  #deletedMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: RevocationsDeps) {
     this.#deps = deps
@@ -83,6 +84,16 @@ export class Revocations {
       const hasCaughtUp = await this.#catchUp('cannot confirm a deletion because the node has not caught up')
       return hasCaughtUp ? { type: 'catch-up', memberId: deps.replicator.status().memberId } : null
     })
+  }
+
+  /** Call this when this node has applied the deletion of a key. */
+  noteDeletion(): void {
+    this.#deletedMs = this.#deps.clock.monotonicMs()
+  }
+
+  /** Whether another node may still accept a key that this one has deleted. */
+  get hasRecentDeletion(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#deletedMs < REVOCATION_WAIT_MS
   }
 
   /**

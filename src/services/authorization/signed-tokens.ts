@@ -44,7 +44,7 @@ export interface SignedTokenOptions {
   readonly nowMs: number
 }
 
-/** Signed tokens contain dots, but keys never do. */
+/** Signed tokens contain dots, and generated keys never do. Look for a chosen key first. */
 export function isSignedToken(token: string): boolean {
   return token.includes('.')
 }

@@ -170,7 +170,11 @@ export function aliasTokens(
 function changeable(caller: Caller, key: KeyRecord): KeyRecord {
   if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
   if (!mayChange(caller, key)) throw insiError('PERMISSION_DENIED', 'A key cannot change one that has more access')
-  if (isChosen(key)) throw insiError('PERMISSION_DENIED', 'A chosen key can only be changed where it is declared')
+  if (isChosen(key))
+    throw insiError(
+      'PERMISSION_DENIED',
+      'A chosen key can only be changed where it is declared, or with insic admin ensure-key',
+    )
   return key
 }
 

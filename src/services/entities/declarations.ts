@@ -6,13 +6,15 @@ import type { Config } from '../../config/config.ts'
 import { secretWeakness } from '../../config/secret-strength.ts'
 import type { ENTITY_ENSURE } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
+import { KEY_UUID } from '../../contract/key-shapes.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
 import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
+import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
-import { parseKeyId, tokenDigest } from '../authorization/tokens.ts'
+import { tokenDigest } from '../authorization/tokens.ts'
 import { isRepeated, newUuid, once } from '../idempotency.ts'
 import type { Requester } from '../idempotency.ts'
 import type { CommonParts } from '../parts.ts'
@@ -20,7 +22,7 @@ import type { CommonParts } from '../parts.ts'
 /** A declaration as it is written. */
 export interface WantedEntity {
   readonly name: string
-  /** The key UUID of an existing entity, or the ID of its own key. */
+  /** The key UUID of an existing entity. */
   readonly id: string | null
   readonly limits: { readonly [Name in keyof EntityLimits]?: number | null | undefined }
   /** The chosen key. Null revokes it, and undefined leaves it as it is. */
@@ -39,9 +41,8 @@ const SHOWN_IDS_MAX = 5
 
 export function declarationOf({ apiKey, id, limits, name }: WantedEntity): Declaration {
   const chosenDigest = typeof apiKey === 'string' ? tokenDigest(apiKey) : apiKey
-  const keyUuid = id === null ? null : (parseKeyId(id)?.keyUuid ?? id.toLowerCase())
   const set = Object.entries(limits).filter(([, limit]) => limit !== undefined)
-  return { name, id: keyUuid, limits: Object.fromEntries(set), chosenDigest }
+  return { name, id: id?.toLowerCase() ?? null, limits: Object.fromEntries(set), chosenDigest }
 }
 
 export function createDeclarations(deps: DeclarationsDeps, config: Config) {
@@ -63,7 +64,11 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const plan = planOf(reader, declaration)
     if (!isRepeated(requester, reader)) {
       if (plan.type === 'refused') throw errorOf(plan, declaration)
-      if (plan.type === 'keep') return { entity: plan.entity, outcome: 'unchanged' as const }
+      const isUnusable =
+        isReachable(config) &&
+        declaration.chosenDigest &&
+        reader.chosenKey(declaration.chosenDigest)?.name === GUESSABLE_KEY_NAME
+      if (plan.type === 'keep' && isUnusable !== true) return { entity: plan.entity, outcome: 'unchanged' as const }
     }
     const chosen = chosenOf(wanted.apiKey, requester)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
@@ -89,12 +94,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
 
     /** Resolves once every node accepts the chosen key, and none accepts the previous one. */
     async ensure(wanted: WantedEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+      if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
+        throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
+      }
       const codec = await secret.needed()
       const { entity, outcome } = await apply(wanted, requester)
       const { keyUuid, name } = entity
       const key = wanted.apiKey ?? secret.issuedToken(secret.codec ?? codec, { kind: 'entity', keyUuid })
-      const mayBeRevoking = wanted.apiKey === null && outcome === 'updated'
-      if (mayBeRevoking || (key === wanted.apiKey && outcome !== 'unchanged')) await revocations.settle()
+      // An earlier request may have made the change a moment ago.
+      const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
+      if (wanted.apiKey !== undefined && isRecent) await revocations.settle()
       return { name, key, id: keyUuid, outcome }
     },
   }

@@ -13,9 +13,9 @@ import { regularWork } from '../regular-work.ts'
 import { declarationOf } from './declarations.ts'
 import type { Declarations } from './declarations.ts'
 
-export const DECLARATIONS_INTERVAL_MS = 1_000
+const DECLARATIONS_INTERVAL_MS = 1_000
 const ANSWER_WAIT_MS = 1_000
-/** Errors that waiting does not cure. */
+/** Errors that a retry cannot fix. */
 const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|INVALID_CHOSEN_KEY|AUTHENTICATION_FAILED)/
 
 interface DeclaredEntitiesDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
@@ -115,7 +115,10 @@ export class DeclaredEntities {
     if (forCount > count / 2) return
     const againstCount = votes.filter((one) => one?.includes(fingerprint) === false).length
     if (againstCount === 0) throw insiError('NO_LEADER', 'Too few nodes have confirmed the declaration of this entity')
-    throw insiError('AUTHENTICATION_FAILED', 'Most nodes do not have the same declaration. Give all of them one file')
+    throw insiError(
+      'AUTHENTICATION_FAILED',
+      'No majority of the nodes has this declaration. Give all nodes the same file',
+    )
   }
 
   #fail(name: string, error: Error): void {
@@ -130,7 +133,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof InsiError && REFUSALS.test(error.code)
 }
 
-/** Whether it takes an operator to cure it. */
+/** Whether an operator has to fix it. */
 function isLasting(error: unknown): boolean {
-  return isRefusal(error) || (error instanceof InsiError && ['UPGRADE_PENDING', 'DISK_FULL'].includes(error.code))
+  return !(error instanceof InsiError) || isRefusal(error) || ['UPGRADE_PENDING', 'DISK_FULL'].includes(error.code)
 }

@@ -31,10 +31,14 @@ export function createEntities(
     return { token, timeMs: clock.nowMs(), keyUuid, scopeUuid, name, tokenDigest: tokenDigest(token) }
   }
 
-  /** A chosen key stands for its entity. */
+  /** A chosen key identifies its entity. Its ID does not, because the IDs of all other additional keys delete only the key. */
   function ownKeyFor(token: string): TokenContent {
     const found = authenticator.resolveIfKnown(token)
     if (found === undefined || !isChosen(found.key)) return authenticator.identify(token)
+    if (isIssued(token)) {
+      const advice = 'To revoke it, change its declaration. To delete the entity, use the ID of its own key'
+      throw insiError('INVALID_TARGET_KEY', `This is the ID of a chosen key. ${advice}`)
+    }
     return { kind: 'entity', keyUuid: found.entity.keyUuid }
   }
 
