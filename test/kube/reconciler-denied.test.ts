@@ -109,6 +109,12 @@ test(
 test(
   'nothing is written while nothing changes',
   async () => {
+    await release.kubectl(
+      'wait',
+      'configmap/insi-status',
+      '--for=jsonpath={.data.tenant-default}=Ready',
+      '--timeout=90s',
+    )
     const series = 'insi_reconciler_writes_total'
     const count = (): Promise<number> => release.reconcilerSeries(series)
     const writes = await count()

@@ -91,6 +91,12 @@ test(
       },
       { timeoutMs: 30_000 },
     )
+    await release.kubectl(
+      'wait',
+      'configmap/insi-status',
+      '--for=jsonpath={.data.tenant-default}=Ready',
+      '--timeout=90s',
+    )
     const writes = await release.reconcilerSeries('insi_reconciler_writes_total')
     const passes = await release.reconcilerSeries('insi_reconciler_passes_total')
     // Trigger another pass, in which the reconciler has nothing to do.
