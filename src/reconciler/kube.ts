@@ -314,6 +314,7 @@ function setView(name: string, set: V1StatefulSet): SetView {
     firstOrdinal: set.spec?.ordinals?.start ?? 0,
     isDeleting: set.metadata?.deletionTimestamp !== undefined,
     isPaused: set.metadata?.annotations?.[PAUSED_ANNOTATION] === 'true',
+    isRolling: set.status?.currentRevision !== set.status?.updateRevision,
   }
 }
 

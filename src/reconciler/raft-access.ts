@@ -80,7 +80,7 @@ export class RaftAccess {
     })
   }
 
-  /** Uses a separate connection, so that it can run during the other calls. Rejects if the entity was not declared. */
+  /** Uses a separate connection, so that it can run during the other calls. Rejects if the request fails. */
   async ensure(name: string, declaration: EntityDeclaration, pods: readonly PodView[]): Promise<EnsuredEntity> {
     const own = new RaftAccess(this.#options)
     const options = { timeoutMs: STEP_TIMEOUT_MS }

@@ -15,6 +15,8 @@ export interface SetView {
   readonly isDeleting: boolean
   /** An operator has paused the reconciler. */
   readonly isPaused: boolean
+  /** Its pods are being replaced, by an upgrade or a rollback. */
+  readonly isRolling: boolean
 }
 
 export interface PodView {

@@ -16,6 +16,7 @@ const IDLE_MS = 30_000
 const FAILED_MIN_MS = 500
 const STATUS_PREFIX = 'tenant-'
 const READY = 'Ready'
+const WAITING = 'waiting until all pods have been replaced'
 
 export class Tenants {
   readonly #deps: ReconcilerDeps
@@ -24,6 +25,7 @@ export class Tenants {
   /** The text of the list, which is empty without tenants. Null while nothing may be changed. */
   #list: string | null = null
   #pods: readonly PodView[] = []
+  #isRolling = false
   #woken = new AbortController()
 
   /** `tell` writes an Event, and never rejects. */
@@ -36,7 +38,9 @@ export class Tenants {
   /** Call this after each look at the cluster, with null if nothing may be changed. */
   follow(observed: Observation | null): void {
     const list = observed?.nodes ? (observed.nodes[TENANT_LIST_KEY] ?? '') : null
-    if (list !== this.#list) this.#woken.abort()
+    const isRolling = observed?.snapshot.set?.isRolling === true
+    if (list !== this.#list || (this.#isRolling && !isRolling)) this.#woken.abort()
+    this.#isRolling = isRolling
     this.#list = list
     this.#pods = observed?.snapshot.pods ?? []
   }
@@ -67,6 +71,9 @@ export class Tenants {
     const status: Record<string, string> = {}
     const problems: string[] = []
     const list = text === '' ? null : (JSON.parse(text) as TenantList)
+    if (list !== null && (await this.#mustWait())) {
+      return this.#report(Object.fromEntries(list.tenants.map(({ name }) => [STATUS_PREFIX + name, WAITING])))
+    }
     for (const tenant of list?.tenants ?? []) {
       if (list === null || this.#list !== text) return
       try {
@@ -82,6 +89,14 @@ export class Tenants {
     }
     await this.#report(status)
     if (problems.length > 0) throw new Error(problems.join('; '))
+  }
+
+  /** A pod that is being rolled back could not apply the cluster's first declaration, and would not start. */
+  async #mustWait(): Promise<boolean> {
+    const { kube, names } = this.#deps
+    if (!this.#isRolling) return false
+    const found = Object.entries((await kube.readConfigMap(names.status)) ?? {})
+    return !found.some(([key, text]) => key.startsWith(STATUS_PREFIX) && text === READY)
   }
 
   async #apply({ id, keyFrom, limits, name, secret }: Tenant, address: TenantAddress): Promise<void> {

@@ -1,8 +1,8 @@
 // Scales down while no reconciler is running. Pods keep their votes as long as they can, and an alert has the command that brings them back.
 import { eventually } from '../support/eventually.ts'
-import { expectAlertHolds } from './alert-evaluation.ts'
-import { requireCluster, run } from './cluster-tools.ts'
-import { Release, pods } from './release.ts'
+import { expectAlertHolds } from './support/alert-evaluation.ts'
+import { requireCluster, run } from './support/cluster-tools.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -2,9 +2,9 @@
 // without any other step, and keep its data and its key.
 import { rm } from 'node:fs/promises'
 import { eventually } from '../support/eventually.ts'
-import { IMAGE, helm, kubectl, requireCluster } from './cluster-tools.ts'
-import { createParentChart } from './parent-chart.ts'
-import { COMMON_VALUES, Release } from './release.ts'
+import { IMAGE, helm, kubectl, requireCluster } from './support/cluster-tools.ts'
+import { createParentChart } from './support/parent-chart.ts'
+import { COMMON_VALUES, Release } from './support/release.ts'
 
 requireCluster()
 

@@ -2,11 +2,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { documentedCommands } from './documented-commands.ts'
+import { documentedCommands } from './support/documented-commands.ts'
 import { eventually } from '../support/eventually.ts'
-import { helm, requireCluster, run } from './cluster-tools.ts'
-import { record } from './measurements.ts'
-import { COMMON_VALUES, Release, pods } from './release.ts'
+import { helm, requireCluster, run } from './support/cluster-tools.ts'
+import { record } from './support/measurements.ts'
+import { COMMON_VALUES, Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -1,7 +1,7 @@
 // Changes the instance secret with the commands from docs/KUBERNETES.md, and then scales down with the same reconciler.
-import { requireCluster, run } from './cluster-tools.ts'
-import { documentedCommands } from './documented-commands.ts'
-import { Release, pods } from './release.ts'
+import { requireCluster, run } from './support/cluster-tools.ts'
+import { documentedCommands } from './support/documented-commands.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

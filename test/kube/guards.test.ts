@@ -1,8 +1,8 @@
 // The scripts that delete disks, and the status of a reconciler that has stopped. Starts with the previous release.
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
-import { CHART, previousImage, requireCluster, run } from './cluster-tools.ts'
-import { Release, imageValues, pods, report } from './release.ts'
+import { CHART, previousImage, requireCluster, run } from './support/cluster-tools.ts'
+import { Release, imageValues, pods, report } from './support/release.ts'
 
 requireCluster()
 

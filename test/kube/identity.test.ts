@@ -1,8 +1,8 @@
 // Starts pods with a wrong identity. The cluster must reject and report them, without losing any writes.
 import { eventually } from '../support/eventually.ts'
-import { IMAGE, requireCluster, run } from './cluster-tools.ts'
-import { samplesOf } from './metrics-text.ts'
-import { Release, pods } from './release.ts'
+import { IMAGE, requireCluster, run } from './support/cluster-tools.ts'
+import { samplesOf } from './support/metrics-text.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -3,8 +3,8 @@
 import { execFileSync } from 'node:child_process'
 import { openSocket } from '../support/connections/event-client.ts'
 import { eventually } from '../support/eventually.ts'
-import { PortForward, helm, requireCluster, run } from './cluster-tools.ts'
-import { Release, pods, report } from './release.ts'
+import { PortForward, helm, requireCluster, run } from './support/cluster-tools.ts'
+import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
 

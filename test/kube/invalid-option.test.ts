@@ -1,7 +1,7 @@
 // A configuration that renders but that nodes reject affects only the pod that is being replaced, and a rollback repairs it.
 import { eventually } from '../support/eventually.ts'
-import { requireCluster } from './cluster-tools.ts'
-import { Release } from './release.ts'
+import { requireCluster } from './support/cluster-tools.ts'
+import { Release } from './support/release.ts'
 
 requireCluster()
 

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
-import { CHART, kubectl, requireCluster, run } from './cluster-tools.ts'
-import { Release, pods } from './release.ts'
+import { CHART, kubectl, requireCluster, run } from './support/cluster-tools.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -2,8 +2,8 @@
 import path from 'node:path'
 import type { AcknowledgedReport } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
-import { IMAGE, run } from './cluster-tools.ts'
-import type { Release } from './release.ts'
+import { IMAGE, run } from './support/cluster-tools.ts'
+import type { Release } from './support/release.ts'
 
 const NAME = 'load'
 const PROGRAM = 'kube/load-in-pod.ts'

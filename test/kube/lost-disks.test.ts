@@ -1,8 +1,8 @@
 // Deletes the disk of each pod, one after the other. The pod must return as a new member of the same cluster, and never create a new one.
 import { eventually } from '../support/eventually.ts'
-import { requireCluster } from './cluster-tools.ts'
-import { sumOf } from './metrics-text.ts'
-import { Release, pods } from './release.ts'
+import { requireCluster } from './support/cluster-tools.ts'
+import { sumOf } from './support/metrics-text.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

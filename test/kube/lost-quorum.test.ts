@@ -1,11 +1,11 @@
 // Deletes the disks of a majority. The cluster must reject writes and report the problem until it is recovered with the commands from
 // docs/KUBERNETES.md, which this test runs exactly as documented. Then rolls back to a revision from before the recovery.
 import { eventually } from '../support/eventually.ts'
-import { expectAlertHolds } from './alert-evaluation.ts'
-import { PortForward, requireCluster, run } from './cluster-tools.ts'
-import { documentedCommands } from './documented-commands.ts'
-import { record } from './measurements.ts'
-import { Release, pods, report } from './release.ts'
+import { expectAlertHolds } from './support/alert-evaluation.ts'
+import { PortForward, requireCluster, run } from './support/cluster-tools.ts'
+import { documentedCommands } from './support/documented-commands.ts'
+import { record } from './support/measurements.ts'
+import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
 

@@ -1,7 +1,7 @@
 // Creates a cluster from the plain manifests with `kubectl apply`, on a real Kubernetes cluster.
 import { readFileSync } from 'node:fs'
 import { MANIFESTS } from '../../scripts/generate-chart-manifests.ts'
-import { IMAGE, kubectl, requireCluster, run } from './cluster-tools.ts'
+import { IMAGE, kubectl, requireCluster, run } from './support/cluster-tools.ts'
 
 requireCluster()
 

@@ -4,9 +4,9 @@ import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { parse, stringify } from 'yaml'
-import { documentedCommands } from './documented-commands.ts'
-import { CHART, helm, requireCluster, run } from './cluster-tools.ts'
-import { COMMON_VALUES, Release, pods } from './release.ts'
+import { documentedCommands } from './support/documented-commands.ts'
+import { CHART, helm, requireCluster, run } from './support/cluster-tools.ts'
+import { COMMON_VALUES, Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -1,9 +1,9 @@
 // Stops the Kubernetes API server for a minute. The cluster must not need it, and the reconciler must continue when it is back.
-import { kubectl, given, requireCluster, run } from './cluster-tools.ts'
+import { kubectl, given, requireCluster, run } from './support/cluster-tools.ts'
 import { eventually } from '../support/eventually.ts'
 import { LoadPod } from './load-pod.ts'
-import { record } from './measurements.ts'
-import { Release, pods } from './release.ts'
+import { record } from './support/measurements.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -1,7 +1,7 @@
 // Follows docs/KUBERNETES.md like someone who tries Insi for the first time, with the documented commands, on a real Kubernetes cluster.
-import { documentedCommands } from './documented-commands.ts'
-import { kubectl, previousImage, requireCluster, run } from './cluster-tools.ts'
-import { COMMON_VALUES, Release, pods } from './release.ts'
+import { documentedCommands } from './support/documented-commands.ts'
+import { kubectl, previousImage, requireCluster, run } from './support/cluster-tools.ts'
+import { COMMON_VALUES, Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -7,8 +7,8 @@ import { ALERT_GROUPS } from '../../scripts/chart-alerts.ts'
 import { Prometheus, requirePrometheus } from '../observability/prometheus.ts'
 import { shortened } from '../observability/shortened-rules.ts'
 import { eventually } from '../support/eventually.ts'
-import { CHART, requireCluster } from './cluster-tools.ts'
-import { Release, pods, report } from './release.ts'
+import { CHART, requireCluster } from './support/cluster-tools.ts'
+import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
 

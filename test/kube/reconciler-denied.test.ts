@@ -1,8 +1,8 @@
 // Removes permissions from the reconciler. It must report the missing one, keep running, and continue once it has the permission again.
 // Also tests that the reconciler keeps cluster.yaml and the leader service up to date, and otherwise writes nothing.
 import { eventually } from '../support/eventually.ts'
-import { requireCluster, run } from './cluster-tools.ts'
-import { Release } from './release.ts'
+import { requireCluster, run } from './support/cluster-tools.ts'
+import { Release } from './support/release.ts'
 
 requireCluster()
 

@@ -1,8 +1,8 @@
 // Kills the reconciler at every step while scaling up and down. The reconciler keeps no state, so the next one must be able to continue.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { requireCluster } from './cluster-tools.ts'
-import { Release, pods, report } from './release.ts'
+import { requireCluster } from './support/cluster-tools.ts'
+import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
 

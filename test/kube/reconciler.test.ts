@@ -1,8 +1,8 @@
 // Scales a cluster up and down under load with `kubectl scale`, on a real Kubernetes cluster.
 import { eventually } from '../support/eventually.ts'
-import { requireCluster, run } from './cluster-tools.ts'
-import { documentedCommands } from './documented-commands.ts'
-import { Release, pods } from './release.ts'
+import { requireCluster, run } from './support/cluster-tools.ts'
+import { documentedCommands } from './support/documented-commands.ts'
+import { Release, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -4,10 +4,10 @@ import { connect } from 'node:tls'
 import { makeCertificate } from '../support/certificates.ts'
 import type { TestCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
-import { CHART, IMAGE, helm, requireCluster, run } from './cluster-tools.ts'
-import { record } from './measurements.ts'
-import { sumOf } from './metrics-text.ts'
-import { Release, imageValues, pods } from './release.ts'
+import { CHART, IMAGE, helm, requireCluster, run } from './support/cluster-tools.ts'
+import { record } from './support/measurements.ts'
+import { sumOf } from './support/metrics-text.ts'
+import { Release, imageValues, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -3,8 +3,8 @@
 // a previous run.
 import { eventually } from '../support/eventually.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
-import { requireCluster } from './cluster-tools.ts'
-import { Release, pods, report } from './release.ts'
+import { requireCluster } from './support/cluster-tools.ts'
+import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
 

@@ -1,8 +1,8 @@
 // Upgrades a cluster from the previous release to this one and rolls it back, under load and on a real Kubernetes cluster. Checks that no
 // write is lost, and limits the number of leader changes and the time without writes.
 import { eventually } from '../support/eventually.ts'
-import { IMAGE, previousImage, requireCluster } from './cluster-tools.ts'
-import { Release, imageValues, pods } from './release.ts'
+import { IMAGE, previousImage, requireCluster } from './support/cluster-tools.ts'
+import { Release, imageValues, pods } from './support/release.ts'
 
 requireCluster()
 

@@ -43,6 +43,16 @@
 {{- if and $tenants (not .Values.reconciler.enabled) -}}
 {{- fail "tenants are created by the reconciler: set reconciler.enabled=true, or remove them from the values." -}}
 {{- end -}}
+{{- $names := dict -}}
+{{- range $tenant := $tenants -}}
+{{- with .id -}}
+{{- with get $names (lower .) }}{{ fail (printf "tenants.%s and tenants.%s have the same id: remove one of them." . $tenant.name) }}{{ end -}}
+{{- $_ := set $names (lower .) $tenant.name -}}
+{{- end -}}
+{{- end -}}
+{{- range .Values.pod.env -}}
+{{- if hasPrefix "INSI_DEFAULT_API_KEY" (toString .name) }}{{ fail (printf "pod.env cannot set %s: use tenants.default.existingSecret instead." .name) }}{{ end -}}
+{{- end -}}
 {{- $uses := dict (printf "%s/%s" .Release.Namespace (include "insi.secret" .)) "the instance secret" -}}
 {{- if .Values.tls.enabled }}{{ $_ := set $uses (printf "%s/%s" .Release.Namespace (include "insi.tlsSecret" .)) "the certificate" }}{{ end -}}
 {{- /* Several tenants can have their keys in one Secret. */ -}}

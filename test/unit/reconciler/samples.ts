@@ -9,6 +9,7 @@ export const set = (replicas: number, more: Partial<SetView> = {}): SetView => (
   selector: 'app=insi',
   isDeleting: false,
   isPaused: false,
+  isRolling: false,
   ...more,
 })
 

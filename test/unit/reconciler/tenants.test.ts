@@ -48,9 +48,11 @@ function list(...tenants: Tenant[]): void {
   release.kube.put('configmaps', 'v1', 'ConfigMap', 'insi', { data })
 }
 
-async function pass(): Promise<void> {
+async function pass(isRolling = false): Promise<void> {
   const tenants = new Tenants(instance.deps, ({ reason }) => Promise.resolve(void told.push(reason)))
-  tenants.follow((await instance.reconciler.look()).observed)
+  const { observed } = await instance.reconciler.look()
+  const set = { ...must(observed.snapshot.set ?? undefined, 'there is a set'), isRolling }
+  tenants.follow({ ...observed, snapshot: { ...observed.snapshot, set } })
   await tenants.pass()
 }
 
@@ -65,6 +67,16 @@ async function running(body: () => Promise<unknown>): Promise<void> {
     await run
   }
 }
+
+test('only the first tenant of a cluster waits until all pods have been replaced', async () => {
+  list(tenant('shop'))
+  await pass(true)
+  expect([requests, status('shop')]).toEqual([[], expect.stringContaining('waiting')])
+  await pass()
+  list(tenant('shop'), tenant('blog'))
+  await pass(true)
+  expect(status('blog')).toBe('Ready')
+})
 
 test('a tenant gets its limits and its Secret, and after that nothing is written until the Secret is edited', async () => {
   list({ ...tenant('shop'), limits: { diskBytes: 1024 } })

@@ -1,9 +1,9 @@
 // Installs the chart in a new namespace, and provides what tests need to connect to the cluster, to scale it, and to check that no
 // acknowledged write is lost. The namespace enforces the restricted pod security.
 import { randomBytes } from 'node:crypto'
-import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
-import type { AcknowledgedReport } from '../support/acknowledged-writer.ts'
-import { eventually } from '../support/eventually.ts'
+import { AcknowledgedWriter } from '../../support/acknowledged-writer.ts'
+import type { AcknowledgedReport } from '../../support/acknowledged-writer.ts'
+import { eventually } from '../../support/eventually.ts'
 import { CHART, IMAGE, PortForward, helm, kubectl } from './cluster-tools.ts'
 import { record } from './measurements.ts'
 import { sumOf } from './metrics-text.ts'

@@ -1,6 +1,6 @@
 // Tests that the rendered chart also works where Kubernetes or the tool that applies it is stricter than `helm install` on a test cluster.
 import { parseAllDocuments } from 'yaml'
-import { render, requireHelm } from './cluster-tools.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

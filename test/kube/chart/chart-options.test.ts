@@ -1,7 +1,7 @@
 // Tests how the chart renders the Job that creates the secret, and its optional parts: certificates, an Ingress, monitoring and backups.
 import { execFileSync } from 'node:child_process'
 import { parseAllDocuments } from 'yaml'
-import { render, requireHelm } from './cluster-tools.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

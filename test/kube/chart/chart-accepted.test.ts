@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import path from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { CHART, kubectl, render, requireCluster, run } from './cluster-tools.ts'
+import { CHART, kubectl, render, requireCluster, run } from '../support/cluster-tools.ts'
 
 requireCluster()
 

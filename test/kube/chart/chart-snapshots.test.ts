@@ -1,8 +1,8 @@
 // Compares the rendered examples in charts/insi/ci with their snapshots.
 import { readFileSync, readdirSync } from 'node:fs'
 import path from 'node:path'
-import { SNAPSHOTS, renderSnapshots } from '../../scripts/generate-chart-manifests.ts'
-import { requireHelm } from './cluster-tools.ts'
+import { SNAPSHOTS, renderSnapshots } from '../../../scripts/generate-chart-manifests.ts'
+import { requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-const DOCUMENT = path.resolve(import.meta.dirname, '../../docs/KUBERNETES.md')
+const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/KUBERNETES.md')
 
 /** Returns a section's own shell blocks, adapted to a release in this namespace. Adds `values` to each helm command. */
 export function documentedCommands(heading: string, namespace: string, values: readonly string[] = []): string[] {

@@ -1,6 +1,6 @@
 // Tests how the chart renders the reconciler: its permissions, its pod, and how the server pods use it.
 import { parseAllDocuments } from 'yaml'
-import { render, requireHelm } from './cluster-tools.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

@@ -1,7 +1,7 @@
 // Tests objectPatches, with which users can change every object of the chart, except for fields that must stay the same across upgrades.
 import { parseAllDocuments } from 'yaml'
-import { PATCHED_OBJECTS } from '../../scripts/chart-values.ts'
-import { render, requireHelm } from './cluster-tools.ts'
+import { PATCHED_OBJECTS } from '../../../scripts/chart-values.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

@@ -4,7 +4,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 
 const execute = promisify(execFile)
-const ROOT = path.resolve(import.meta.dirname, '../..')
+const ROOT = path.resolve(import.meta.dirname, '../../..')
 export const CHART = path.join(ROOT, 'charts/insi')
 /** The image under test. It must be available in the cluster; see .ci/run. */
 export const IMAGE = process.env['INSI_IMAGE'] ?? 'insi:test'

@@ -2,12 +2,12 @@
 // changed, its data would be lost.
 import { readFileSync, readdirSync } from 'node:fs'
 import path from 'node:path'
-import { renderImmutableFields } from '../../scripts/chart-immutable-fields.ts'
-import { requireHelm } from './cluster-tools.ts'
+import { renderImmutableFields } from '../../../scripts/chart-immutable-fields.ts'
+import { requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 
-const RELEASED = path.join(import.meta.dirname, 'released')
+const RELEASED = path.join(import.meta.dirname, '../released')
 
 describe('an upgrade to this chart', () => {
   test.each(readdirSync(RELEASED))('from %s changes no immutable field and loses no object', (name) => {

@@ -3,10 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { CLUSTER_OPTIONS, optionsOf } from '../../src/config/options.ts'
-import { parseConfig } from '../../src/config/load.ts'
-import type { Config } from '../../src/config/config.ts'
-import { render, requireHelm } from './cluster-tools.ts'
+import { CLUSTER_OPTIONS, optionsOf } from '../../../src/config/options.ts'
+import { parseConfig } from '../../../src/config/load.ts'
+import type { Config } from '../../../src/config/config.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 

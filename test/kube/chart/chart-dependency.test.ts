@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { parseAllDocuments } from 'yaml'
-import { CHART, helm, kubectl, render, requireCluster, run } from './cluster-tools.ts'
-import { createParentChart } from './parent-chart.ts'
+import { CHART, helm, kubectl, render, requireCluster, run } from '../support/cluster-tools.ts'
+import { createParentChart } from '../support/parent-chart.ts'
 
 requireCluster()
 

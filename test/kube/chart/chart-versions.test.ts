@@ -1,6 +1,6 @@
 // Tests which version upgrades the chart allows. It reads the running version from the API server.
 import { randomUUID } from 'node:crypto'
-import { CHART, helm, kubectl, requireCluster, run } from './cluster-tools.ts'
+import { CHART, helm, kubectl, requireCluster, run } from '../support/cluster-tools.ts'
 
 requireCluster()
 

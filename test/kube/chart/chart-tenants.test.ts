@@ -1,7 +1,7 @@
 // Tests how the chart renders tenants: the list for the reconciler, their Secrets, and the permissions for those.
 import { parseAllDocuments } from 'yaml'
-import type { TenantList } from '../../src/reconciler/tenant-list.ts'
-import { render, requireHelm } from './cluster-tools.ts'
+import type { TenantList } from '../../../src/reconciler/tenant-list.ts'
+import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 
@@ -78,6 +78,8 @@ test.each([
   [['tenants.shop.existingSecret=insi'], 'cannot use the Secret insi/insi'],
   [['tenants.shop.secret.name=given', BLOG], 'contains the key of the tenant blog'],
   [['tenants.a.secret.name=one', 'tenants.b.secret.name=one'], 'set tenants.b.secret.name to another name'],
+  [['a', 'b'].map((name) => `tenants.${name}.id=00000000-0000-4000-8000-00000000000a`), 'have the same id'],
+  [['pod.env[0].name=INSI_DEFAULT_API_KEY', 'pod.env[0].value=mine'], 'use tenants.default.existingSecret'],
   [['tenants.shop.limits.memory=64m'], 'does not match pattern'],
   [['tenants.shop.limits.ram=64Mi'], "'disk', 'memory'"],
 ])('%j fails with an explanation', async (values, sentence) => {

@@ -4,8 +4,8 @@ import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { MANIFESTS, renderManifests } from '../../scripts/generate-chart-manifests.ts'
-import { CHART, helm, render, requireHelm } from './cluster-tools.ts'
+import { MANIFESTS, renderManifests } from '../../../scripts/generate-chart-manifests.ts'
+import { CHART, helm, render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
 
