@@ -121,6 +121,12 @@ function readEntities(entities: SourceNode, found: RawConfig['entities'], faults
       fail(place, `the name of an entity must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
     } else if (node.type === 'map') readSection(node, ENTITY_OPTIONS, { where, otherKeys: [], values, faults })
     else if (node.value !== null) fail(node.place, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
+    for (const entry of node.type === 'map' ? node.entries : []) {
+      const isEmptyKey =
+        /^api_?key(_?file)?$/i.test(entry.key) && entry.node.type === 'value' && entry.node.value === null
+      // Otherwise, a template without its variable would revoke the key.
+      if (isEmptyKey) fail(entry.place, `a key in ${where} is empty. Put it in quotes, or remove the option`)
+    }
     found.set(key, values)
   }
 }
@@ -131,6 +137,8 @@ function keysOf(section: Section): string {
 
 function unknownKey(key: string, section: Section, sink: Sink): string {
   const where = sink.where === '' ? '' : ` in ${sink.where}`
+  // Without a space, the value is part of the key, and it may be a secret.
+  if (/^\w+:./.test(key)) return `there is no space after "${key.slice(0, key.indexOf(':') + 1)}"${where}`
   const nearest = nearestName(key, [...section.members.keys(), ...sink.otherKeys])
   if (nearest === undefined) return `unknown key "${key}"${where}`
   const spelling = key.includes('_') ? snakeCase(nearest) : nearest

@@ -135,7 +135,9 @@ async function readSecretFiles(path: string, environment: Environment): Promise<
       if (filled[variable] === '') faults.push({ place, message: `${secretPath} is empty` })
     } catch (error) {
       const reason = (error as NodeJS.ErrnoException).code ?? messageOf(error)
-      faults.push({ place, message: `${secretPath} cannot be read (${reason})` })
+      // Anything but an absolute path may be the secret itself.
+      const shown = /^~?\//.test(secretPath) ? secretPath : 'the file'
+      faults.push({ place, message: `${shown} cannot be read (${reason})` })
     }
   }
   if (faults.length > 0) throw new ConfigError(path, faults)

@@ -210,6 +210,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     'INVALID_CHOSEN_KEY',
     'CHOSEN_KEY_IN_USE',
     'ENTITY_NOT_DECLARED',
+    'PERMISSION_DENIED',
     'ENTITY_NOT_FOUND',
     'ENTITY_AMBIGUOUS',
   ],

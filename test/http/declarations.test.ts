@@ -58,6 +58,10 @@ test('an entity that was created in another way is only taken over by its ID', a
   const { key } = await root.entities.create('shop')
   const { keyUuid: id } = await root.insight.entity(key)
   await expect(root.entities.ensure('shop')).rejects.toMatchObject(refusal('ENTITY_NOT_DECLARED', id))
+  const ran = await run(['--public', urlOf('public'), '--private', urlOf('private'), 'admin', 'ensure-key', 'shop'], {
+    INSI_API_KEY: ROOT_KEY,
+  })
+  expect(ran.stderr).toContain(id)
   const unknown = '00000000-0000-4000-8000-000000000000'
   await expect(root.entities.ensure('shop', { id: unknown })).rejects.toMatchObject(refusal('ENTITY_NOT_FOUND'))
   expect(await root.entities.ensure('shop', { id })).toEqual({ name: 'shop', key, id, outcome: 'updated' })
@@ -184,6 +188,8 @@ test('the first request with a key of the configuration waits for its entity', a
   await start('defaultApiKey: mine')
   expect(await (await node.connect('mine')).send('SET', 'k', 'v')).toBe('OK')
   expect(await Promise.all(['mine', 'other'].map(entityOf))).toEqual(['default', 'AUTHENTICATION_FAILED'])
+  await expect(root.entities.ensure('default', { apiKey: null })).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
+  expect(await root.entities.ensure('default')).toMatchObject({ outcome: 'unchanged' })
 })
 
 test('a refused declaration is a problem of the node, which stays ready', async () => {

@@ -1316,6 +1316,7 @@ routes:
       - ENTITY_NOT_DECLARED
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
+      - PERMISSION_DENIED
   admin.entity.restore:
     path: /db/api/v1/admin/entity/restore
     methods:

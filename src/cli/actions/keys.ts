@@ -120,7 +120,11 @@ async function chosenKey(context: CommandContext): Promise<string | null | undef
   const isRevoked = context.flags['revoke-key'] === true
   if (file === undefined) return isRevoked ? null : undefined
   if (isRevoked) throw invalidArgument('--key-file and --revoke-key cannot be combined')
-  return secretOf(String(await buffer(readChunks(context, file, 'the API key'))))
+  const bytes = await buffer(readChunks(context, file, 'the API key')).catch(() => {
+    // The path may be the key itself.
+    throw invalidArgument('cannot read the file of --key-file. It takes a path, or - for standard input')
+  })
+  return secretOf(String(bytes))
 }
 
 export async function deleteEntity(context: CommandContext): Promise<void> {

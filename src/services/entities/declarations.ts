@@ -57,6 +57,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return { type: 'set', keyUuid, digest: tokenDigest(apiKey), isGuessable: weakness !== null }
   }
 
+  /** The nodes would undo such a change within a second. */
+  function requireNotConfigured({ apiKey, limits, name }: WantedEntity): void {
+    const entry = config.entities.find((one) => one.name === name)
+    if (entry === undefined) return
+    const differs = (asked: unknown, set: unknown): boolean => asked !== undefined && set !== undefined && asked !== set
+    const names = Object.keys(limits) as (keyof EntityLimits)[]
+    if (!differs(apiKey, entry.apiKey) && !names.some((one) => differs(limits[one], entry.limits[one]))) return
+    throw insiError('PERMISSION_DENIED', `The configuration of the nodes declares ${name} differently. Change it there`)
+  }
+
   /** Resolves when this node's state has the change. Rejects with the errors of ENTITY_ENSURE. */
   async function apply(wanted: WantedEntity, requester: Requester) {
     const declaration = declarationOf(wanted)
@@ -97,6 +107,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
       }
+      requireNotConfigured(wanted)
       const codec = await secret.needed()
       const { entity, outcome } = await apply(wanted, requester)
       const { keyUuid, name } = entity
@@ -116,7 +127,7 @@ function errorOf({ code, others }: DeclarationPlan & { type: 'refused' }, { name
     ENTITY_NOT_FOUND: 'No entity has this ID. To create a new one, leave out the ID',
     ENTITY_NOT_DECLARED: `An entity named ${name} was created in another way. To take it over, set the ID to ${id}`,
     ENTITY_AMBIGUOUS: `The declared entity ${name} has another ID: ${id}`,
-    CHOSEN_KEY_IN_USE: `The API key belongs to the entity ${others[0]?.name}. Choose another key, or rename that entity by setting the ID to ${id}`,
+    CHOSEN_KEY_IN_USE: `The API key belongs to the entity ${others[0]?.name}. Choose another key, or revoke it there first. If you want to rename that entity, set the ID to ${id}`,
   }
   return insiError(code, messages[code])
 }

@@ -46,6 +46,8 @@ test.each([
   ['{ " ": {} }', 'must have 1 to 128 characters'],
   ['{ shop: { apiKye: hidden } }', 'did you mean "apiKey"?'],
   ['{ shop: { limits: { disk: much } } }', 'entities.shop.limits.disk must be a size'],
+  ['{ shop: { apiKey:hidden } }', 'there is no space after "apiKey:"'],
+  ['{ shop: { apiKey: } }', 'a key in entities.shop is empty'],
   ['{ shop: { id: hidden } }', 'entities.shop.id must be the key UUID'],
   ['{ shop: { apiKeyFile: /no/file } }', 'cannot be read (ENOENT)'],
   ['{ shop: { apiKey: hidden }, blog: { apiKey: hidden } }', 'has the same key as entities.shop.apiKey'],
