@@ -127,13 +127,16 @@ export async function addContext(context: CommandContext): Promise<void> {
   succeed(context)
 }
 
+/** Several lines, a damaged generated key, another line of `create-key`, or a variable that was not expanded. */
+const NO_CHOSEN_KEY = /\n|^(insi_|API Key Name:|Key ID:)|^\$\{\w+\}$/
+
 /** The key is never an argument, because other users could see it in the list of processes. */
 async function askForKey({ output, input }: CommandContext): Promise<string> {
   const ask = (): void => (input.isTerminal ? output.complain('API key (not shown):') : undefined)
   const text = input.isTerminal ? ((await input.readHiddenLine(ask)) ?? '') : await textWithKey(input.chunks())
   if (text.trim() === '') throw new CommandFailure(['Error: no API key. Type it, or write it to stdin.'])
-  const key = apiKeyIn(text) ?? secretOf(text)
-  if (!key.includes('\n')) return key
+  const key = apiKeyIn(text) ?? (NO_CHOSEN_KEY.test(text.trim()) ? undefined : secretOf(text))
+  if (key !== undefined) return key
   throw new CommandFailure([
     'Error: this is not an API key. To create one, run: insic admin ensure-key NAME --key-only',
   ])
