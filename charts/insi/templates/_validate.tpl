@@ -71,6 +71,13 @@
 {{- end -}}
 
 {{- define "insi.validateTls" -}}
+{{- if not .Values.secret.existingSecret -}}
+{{- with lookup "v1" "Secret" .Release.Namespace (include "insi.secret" .) -}}
+{{- if not (hasKey (.data | default dict) $.Values.secret.key) -}}
+{{- fail (printf "the Secret %s already exists, but has no key %s: add the instance secret to it, or set secret.existingSecret to another Secret that has it." .metadata.name $.Values.secret.key) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- with .Values.tls -}}
 {{- if and .enabled (not .existingSecret) (not .certManager.issuerRef.name) -}}
 {{- fail "tls.enabled needs a certificate: set tls.existingSecret to a Secret with tls.crt and tls.key, or tls.certManager.issuerRef.name to an Issuer. To use self-signed certificates, set config.serverMustUseTLS=true instead." -}}

@@ -83,6 +83,12 @@ describe('a new release', () => {
   })
 })
 
+test('an install fails if the name of the instance secret is taken by another Secret', async () => {
+  await kubectl('--namespace', namespace, 'create', 'secret', 'generic', 'taken', '--from-literal=redis-password=x')
+  const install = ['install', 'new', CHART, '--namespace', namespace, '--dry-run=server']
+  await expect(helm(...install, '--set', 'fullnameOverride=taken')).rejects.toThrow('has no key instanceSecret')
+})
+
 describe('an upgrade', () => {
   test('keeps the registry and the storage class of a release that did not use the global ones', async () => {
     const upgrade = await installed(...GLOBAL, 'insi.ignoreGlobal=true')
