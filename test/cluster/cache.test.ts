@@ -56,10 +56,10 @@ test('no node shows half of a txn with a value and a cache entry', async () => {
     expect((await cluster.call(cluster.nodeIds[0] ?? '', '/db/api/v1/txn', { body })).status).toBe(200)
   }
   await write('0')
-  let isWriting = true
+  const writing = { isDone: false }
   const readAt = async (nodeId: string): Promise<void> => {
     const body = { operations: places.map((place) => ({ op: 'get', ...place })) }
-    while (isWriting) {
+    while (!writing.isDone) {
       const answer = await cluster.call(nodeId, '/db/api/v1/batch', { body })
       const [value, entry] = (answer.json() as { readonly results: { data: string }[] }).results
       expect(entry?.data).toEqual(expect.any(String))
@@ -69,7 +69,7 @@ test('no node shows half of a txn with a value and a cache entry', async () => {
   const writeAll = async (): Promise<void> => {
     for (let count = 1; count <= 100; count += 1) await write(String(count))
   }
-  await Promise.all([writeAll().finally(() => (isWriting = false)), ...cluster.nodeIds.map(readAt)])
+  await Promise.all([writeAll().finally(() => (writing.isDone = true)), ...cluster.nodeIds.map(readAt)])
 }, 60_000)
 
 test('after all nodes were killed, the cache is empty and works', async () => {

@@ -283,7 +283,9 @@ export class CacheCopies {
   #hasLease(runId: number): boolean {
     const leftMs = this.#deps.leases.leftMs(runId)
     if (leftMs <= 0) return false
-    if (leftMs < POLL_MS) this.#leaseTimer ??= this.#deps.clock.after(leftMs, () => this.#onLeaseEnd(), { unref: true })
+    if (leftMs < POLL_MS && this.#leaseTimer === null) {
+      this.#leaseTimer = this.#deps.clock.after(leftMs, () => this.#onLeaseEnd(), { unref: true })
+    }
     return true
   }
 
