@@ -21,6 +21,7 @@ interface ReadGateDeps {
 export class ReadGate {
   readonly #deps: ReadGateDeps
   readonly #pace: ReadPace
+  #endOfTurn: Promise<void> | null = null
 
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
@@ -38,10 +39,11 @@ export class ReadGate {
     work: () => Result,
     keys?: readonly Uint8Array[],
   ): Promise<Result> {
+    const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
+    if (mayUseLease) await this.#turnEnded()
     for (;;) {
       // Also after a pause, because the cache can then have changes that may still be lost.
-      if (keys !== undefined && consistency !== 'local' && this.#isCurrent(caller, spaces, keys))
-        this.requireAccess(caller)
+      if (mayUseLease && this.#isCurrent(caller, keys)) this.requireAccess(caller)
       else await this.enter(caller, consistency, spaces, keys)
       const pause = this.#pace.pause(caller.entityId)
       if (pause === undefined) return work()
@@ -85,11 +87,19 @@ export class ReadGate {
     if (key.entityId !== caller.entityId) throw insiError('ENTITY_RESTORED')
   }
 
-  #isCurrent({ entityId }: Caller, spaces: readonly Space[], keys: readonly Uint8Array[]): boolean {
+  /** Answering all reads of a turn together wakes their clients less often, which costs about half as much. */
+  #turnEnded(): Promise<void> {
+    return (this.#endOfTurn ??= new Promise((resolve) => {
+      this.#deps.replicator.channel.schedule(() => {
+        this.#endOfTurn = null
+        resolve()
+      })
+    }))
+  }
+
+  #isCurrent({ entityId }: Caller, keys: readonly Uint8Array[]): boolean {
     const { cacheGroup, replicator } = this.#deps
-    return (
-      spaces.length === 1 && spaces[0] === 'cache' && !replicator.isRepairing && cacheGroup.isCurrent(entityId, keys)
-    )
+    return !replicator.isRepairing && cacheGroup.isCurrent(entityId, keys)
   }
 
   async #barrier(spaces: readonly Space[], read: CacheRead): Promise<void> {
