@@ -391,7 +391,6 @@ monitoring:
           - InsiVoterCountMismatch
           - InsiBackupTooOld
           - InsiDeclarationRefused
-          - InsiCacheNoLeader
       default: '[]'
     runbookBaseUrl:
       type: string

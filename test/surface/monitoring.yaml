@@ -335,9 +335,6 @@ metrics:
     labels:
       space: any
       result: any
-  insi_cache_leader_waiting:
-    type: gauge
-    unit: boolean
   insi_cache_entries:
     type: gauge
     unit: entries
@@ -532,7 +529,6 @@ alerts:
   InsiCertExpiresToday: critical
   InsiCertRefused: warning
   InsiClockSkew: warning
-  InsiCacheNoLeader: critical
   InsiDeclarationRefused: warning
   InsiVersionSkew: warning
   InsiOverloaded: warning

@@ -34,7 +34,6 @@ export const QUOTAS = {
   event: null,
   result: null,
   audit: null,
-  hold: null,
 } as const satisfies ForEachKind<Space | null>
 
 const usageRow = struct({
