@@ -59,7 +59,9 @@ test('a chosen key with any characters signs in', async () => {
     private: true,
     body: { key_name: 'chosen', api_key: chosen },
   })
-  await shows(await signedIn(chosen), 'There are no values yet.')
+  const page = await signedIn(chosen)
+  await shows(page, 'There are no values yet.')
+  await signOut(page)
 })
 
 test('a newcomer creates a value, sees it change from elsewhere, edits it, deletes it, and gets it back', async () => {
