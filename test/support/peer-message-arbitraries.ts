@@ -129,6 +129,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: fc.constantFrom('cache-join' as const, 'cache-fetch' as const), term: uint }),
   fc.record({ type: type('cache-copy'), term: uint, part: uint, data: bytes }),
   fc.record({ type: type('cache-used'), keys: fc.array(fewBytes, { maxLength: 3 }) }),
+  fc.record({ type: type('declarations') }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -197,6 +198,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   }),
   fc.record({ type: type('cache-fetch'), isDone: fc.boolean() }),
   fc.record({ type: type('cache-used') }),
+  fc.record({ type: type('declarations'), fingerprints: fc.array(fc.string(), { maxLength: 3 }) }),
 )
 
 /** Any message that one node may send to another. */
