@@ -34,6 +34,7 @@ export async function measureCache(runCount: number, seconds: number): Promise<v
     const rows: readonly (readonly [string, Target, Measure])[] = [
       ['insi, 3 nodes, HTTP', insi, overHttp],
       ['insi, 3 nodes, Redis protocol', insi, overRedis],
+      ['the same through a follower', { ...insi, redisPort: insi.followerRedisPort ?? 0 }, overRedis],
       ['valkey, 1 process', valkey, overRedis],
     ]
     console.log(

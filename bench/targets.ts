@@ -14,6 +14,8 @@ export interface Target {
   readonly privateUrl?: string
   /** The leader's listener for Redis clients. Only Insi and Valkey have one. */
   readonly redisPort?: number
+  /** The same of a follower. */
+  readonly followerRedisPort?: number
   readonly token: string
   readonly pids: readonly number[]
   /** The Insi nodes, starting with the leader. */
@@ -141,7 +143,9 @@ export async function startInsi(
     name: `insi, ${count} node${count > 1 ? 's' : ''}`,
     url: publicUrls[leader] ?? '',
     privateUrl: `http://127.0.0.1:${ports[leader * 3 + 1]}`,
-    ...(hasRedis ? { redisPort: redisPorts[leader] ?? 0 } : {}),
+    ...(hasRedis
+      ? { redisPort: redisPorts[leader] ?? 0, followerRedisPort: redisPorts[(leader + 1) % count] ?? 0 }
+      : {}),
     token,
     pids,
     nodes: publicUrls

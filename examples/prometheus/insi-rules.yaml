@@ -237,6 +237,16 @@ groups:
           summary: The clock of {{ $labels.peer }} is {{ $value }} seconds off.
           description: Data does not expire early, and clients can keep using the node. Correct the machine's clock.
           runbook: docs/runbooks/InsiClockSkew.md
+      - alert: InsiCacheNoLeader
+        expr: max(insi_cache_leader_waiting{namespace="insi",pod!=""}) > 0
+        for: 1m
+        labels:
+          severity: critical
+          namespace: insi
+        annotations:
+          summary: The cache has no leader, so requests to it fail.
+          description: Values still work. The leader's log says what it is waiting for. Restarting nodes can empty the cache.
+          runbook: docs/runbooks/InsiCacheNoLeader.md
       - alert: InsiDeclarationRefused
         expr: max(insi_declarations_refused{namespace="insi",pod!=""}) > 0
         for: 15m

@@ -293,6 +293,29 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiCacheNoLeader',
+    severity: 'critical',
+    for: '1m',
+    expression: `max(${ours('insi_cache_leader_waiting')}) > 0`,
+    summary: 'The cache has no leader, so requests to it fail.',
+    advice: "Values still work. The leader's log says what it is waiting for. Restarting nodes can empty the cache.",
+    cases: [
+      {
+        when: 'the leader keeps waiting for a copy',
+        series: [onPod('insi_cache_leader_waiting', 'RELEASE-0', lasting(1, 10))],
+        pendingAtMinute: 0,
+        atMinute: 5,
+        fires: [{ labels: {}, summary: 'The cache has no leader, so requests to it fail.' }],
+      },
+      {
+        when: 'a scrape happens during a failover',
+        series: [onPod('insi_cache_leader_waiting', 'RELEASE-0', '0 1 0x10')],
+        atMinute: 2,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiDeclarationRefused',
     severity: 'warning',
     for: '15m',

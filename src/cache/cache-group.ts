@@ -4,24 +4,19 @@ import { delay } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { insiError, isErrorCode } from '../contract/errors.ts'
+import { CACHE_LEASE_MS } from '../contract/limits.ts'
 import { ResultReader, ResultWriter } from '../peers/result-text.ts'
 import type { ChangeListener, Change } from '../state/changes.ts'
-import {
-  COMMAND_VERSION,
-  TYPE_CODES,
-  decodeCommand,
-  directTypeCode,
-  encodeCommand,
-  onceKeyOf,
-} from '../state/commands/command-codec.ts'
-import { cacheEntriesUsedBy, placesUsedBy } from '../state/commands/command-needs.ts'
-import { SEND_AGAIN, directOf, rejected } from '../state/commands/commands.ts'
-import type { Command, CommandResult } from '../state/commands/commands.ts'
+import { COMMAND_VERSION, TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
+import { placesUsedBy } from '../state/commands/command-needs.ts'
+import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
-import { runMixedBatch, runMixedTxn } from './mixed-txn.ts'
+import { PREFIXES, dataKey } from '../storage/keyspace.ts'
+import type { Hold } from './mixed/hold.ts'
 import { CacheFollower } from './replication/cache-follower.ts'
 import { noCacheLeader, unconfirmedWrite } from './replication/cache-leader.ts'
 import type { CacheLeader } from './replication/cache-leader.ts'
+import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
 import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
 import { loadCopy, saveCopy, sendCopy } from './replication/whole-copy.ts'
@@ -30,7 +25,6 @@ import type { SavedCache } from './replication/whole-copy.ts'
 /** Commands that can use both the cache and the replicated state. */
 const MIXABLE: ReadonlySet<number> = new Set([TYPE_CODES.batch, TYPE_CODES.guarded, TYPE_CODES.txn])
 const POLL_MS = 50
-const FINISH_ATTEMPTS_MAX = 100
 const LEADER_WAIT_MS = 5_000
 const USES_MS = 1_000
 const ASK_MS = 1_000
@@ -43,10 +37,17 @@ export interface CacheListener extends ChangeListener {
   onMoved(): void
 }
 
+/** The entries that a read uses. Without `keys`, any of the entity. */
+export interface CacheRead {
+  readonly entityId: EntityId
+  readonly keys?: readonly Uint8Array[] | undefined
+}
+
 export class CacheGroup {
   readonly #deps: CacheGroupDeps
   readonly #follower: CacheFollower
   readonly #succession: CacheSuccession
+  readonly #lease: ReadLease
   #timers: readonly Timer[] = []
   /** Changes that other complete copies may not have yet. If a new leader does not have them, it sends its whole copy. */
   #unsure: { readonly index: number; readonly changes: readonly Change[] }[] = []
@@ -74,6 +75,7 @@ export class CacheGroup {
     this.#follower = follower
     const succession = new CacheSuccession(deps, follower, (index) => this.#tell(index))
     this.#succession = succession
+    this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
     const { channel } = replicator
     channel.respond('cache-join', async (request) => {
@@ -109,6 +111,10 @@ export class CacheGroup {
         return { ...answer, outcome: 'failed', errorCode: error instanceof InsiError ? error.code : 'OUTCOME_UNKNOWN' }
       }
     })
+    channel.respond('cache-lease', async ({ runId, term }, address) => {
+      const leader = await this.#confirmedLeader().catch(() => null)
+      return { type: 'cache-lease', isGranted: leader?.term === term && leader.grantLease(address, runId) }
+    })
     channel.respond('cache-used', ({ keys }) => {
       for (const key of keys) deps.useOrder.touch(Buffer.from(key).toString('latin1'))
       return { type: 'cache-used' }
@@ -131,6 +137,11 @@ export class CacheGroup {
     const { clock, replicator } = this.#deps
     const isLate = clock.monotonicMs() - this.#startedAtMs >= READY_MS_MAX
     return this.isLeading || this.#follower.joinedTerm === replicator.term || !this.#succession.isSupported || isLate
+  }
+
+  /** Whether this node leads the cluster, but the cache accepts no writes yet. */
+  get isWaiting(): boolean {
+    return this.#succession.isWaiting
   }
 
   get isLeading(): boolean {
@@ -189,9 +200,92 @@ export class CacheGroup {
     return this.#untilLed(() => this.#propose(command))
   }
 
-  /** Resolves when this node's copy has everything that was acknowledged. Resolves with false if the cache is in the replicated state. */
-  readBarrier(): Promise<boolean> {
-    return this.#untilLed(() => this.#confirm())
+  /**
+   * Resolves when this node's copy has everything that was acknowledged, and the mixed writes that have begun on what is `read` have ended.
+   * Resolves with false if the cache is in the replicated state.
+   */
+  async readBarrier(read?: CacheRead): Promise<boolean> {
+    const { clock, machine } = this.#deps
+    let isInMemory = await this.#untilLed(() => this.#confirm())
+    if (machine.holds.size === 0) return isInMemory
+    const ids = this.#holdsOn(read)
+    const endMs = clock.monotonicMs() + LEADER_WAIT_MS
+    for (let waitMs = 1; isInMemory && ids.some((id) => machine.holds.has(id)); waitMs *= 2) {
+      if (clock.monotonicMs() >= endMs) throw insiError('READ_TIMEOUT')
+      await delay(clock, Math.min(waitMs, POLL_MS))
+      isInMemory = await this.#untilLed(() => this.#confirm())
+    }
+    return isInMemory
+  }
+
+  #holdsOn(read: CacheRead | undefined): string[] {
+    const { machine } = this.#deps
+    if (read?.keys !== undefined) return machine.holdsOn(storeKeysOf(read.entityId, read.keys))
+    const isOwn = ({ receipt }: Hold): boolean => read === undefined || receipt.entityId === read.entityId
+    return [...machine.holds].flatMap(([id, hold]) => (isOwn(hold) ? id : []))
+  }
+
+  /**
+   * Call this before the barriers of a read of values and these entries, and the returned function right before the read. It returns false
+   * if the read could see half of a mixed write.
+   */
+  watchMixedWrites(entityId: EntityId, keys: readonly Uint8Array[]): () => boolean {
+    const { machine, reader, replicator } = this.#deps
+    const storeKeys = storeKeysOf(entityId, keys)
+    const endedCount = machine.endedHoldCount(storeKeys)
+    return () => {
+      const hasHolds = reader.isCacheInMemory && replicator.channel.commandVersion >= LEASE_VERSION
+      // The log on this node may not have the other part of a hold that has ended since.
+      return !hasHolds || (this.isCurrent(entityId, keys) && machine.endedHoldCount(storeKeys) === endedCount)
+    }
+  }
+
+  /**
+   * Whether this node's copy has the newest version of these entries right now, so that it can be read without a barrier. Nothing may be
+   * awaited between this call and the read.
+   */
+  isCurrent(entityId: EntityId, keys: readonly Uint8Array[]): boolean {
+    const { reader, replicator } = this.#deps
+    const storeKeys = storeKeysOf(entityId, keys)
+    const { isInUse, leader } = this.#succession
+    const isCurrent = isInUse
+      ? leader?.isCurrent(storeKeys) === true
+      : this.#follower.isCurrent(replicator.term, storeKeys)
+    // The lease is checked last, because the process can be paused at any time.
+    return this.#follower.hasCopy && !reader.isRestoring && this.#lease.isHeld(this.#leaseScope) && isCurrent
+  }
+
+  get #leaseScope(): string {
+    const { channel, term } = this.#deps.replicator
+    return `${term} ${channel.leadershipEpoch} ${this.#follower.runId}`
+  }
+
+  async #requestLease(): Promise<string | null> {
+    const { replicator } = this.#deps
+    const { channel, term } = replicator
+    const scope = this.#leaseScope
+    if (channel.leadsSinceMs !== null) return (await this.#confirmedLeader()) === null ? null : scope
+    if (channel.leaderAddress === null || channel.commandVersion < LEASE_VERSION) return null
+    const answer = channel.ask(
+      channel.leaderAddress,
+      { type: 'cache-lease', term, runId: this.#follower.runId },
+      CACHE_LEASE_MS,
+    )
+    // So this node knows of all restores and deleted entities that are older than its lease.
+    await replicator.readBarrier()
+    return (await answer)?.isGranted === true ? scope : null
+  }
+
+  /** Resolves with the leader of the cache if this node was still leading at the time of the call, and all members support leases. */
+  async #confirmedLeader(): Promise<CacheLeader | null> {
+    const { replicator } = this.#deps
+    if (!this.#succession.isStarted) return null
+    this.#succession.poll()
+    const { leader } = this.#succession
+    if (leader === null || replicator.channel.commandVersion < LEASE_VERSION) return null
+    await replicator.readBarrier()
+    this.#succession.poll()
+    return leader === this.#succession.leader ? leader : null
   }
 
   /** Repeats what certainly had no effect because the cache had no leader. */
@@ -238,7 +332,7 @@ export class CacheGroup {
     if (this.#succession.leader === null || !this.#succession.isWritable) throw noCacheLeader()
     return mixed === null
       ? this.#succession.leader.propose(command)
-      : this.#runMixed(this.#succession.leader, mixed, command)
+      : this.#succession.mixed.run(this.#succession.leader, mixed, command)
   }
 
   /** Null if the leader does not support the cache in memory. */
@@ -248,59 +342,6 @@ export class CacheGroup {
     if (leaderCommandVersion >= CACHE_VERSION) return leaderAddress
     await this.#succession.leaveMemory()
     return null
-  }
-
-  #runMixed(leader: CacheLeader, command: Command, encoded: Uint8Array): Promise<CommandResult> {
-    const { clock, machine, reader, replicator } = this.#deps
-    const epoch = replicator.channel.leadershipEpoch
-    // Another leader may already have changed the entries.
-    const isWanted = (): boolean => !leader.isEnded && replicator.channel.leadershipEpoch === epoch
-    const direct = directOf(command)
-    const isTxn = direct.type === 'txn' || (direct.type === 'guarded' && direct.isAtomic)
-    const run = isTxn ? runMixedTxn : runMixedBatch
-    const isHolder = direct.type !== 'batch'
-    return leader.holding(isHolder ? cacheEntriesUsedBy(direct) : new Set(), async () => {
-      // An earlier attempt may have ended while this one waited.
-      const isRepeated = reader.remembers(encoded)
-      const isFinished = machine.reader.remembers(encoded)
-      // The cache forgets idempotency keys sooner than the replicated state, and must reject one before anything has changed.
-      const once = isRepeated || isFinished ? null : onceKeyOf(encoded)
-      const refusal = once && machine.reader.refusalOfIdempotencyKey(once.entityId, once.idempotencyKey, clock.nowMs())
-      if (refusal) return rejected(refusal)
-      return run(command, {
-        isRepeated,
-        tryCached: async (txn) => {
-          const tried = await leader.try(txn)
-          // A former leader's entries may be outdated.
-          await replicator.readBarrier().catch(() => {
-            throw noCacheLeader()
-          })
-          return tried
-        },
-        changeState: async (part) => (await replicator.propose(encodeCommand(part), isWanted)) as CommandResult,
-        changeCache: async (part) => {
-          // The entries have not been held since the first attempt, so others may have changed them.
-          if (isHolder && isRepeated && !isFinished) throw unconfirmedWrite()
-          return this.#finish(leader, part, { isHolder, isDecided: isTxn, isRepeated })
-        },
-      })
-    })
-  }
-
-  /** Applies the second part of a command. The first one has been applied, so nothing else but success is certain. */
-  async #finish(
-    leader: CacheLeader,
-    part: Command,
-    how: Parameters<CacheLeader['propose']>[1] & { readonly isRepeated: boolean },
-  ): Promise<CommandResult> {
-    for (let attempt = 1; attempt <= FINISH_ATTEMPTS_MAX; attempt += 1) {
-      const result = await leader.propose(encodeCommand(part), how).catch(() => null)
-      // The result of a retry may have been forgotten.
-      if (result?.ok === true || (how.isRepeated && result?.code === 'IDEMPOTENCY_KEY_EXPIRED')) return result
-      // Old data is still being removed to make room.
-      if (result?.code !== SEND_AGAIN) break
-    }
-    throw unconfirmedWrite()
   }
 
   async #confirm(): Promise<boolean> {
@@ -370,4 +411,8 @@ function mixedIn(encoded: Uint8Array): Command | null {
 
 function isNoLeader(error: unknown): boolean {
   return error instanceof InsiError && error.code === 'NO_LEADER'
+}
+
+function storeKeysOf(entityId: EntityId, keys: readonly Uint8Array[]): string[] {
+  return keys.map((key) => dataKey(PREFIXES.cache, entityId, key).toString('latin1'))
 }

@@ -1,5 +1,7 @@
 // The state machine of a copy of the cache. The leader applies commands to it, and the other members write what the leader has written.
+import { crc32 } from 'node:zlib'
 import { must } from '../base/assert.ts'
+import { latin1Of } from '../base/latin1.ts'
 import type { Entry } from '../raft/types.ts'
 import { tryTxn } from '../state/apply/transactions.ts'
 import type { TriedTxn } from '../state/apply/transactions.ts'
@@ -15,13 +17,21 @@ import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
 import type { EntityTable } from '../state/tables/entity-table.ts'
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
-import type { OrderedStore, ReplaceableStore, WriteOp } from '../storage/ordered-store.ts'
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
+import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
+import { entriesOf } from '../storage/ordered-store.ts'
+import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
+import { holdIn } from './mixed/hold.ts'
+import type { Hold } from './mixed/hold.ts'
 import type { UseOrder } from './use-order.ts'
 
 /** How much an entity's remembered results can take up in memory. */
 const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
+
+/** Keys share this many counters of ended holds. */
+const END_MARK_COUNT = 1024
+const markOf = (storeKey: string): number => crc32(storeKey) % END_MARK_COUNT
 
 /** Replaces records that a state in memory does not store. */
 interface MemoryParts {
@@ -30,20 +40,78 @@ interface MemoryParts {
 }
 
 export class CacheMachine extends StateMachine {
+  /** The holds in this copy by their IDs, which have one character per byte. */
+  readonly holds = new Map<string, Hold>()
+  /** The ID of the hold for each held store key. */
+  readonly #holdIds = new Map<string, string>()
+  readonly #endCounts = new Float64Array(END_MARK_COUNT)
+  #loadCount = 0
   readonly #parts: MemoryParts
+  readonly #memory: ReplaceableMemoryStore
 
-  private constructor(stores: ReplaceableStore, state: LoadedState, pause: Pause, parts: MemoryParts) {
+  private constructor(stores: ReplaceableMemoryStore, state: LoadedState, pause: Pause, parts: MemoryParts) {
     super(stores, state, pause)
     this.#parts = parts
+    this.#memory = stores
   }
 
-  static async openEmpty(stores: ReplaceableStore, parts: MemoryParts, pause = pauseWhenLong): Promise<CacheMachine> {
+  static async openEmpty(
+    stores: ReplaceableMemoryStore,
+    parts: MemoryParts,
+    pause = pauseWhenLong,
+  ): Promise<CacheMachine> {
     return new CacheMachine(stores, await loadCache(stores.current(), parts), pause, parts)
   }
 
   /** With `isFull`, commands that add data are rejected. */
   override async apply(entries: readonly Entry[], isFull = false): Promise<readonly (CommandResult | undefined)[]> {
-    return entries.length === 0 ? [] : this.exclusively(() => this.applyBatch(entries, isFull))
+    if (entries.length === 0) return []
+    const results = await this.exclusively(() => this.applyBatch(entries, isFull))
+    this.#noteHolds(this.#memory.lastOps)
+    return results
+  }
+
+  /** Whether a mixed write holds any of these store keys. */
+  isHeld(storeKeys: readonly string[]): boolean {
+    return storeKeys.some((key) => this.#holdIds.has(key))
+  }
+
+  /** The IDs of the holds on these store keys. */
+  holdsOn(storeKeys: readonly string[]): string[] {
+    return storeKeys.flatMap((key) => this.#holdIds.get(key) ?? [])
+  }
+
+  /** Grows whenever a hold on one of these store keys ends, and sometimes without that. */
+  endedHoldCount(storeKeys: readonly string[]): number {
+    return storeKeys.reduce((sum, key) => sum + (this.#endCounts[markOf(key)] ?? 0), this.#loadCount)
+  }
+
+  /** Whether an entry was written although it was held. A leader of a release without holds does that. */
+  isOverwritten(id: Uint8Array, { keys }: Hold): boolean {
+    const revisionOf = (key: Uint8Array): number => {
+      const record = this.loaded.store.get(Buffer.from(key))
+      return record === undefined ? 0 : decodeRecord(Buffer.from(key), record).revision
+    }
+    const heldSince = revisionOf(holdKey(id))
+    return keys.some((key) => revisionOf(key) > heldSince)
+  }
+
+  #noteHolds(ops: readonly WriteOp[]): void {
+    for (const op of ops) {
+      if (op.key[0] !== PREFIXES.hold) continue
+      const id = latin1Of(op.key.subarray(1))
+      if (op.type === 'del') {
+        for (const key of this.holds.get(id)?.keys.map(latin1Of) ?? []) {
+          this.#holdIds.delete(key)
+          this.#endCounts[markOf(key)] = (this.#endCounts[markOf(key)] ?? 0) + 1
+        }
+        this.holds.delete(id)
+      } else {
+        const hold = holdIn(op.key, op.value)
+        this.holds.set(id, hold)
+        for (const key of hold.keys) this.#holdIds.set(latin1Of(key), id)
+      }
+    }
   }
 
   /** What a txn would do at `timeMs`. */
@@ -75,6 +143,7 @@ export class CacheMachine extends StateMachine {
       const written = store.batch(ops, { sync: false })
       // Readers see the new content from here on.
       this.loaded.applied = decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a batch says how far it goes'))
+      this.#noteHolds(ops)
       await written
       const changed: WriteChange[] = []
       for (const op of ops) {
@@ -126,7 +195,13 @@ export class CacheMachine extends StateMachine {
     return this.exclusively(() => this.loadAgain())
   }
 
-  protected override load(store: OrderedStore): Promise<LoadedState> {
+  protected override async load(store: OrderedStore): Promise<LoadedState> {
+    const holds: WriteOp[] = []
+    for await (const entry of entriesOf(store, prefixRange(PREFIXES.hold))) holds.push({ type: 'put', ...entry })
+    this.holds.clear()
+    this.#holdIds.clear()
+    this.#loadCount += 1
+    this.#noteHolds(holds)
     return loadCache(store, this.#parts)
   }
 

@@ -35,6 +35,12 @@ export class StoredCache {
     await this.#change({ type: 'kv.delete', timeMs: this.#deps.clock.nowMs(), ...RECORD }, isCurrent)
   }
 
+  /** Resolves when every command that this node has proposed before has been applied or never will be. */
+  async flushLog(isCurrent: () => boolean): Promise<void> {
+    const timeMs = this.#deps.clock.nowMs()
+    await this.#change({ type: 'expiry.sweep', timeMs, entityId: ROOT_ENTITY_ID, countMax: 1 }, isCurrent)
+  }
+
   /** Removes the entries that have been moved into memory. */
   async removeMoved(isCurrent: () => boolean): Promise<void> {
     const { clock, storedCache } = this.#deps

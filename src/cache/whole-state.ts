@@ -20,6 +20,7 @@ const SOURCES = byPrefix<'state' | 'memory' | 'both' | 'combined' | 'neither'>({
   expiry: 'both',
   usage: 'combined',
   eviction: 'neither',
+  hold: 'neither',
   meta: 'state',
   entity: 'state',
   apiKey: 'state',

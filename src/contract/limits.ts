@@ -142,6 +142,10 @@ export const AUTHORIZATION_LEASE_MS = 2_000
 export const AUTHORIZATION_RENEW_MS = 1_000
 export const REVOCATION_WAIT_MS = 2_100
 
+/** The same for the leases with which nodes read their own copies of the cache. */
+export const CACHE_LEASE_MS = 250
+export const CACHE_LEASE_WAIT_MS = 265
+
 /** Log lines per second for requests that failed with a 5xx. */
 export const FAILURE_LINES_PER_SECOND_MAX = 100
 

@@ -242,6 +242,10 @@ export const TENANT_SERIES = seriesTable({
     labels: ['space', 'result'],
     help: 'Reads of single keys by this node, from the `value` store or the `cache`, by result (`hit` or `miss`).',
   },
+  insi_cache_leader_waiting: {
+    unit: 'none',
+    help: '1 while this node leads the cluster, but the cache has no leader yet. The log says what it is waiting for.',
+  },
   insi_cache_entries: {
     help: 'Number of cache entries of all entities and root. Includes expired entries that have not been removed yet. NaN after a restart until the entries have been counted.',
   },

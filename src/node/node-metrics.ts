@@ -182,6 +182,7 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
       [{ space, result: 'hit' }, hits],
       [{ space, result: 'miss' }, misses],
     ]),
+    insi_cache_leader_waiting: services.cacheGroup.isWaiting ? 1 : 0,
     insi_cache_entries: state.reader.cacheEntryCount,
     insi_cache_evictions: evictions,
     insi_entities: by('status', { active: activeCount, deleting: deletingCount }),

@@ -105,6 +105,8 @@ export const SERVICE_REQUESTS = {
   'cache-used': struct({ keys: list(bytes) }),
   /** Asks a member which entities its configuration declares. */
   declarations: struct({}),
+  /** Asks the leader of `term` for a read lease for the copy `runId`. */
+  'cache-lease': struct({ term: uint, runId: uint }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -143,6 +145,7 @@ export const SERVICE_RESPONSES = {
   'cache-used': struct({}),
   /** A hash of each declaration. */
   declarations: struct({ fingerprints: list(string) }),
+  'cache-lease': struct({ isGranted: boolean }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

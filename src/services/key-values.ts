@@ -116,16 +116,22 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
 
     /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. */
     get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
-      return readGate.read(caller, consistency, [space], () => {
-        const record = reader.get(space, caller.entityId, key, clock.nowMs())
-        if (record === undefined) {
-          reads.misses += 1
-          throw insiError('KEY_NOT_FOUND')
-        }
-        reads.hits += 1
-        readGate.count(caller, record.value.length)
-        return record
-      })
+      return readGate.read(
+        caller,
+        consistency,
+        [space],
+        () => {
+          const record = reader.get(space, caller.entityId, key, clock.nowMs())
+          if (record === undefined) {
+            reads.misses += 1
+            throw insiError('KEY_NOT_FOUND')
+          }
+          reads.hits += 1
+          readGate.count(caller, record.value.length)
+          return record
+        },
+        [key],
+      )
     },
 
     /** Keys in byte order, without the scope prefix. */

@@ -1,5 +1,6 @@
 // Makes a read wait until it may access the state of this node.
 import { currentTrace } from '../base/request-trace.ts'
+import type { CacheGroup, CacheRead } from '../cache/cache-group.ts'
 import { insiError } from '../contract/errors.ts'
 import type { Consistency } from '../contract/route.ts'
 import type { Replicator } from '../peers/replicator.ts'
@@ -11,38 +12,39 @@ import { ReadPace } from './fairness/read-pace.ts'
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
 
-/** The cache in memory. */
-interface Cache {
-  readonly isLeading: boolean
-  /** Resolves with false if the cache is in the replicated state. */
-  readBarrier(): Promise<boolean>
-}
-
 interface ReadGateDeps {
   readonly reader: StateReader
   readonly replicator: Replicator
-  readonly cacheGroup: Cache
+  readonly cacheGroup: Pick<CacheGroup, 'isCurrent' | 'isLeading' | 'readBarrier'>
 }
 
 export class ReadGate {
   readonly #deps: ReadGateDeps
   readonly #pace: ReadPace
+  #endOfTurn: Promise<void> | null = null
 
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
     this.#pace = new ReadPace((callback) => deps.replicator.channel.schedule(callback))
   }
 
-  /** Like enter(), and then calls `work`. For results that can be large, so `work` must report their size with count(). */
+  /**
+   * Like enter(), and then calls `work`. For results that can be large, so `work` must report their size with count(). If it only reads the
+   * cache entries `keys`, a lease usually takes the place of the barrier.
+   */
   async read<Result>(
     caller: Caller,
     consistency: Consistency,
     spaces: readonly Space[],
     work: () => Result,
+    keys?: readonly Uint8Array[],
   ): Promise<Result> {
+    const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
+    if (mayUseLease) await this.#turnEnded()
     for (;;) {
       // Also after a pause, because the cache can then have changes that may still be lost.
-      await this.enter(caller, consistency, spaces)
+      if (mayUseLease && this.#isCurrent(caller, keys)) this.requireAccess(caller)
+      else await this.enter(caller, consistency, spaces, keys)
       const pause = this.#pace.pause(caller.entityId)
       if (pause === undefined) return work()
       await pause
@@ -58,15 +60,26 @@ export class ReadGate {
    * unless the node is replacing damaged data and its state may be incomplete. Rejects with NO_LEADER or READ_TIMEOUT, and with
    * AUTHENTICATION_FAILED or ENTITY_RESTORED if the caller's key or the data of its entity has disappeared in the meantime.
    */
-  async enter(caller: Caller, consistency: Consistency, spaces: readonly Space[] = ['value']): Promise<void> {
-    const { reader, replicator } = this.#deps
+  async enter(
+    caller: Caller,
+    consistency: Consistency,
+    spaces: readonly Space[] = ['value'],
+    keys?: readonly Uint8Array[],
+  ): Promise<void> {
+    const { replicator } = this.#deps
     if (consistency === 'local' && !replicator.isRepairing) return
     const trace = currentTrace()
     trace?.enter('barrier')
-    await this.#barrier(spaces)
+    await this.#barrier(spaces, { entityId: caller.entityId, keys })
     trace?.enter('read')
-    if (caller.kind === 'root') return
     // The key was looked up before the barrier. On a follower, its deletion may have been applied during the barrier.
+    this.requireAccess(caller)
+  }
+
+  /** Throws AUTHENTICATION_FAILED or ENTITY_RESTORED. */
+  requireAccess(caller: Caller): void {
+    const { reader } = this.#deps
+    if (caller.kind === 'root') return
     const key = reader.key(caller.presentedKeyUuid)
     if (key === undefined || reader.entity(key.entityId)?.status !== 'active') {
       throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
@@ -74,11 +87,26 @@ export class ReadGate {
     if (key.entityId !== caller.entityId) throw insiError('ENTITY_RESTORED')
   }
 
-  async #barrier(spaces: readonly Space[]): Promise<void> {
+  /** Answering all reads of a turn together wakes their clients less often, which costs about half as much. */
+  #turnEnded(): Promise<void> {
+    return (this.#endOfTurn ??= new Promise((resolve) => {
+      this.#deps.replicator.channel.schedule(() => {
+        this.#endOfTurn = null
+        resolve()
+      })
+    }))
+  }
+
+  #isCurrent({ entityId }: Caller, keys: readonly Uint8Array[]): boolean {
+    const { cacheGroup, replicator } = this.#deps
+    return !replicator.isRepairing && cacheGroup.isCurrent(entityId, keys)
+  }
+
+  async #barrier(spaces: readonly Space[], read: CacheRead): Promise<void> {
     const { cacheGroup, replicator } = this.#deps
     const isOnlyCache = spaces.length === 1 && spaces[0] === 'cache'
     // The leader's copy of the cache also proves that there is no later leader.
     if (!isOnlyCache || !cacheGroup.isLeading) await replicator.readBarrier()
-    if (spaces.includes('cache') && !(await cacheGroup.readBarrier())) await replicator.readBarrier()
+    if (spaces.includes('cache') && !(await cacheGroup.readBarrier(read))) await replicator.readBarrier()
   }
 }

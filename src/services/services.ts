@@ -98,7 +98,7 @@ export function createServices(given: ServicesDeps) {
     ...config.events,
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
-  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, evicts: evict })
+  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict })
   const proposer = new Proposer({ cacheGroup, clock, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup })
   const memory = createClientMemory(given.heapBytes)
@@ -155,7 +155,7 @@ export function createServices(given: ServicesDeps) {
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,
     blobs,
-    transactions: new TransactionService(shared),
+    transactions: new TransactionService({ ...shared, cacheGroup }),
     authenticator,
     entities,
     declarations,

@@ -2,6 +2,7 @@
 // that only reads needs no log entry.
 import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
+import type { CacheGroup } from '../cache/cache-group.ts'
 import { ERRORS, insiError } from '../contract/errors.ts'
 import {
   BATCH_COMMANDS_MAX,
@@ -14,7 +15,7 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
-import { accepted, rejected } from '../state/commands/commands.ts'
+import { ROOT_ENTITY_ID, accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
   CommandResult,
@@ -39,11 +40,21 @@ export interface TxnResult {
   readonly revision: number
 }
 
-type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'reader' | 'readGate' | 'replicator'>
+type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'reader' | 'readGate' | 'replicator'> & {
+  readonly cacheGroup: Pick<CacheGroup, 'watchMixedWrites'>
+}
+interface Place {
+  readonly space: Space
+  readonly key: Uint8Array
+}
 type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
 
 /** More reads than this wait for the entity's turn. */
 const BRIEF_READS_MAX = 64
+/** The first attempt may have no lease yet. */
+const MIXED_READ_ATTEMPTS_MAX = 2
+/** For all entities together. Their results must fit into the connection to the leader. */
+const LEADER_READS_MAX = 2
 type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
 export class TransactionService {
@@ -51,6 +62,7 @@ export class TransactionService {
   readonly #turns: Turns
   /** Reads do not wait for writes to be stored. */
   readonly #readTurns: Turns
+  readonly #leaderReads: Turns
 
   constructor(deps: TransactionServiceDeps) {
     this.#deps = deps
@@ -61,6 +73,7 @@ export class TransactionService {
     }
     this.#turns = new Turns(limits)
     this.#readTurns = new Turns(limits)
+    this.#leaderReads = new Turns({ ...limits, runningMax: LEADER_READS_MAX })
   }
 
   /**
@@ -85,19 +98,30 @@ export class TransactionService {
   #readAll(caller: Caller, gets: readonly Get[], signal: AbortSignal | undefined): Promise<readonly CommandResult[]> {
     const readAll = async (): Promise<readonly CommandResult[]> => {
       signal?.throwIfAborted()
-      let readBytes = 0
-      return this.#read(caller, gets, (read) =>
-        gets.map(({ key, space }) => {
-          if (readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
-          const result = read({ key, space, withValue: true })
-          if (!result.ok) return result
-          const value = result.record?.value
-          readBytes += value?.length ?? 0
-          return accepted(result.revision, value && { value })
-        }),
-      )
+      const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
+      if (cached.length === 0 || cached.length === gets.length)
+        return this.#read(caller, gets, (read) => readEach(gets, read))
+      for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX; attempt += 1) {
+        const isWhole = this.#deps.cacheGroup.watchMixedWrites(caller.entityId, cached)
+        const results = await this.#read(caller, gets, (read) => (isWhole() ? readEach(gets, read) : null))
+        if (results !== null) return results
+      }
+      return this.#leaderReads.run(ROOT_ENTITY_ID, () => this.#readOnLeader(caller, gets))
     }
     return this.#readTurns.run(caller.entityId, readAll, gets.length)
+  }
+
+  /** The leader can make writes of the entries wait, so this also works if there is always one in progress. */
+  async #readOnLeader(caller: Caller, gets: readonly Get[]): Promise<readonly CommandResult[]> {
+    const { clock, proposer, readGate } = this.#deps
+    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands: this.#commandsOf(caller, gets) }
+    const result = await proposer.submit({ type: 'batch', ...whole }).catch((error: unknown) => {
+      throw error instanceof InsiError && error.code === 'OUTCOME_UNKNOWN' ? insiError('READ_TIMEOUT') : error
+    })
+    // The entity may have been deleted or restored before the read.
+    await readGate.enter(caller, 'linearizable')
+    if (!result.ok) throw rejectionError(result.code, result.details)
+    return must(result.results, 'a batch returns the results of its operations')
   }
 
   /**
@@ -143,11 +167,7 @@ export class TransactionService {
    * Calls `work` when this node has every acknowledged write. It receives a function that gives the same results for updates that change
    * nothing as run() would, and calls it for about as many `operations`. All of them read the same state.
    */
-  read<Result>(
-    caller: Caller,
-    operations: readonly { readonly space: Space }[],
-    work: (read: ReadRecord) => Result,
-  ): Promise<Result> {
+  read<Result>(caller: Caller, operations: readonly Place[], work: (read: ReadRecord) => Result): Promise<Result> {
     const count = operations.length
     if (count <= BRIEF_READS_MAX) return this.#read(caller, operations, work)
     const { channel } = this.#deps.replicator
@@ -158,32 +178,34 @@ export class TransactionService {
     return this.#readTurns.run(caller.entityId, unhurried, count)
   }
 
-  #read<Result>(
-    caller: Caller,
-    operations: readonly { readonly space: Space }[],
-    work: (read: ReadRecord) => Result,
-  ): Promise<Result> {
+  #read<Result>(caller: Caller, operations: readonly Place[], work: (read: ReadRecord) => Result): Promise<Result> {
     const { clock, reader, readGate } = this.#deps
-    return readGate.read(caller, 'linearizable', [...new Set(operations.map(({ space }) => space))], () => {
-      const nowMs = clock.nowMs()
-      let readBytes = 0
-      const result = work(({ key, space, withValue }) => {
-        const revision = reader.revisionIn(space)
-        try {
-          const record = reader.get(space, caller.entityId, key, nowMs)
-          if (record === undefined) return accepted(revision, { succeeded: true })
-          const { expiresAtMs, value } = record
-          readBytes += value.length
-          const found = { sizeBytes: value.length, expiresAtMs, ...(withValue ? { value } : {}) }
-          return accepted(revision, { succeeded: true, record: found })
-        } catch (error) {
-          if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
-          throw error
-        }
-      })
-      readGate.count(caller, readBytes)
-      return result
-    })
+    return readGate.read(
+      caller,
+      'linearizable',
+      [...new Set(operations.map(({ space }) => space))],
+      () => {
+        const nowMs = clock.nowMs()
+        let readBytes = 0
+        const result = work(({ key, space, withValue }) => {
+          const revision = reader.revisionIn(space)
+          try {
+            const record = reader.get(space, caller.entityId, key, nowMs)
+            if (record === undefined) return accepted(revision, { succeeded: true })
+            const { expiresAtMs, value } = record
+            readBytes += value.length
+            const found = { sizeBytes: value.length, expiresAtMs, ...(withValue ? { value } : {}) }
+            return accepted(revision, { succeeded: true, record: found })
+          } catch (error) {
+            if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
+            throw error
+          }
+        })
+        readGate.count(caller, readBytes)
+        return result
+      },
+      operations.map(({ key }) => key),
+    )
   }
 
   /** Rejects with the code of the first operation that fails. Nothing is changed in this case. */
@@ -234,6 +256,18 @@ export class TransactionService {
   #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {
     return operations.map((operation) => this.#deps.commandOf(caller, operation))
   }
+}
+
+function readEach(gets: readonly Get[], read: ReadRecord): CommandResult[] {
+  let readBytes = 0
+  return gets.map(({ key, space }) => {
+    if (readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
+    const result = read({ key, space, withValue: true })
+    if (!result.ok) return result
+    const value = result.record?.value
+    readBytes += value?.length ?? 0
+    return accepted(result.revision, value && { value })
+  })
 }
 
 function rejectedTxn({ code, details }: Extract<CommandResult, { readonly ok: false }>): Error {

@@ -1,6 +1,6 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
-import { PREFIXES, dataKey, resultKey } from '../storage/keyspace.ts'
+import { PREFIXES, createdAtMsOfResult, dataKey, resultKey } from '../storage/keyspace.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
@@ -19,7 +19,8 @@ import type { AuditRecord } from './tables/audit-table.ts'
 import { quotaCountAt } from './tables/entity-rows.ts'
 import type { SubscribersRow } from './tables/entity-rows.ts'
 import type { EntityRecord, KeyRecord } from './tables/entity-table.ts'
-import { refusalOfNewKey } from './tables/result-table.ts'
+import { refusalOfNewKey, rememberedPayload } from './tables/result-table.ts'
+import type { RememberedResult } from './tables/result-table.ts'
 
 export type { EntityRecord, KeyKind, KeyRecord } from './tables/entity-table.ts'
 export type { EventWindow, StoredEvent } from './apply/events.ts'
@@ -118,6 +119,22 @@ export class StateReader {
     const isKnown = (reader: StateReader): boolean =>
       reader.#current().store.get(resultKey(entityId, idempotencyKey)) !== undefined
     return isKnown(this) || isKnown(this.cache)
+  }
+
+  /** The remembered result of a request. Undefined if it has certainly not been applied. */
+  recall(entityId: EntityId, idempotencyKey: Uint8Array): RememberedResult | 'forgotten' | undefined {
+    const { store, tables } = this.#current()
+    const key = resultKey(entityId, idempotencyKey)
+    const record = store.get(key)
+    if (record !== undefined) return rememberedPayload.decode(decodeRecord(key, record).payload)
+    return createdAtMsOfResult(key) <= tables.resultMemory.committed(entityId).forgottenThroughMs
+      ? 'forgotten'
+      : undefined
+  }
+
+  /** Whether the data of an entity may soon be replaced with that of a backup. */
+  get isRestoring(): boolean {
+    return this.#current().tables.entities.hasCommittedRestore
   }
 
   /** Why a request with an unknown idempotency key would be rejected at `nowMs`. Undefined if it would be applied. */

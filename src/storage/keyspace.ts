@@ -37,6 +37,8 @@ export const PREFIXES = {
   eviction: 0x13,
   /** entityId u32 | key bytes: a blob without its content. */
   blob: 0x14,
+  /** id 16: what a mixed write will do to cache entries. Only in the cache in memory. */
+  hold: 0x15,
   /** entityId u32 | number u48 */
   event: 0x20,
   /** entityId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
@@ -97,6 +99,10 @@ export function metaKey(name: string): Buffer {
 
 export function authKey(keyUuid: string): Buffer {
   return Buffer.concat([Buffer.of(PREFIXES.apiKey), Buffer.from(keyUuid, 'utf8')])
+}
+
+export function holdKey(id: Uint8Array): Buffer {
+  return Buffer.concat([Buffer.of(PREFIXES.hold), id])
 }
 
 /** The events of an entity are numbered consecutively. */

@@ -2,6 +2,7 @@
 import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
+import { latin1Of } from '../base/latin1.ts'
 import { PREFIXES, STORE_PREFIX, entityIdOfKey, expiryKey } from './keyspace.ts'
 import type {
   OrderedStore,
@@ -210,10 +211,6 @@ function storedOf(value: Uint8Array): Stored {
 function valueOf<Value extends Stored | undefined>(stored: Value): Value extends Stored ? Buffer : Buffer | undefined
 function valueOf(stored: Stored | undefined): Buffer | undefined {
   return typeof stored === 'string' ? Buffer.from(stored, 'latin1') : stored
-}
-
-function latin1Of(key: Uint8Array): string {
-  return bufferOf(key).toString('latin1')
 }
 
 function bufferOf(bytes: Uint8Array): Buffer {

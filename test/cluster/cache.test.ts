@@ -49,6 +49,29 @@ test('an entry is on every node, and still there after the leader was killed', a
   expect(await everywhere('deleted')).toEqual([undefined, undefined, undefined])
 }, 60_000)
 
+test('no node shows half of a txn with a value and a cache entry', async () => {
+  const places = [{ key: 'pair' }, { key: 'pair', space: 'cache' }]
+  const write = async (value: string): Promise<void> => {
+    const body = { then: places.map((place) => ({ op: 'set', ...place, value })) }
+    expect((await cluster.call(cluster.nodeIds[0] ?? '', '/db/api/v1/txn', { body })).status).toBe(200)
+  }
+  await write('0')
+  const writing = { isDone: false }
+  const readAt = async (nodeId: string): Promise<void> => {
+    const body = { operations: places.map((place) => ({ op: 'get', ...place })) }
+    while (!writing.isDone) {
+      const answer = await cluster.call(nodeId, '/db/api/v1/batch', { body })
+      const [value, entry] = (answer.json() as { readonly results: { data: string }[] }).results
+      expect(entry?.data).toEqual(expect.any(String))
+      expect(entry?.data).toBe(value?.data)
+    }
+  }
+  const writeAll = async (): Promise<void> => {
+    for (let count = 1; count <= 100; count += 1) await write(String(count))
+  }
+  await Promise.all([writeAll().finally(() => (writing.isDone = true)), ...cluster.nodeIds.map(readAt)])
+}, 60_000)
+
 test('after all nodes were killed, the cache is empty and works', async () => {
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)))
   cluster.startAll()

@@ -330,3 +330,12 @@ test('if the key is deleted while scripts wait for a rate limit, each still has 
   const refused = new Error('NOAUTH The API key was deleted or has expired')
   expect(await late).toEqual(commands.map(() => refused))
 })
+
+test('a script can publish and change more cache entries than a txn', async () => {
+  const text = `redis.call("SELECT", 1)
+    for i = 1, 200 do redis.call("SET", "many:" .. i, i) redis.call("PUBLISH", "many", i) end`
+  expect(await run(text)).toBeNull()
+  const both =
+    'local value = redis.call("GET", "many:200") redis.call("SELECT", 1) return {value, redis.call("GET", "many:200")}'
+  expect(await run(both)).toEqual([null, '200'])
+})

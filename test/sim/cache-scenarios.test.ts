@@ -1,5 +1,7 @@
 // Situations in which the cache in memory could lose or resurrect entries.
+import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
+import { directOf } from '../../src/state/commands/commands.ts'
 import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
@@ -42,6 +44,13 @@ const submit = async (node: CacheNode, command: Command): Promise<CommandResult>
   const result = await world.run(world.submit(node, command))
   expect(result).toMatchObject({ ok: true })
   return result
+}
+
+async function untilValue(key: string): Promise<void> {
+  while ((await world.valueOf(key)) === undefined) await world.step()
+}
+async function untilLocal(node: CacheNode, key: string): Promise<void> {
+  while (!world.isLocal(node, key)) await world.step()
 }
 
 test('after an upgrade, the first leader dies before others have the entries', async () => {
@@ -450,15 +459,61 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     expect(await world.valueOf('v')).toBeUndefined()
   })
 
-  test('has an unknown outcome if its idempotency key expires between the two', async () => {
+  test('is finished if its idempotency key expires between the two', async () => {
     await startAll()
     world.elect(a)
     await submit(a, set('x', 'old'))
     await pass(1_000)
-    world.logDelayMs = 2_000
-    const written = world.run(world.submit(a, request(world.clock.nowMs() - IDEMPOTENCY_WINDOW_MS + 1_000)))
-    await expect(written).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-    expect(await world.valueOf('v')).toBe('new')
+    const written = world.submit(a, request(world.clock.nowMs() - IDEMPOTENCY_WINDOW_MS + 200))
+    await untilValue('v')
+    world.clock.stepWallClock(200)
+    expect(await world.run(written)).toMatchObject({ ok: true })
+    expect([await world.valueOf('v'), await read(b, 'x')]).toEqual(['new', 'new'])
+  })
+
+  test.each([
+    ['with', (command: Command) => command],
+    ['without', directOf],
+  ])('is finished once by the next leader, %s an idempotency key', async (_name, sent) => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await pass(1_000)
+    void world.submit(a, sent(request(world.clock.nowMs()))).catch(() => null)
+    await untilValue('v')
+    world.kill(a)
+    world.elect(b)
+    expect(await read(c, 'x')).toBe('new')
+    await submit(b, set('x', 'later'))
+    await world.run(world.start(a))
+    world.elect(a)
+    expect(await read(a, 'x')).toBe('later')
+  })
+
+  test('changes nothing if the leader dies before the log has it', async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await pass(1_000)
+    world.logDelayMs = 500
+    void world.submit(a, request(world.clock.nowMs())).catch(() => null)
+    await pass(100)
+    expect(b.process?.machine.holds.size).toBe(1)
+    world.kill(a)
+    world.logDelayMs = 0
+    world.elect(b)
+    expect([await read(c, 'x'), await world.valueOf('v')]).toEqual(['old', undefined])
+  })
+
+  test('is never seen half done, even by a copy with a lease', async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await untilLocal(b, 'x')
+    void world.submit(a, request(world.clock.nowMs()))
+    await untilValue('v')
+    expect([world.isLocal(b, 'x'), world.isLocal(b, 'other')]).toEqual([false, true])
+    expect(await read(b, 'x')).toBe('new')
   })
 })
 
@@ -487,17 +542,49 @@ describe('the retry of a txn that takes a lock in the cache and changes a value'
     expect(await submit(b, first)).toMatchObject({ succeeded: true })
   })
 
-  test('does not take the lock from another client if only the value had changed', async () => {
+  test('keeps the lock if the leader dies after the value has changed', async () => {
     const first = lockFor('first')
-    world.delayOf = (_to, { type }) => (type === 'cache-changes' ? 20_000 : 0)
     void world.submit(a, first).catch(() => null)
-    await pass(100)
+    await untilValue('v')
     world.kill(a)
-    world.delayOf = () => 0
     world.elect(b)
-    expect(await world.valueOf('v')).toBe('first')
-    expect(await submit(b, lockFor('second'))).toMatchObject({ succeeded: true })
-    await expect(world.run(world.submit(b, first))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-    expect(await read(b, 'lock')).toBe('second')
+    expect(await submit(b, lockFor('second'))).toMatchObject({ succeeded: false })
+    expect(await submit(b, first)).toMatchObject({ succeeded: true })
+    expect([await world.valueOf('v'), await read(b, 'lock')]).toEqual(['first', 'first'])
+  })
+})
+
+describe('leases', () => {
+  beforeEach(async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await untilLocal(c, 'x')
+  })
+
+  test('under steady load, no read waits, even while a slow copy delays the writes of other keys', async () => {
+    world.delayOf = (to, { type }) => (to === b && type === 'cache-changes' ? 250 : 0)
+    for (let turn = 0; turn < 100; turn += 1) {
+      void world.submit(a, set('y', 'new'))
+      await pass(20)
+      expect(world.isLocal(c, 'x')).toBe(true)
+    }
+  })
+
+  test('a dead follower pauses writes for at most half a second', async () => {
+    world.kill(c)
+    const startMs = world.clock.monotonicMs()
+    await submit(a, set('x', 'new'))
+    expect(world.clock.monotonicMs() - startMs).toBeLessThanOrEqual(500)
+  })
+
+  test('there are none while a member does not support them', async () => {
+    b.commandVersion = LEASE_VERSION - 1
+    await pass(300)
+    for (let turn = 0; turn < 20; turn += 1) {
+      expect(world.nodes.some((node) => world.isLocal(node, 'x'))).toBe(false)
+      await pass(20)
+    }
+    expect(await read(c, 'x')).toBe('old')
   })
 })

@@ -1,5 +1,6 @@
 // Nodes with a cache in memory, whose leader, network and processes change at random. They share a replicated state that always works, but
 // whose answers can get lost.
+import type { Clock, Timer } from '../../src/base/clock.ts'
 import { InsiError } from '../../src/base/errors.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { CacheGate } from '../../src/cache/cache-gate.ts'
@@ -34,6 +35,7 @@ interface Process {
 /** How many messages are lost, and how many are slow. */
 const RARE_PERCENT = 3
 const SLOW_MS_MAX = 1_500
+const RUN_MS_MAX = 900_000
 
 function gateOf(values: StateMachine) {
   const storedCache = new StoredCacheReader(() => values.loaded)
@@ -48,6 +50,10 @@ export class CacheNode {
   leadsSinceMs: number | null = null
   leader: CacheNode | null = null
   startCount = 0
+  /** How fast its clocks run. */
+  clockRate = 1
+  /** It handles no messages and timers until then. */
+  pausedUntilMs = 0
   /** The newest commands that it supports. */
   commandVersion = COMMAND_VERSION
   process: Process | null = null
@@ -113,6 +119,7 @@ export class CacheWorld {
       const isRefused = isWanted !== undefined && (leader !== node || !isWanted())
       if (leader === null || isRefused || this.#random.int(10) === 0) throw new InsiError('NO_LEADER', 'not accepted')
       const machine = await this.values
+      machine.stamp(data, this.clock.nowMs())
       return this.#refusalOf(data, machine, leader) ?? this.#apply(data)
     }
     const applied = this.#applying.then(apply)
@@ -157,10 +164,15 @@ export class CacheWorld {
     }
   }
 
+  /** Whether the node would answer a read from its own copy right now. */
+  isLocal({ process }: CacheNode, key: string): boolean {
+    return process?.group.isCurrent(0, [Buffer.from(key)]) === true
+  }
+
   /** What a reader of the cache sees. */
   async read(node: CacheNode, key: string): Promise<string | undefined> {
     const group = node.process?.group
-    const isInMemory = await group?.readBarrier()
+    const isInMemory = this.isLocal(node, key) || (await group?.readBarrier())
     const reader = isInMemory === true ? group?.reader : (await this.values).reader
     return reader?.get('cache', 0, Buffer.from(key), this.clock.nowMs())?.value.toString()
   }
@@ -180,7 +192,8 @@ export class CacheWorld {
     const responders = new Map<string, Responder>()
     const replicator = this.#replicatorOf(node, responders)
     const group = new CacheGroup({
-      clock: this.clock,
+      clock: this.#clockOf(node),
+      localClock: this.#clockOf(node),
       log: silentLog,
       machine,
       random: this.#random,
@@ -208,6 +221,50 @@ export class CacheWorld {
     await process.group.stop()
     this.kill(node)
     await process.group.save(this.#fileOf(node))
+  }
+
+  #isRunning(node: CacheNode): boolean {
+    return node.process !== null && node.pausedUntilMs <= this.clock.monotonicMs()
+  }
+
+  /** Stops the process of a node for some time, as the garbage collector or a busy machine does. */
+  pause(node: CacheNode, durationMs: number): void {
+    node.pausedUntilMs = this.clock.monotonicMs() + durationMs
+  }
+
+  /** Calls `callback` as soon as the node is not paused. */
+  #when(node: CacheNode | undefined, callback: () => void): void {
+    const leftMs = (node?.pausedUntilMs ?? 0) - this.clock.monotonicMs()
+    if (leftMs > 0) this.clock.after(leftMs, () => this.#when(node, callback))
+    else callback()
+  }
+
+  /** Resolves when the node is not paused, before it has handled anything that arrived in the meantime. */
+  awake(node: CacheNode): Promise<void> {
+    return new Promise((resolve) => this.#when(node, resolve))
+  }
+
+  /** Resolves when the nodes that are paused now have handled what is waiting for them. */
+  async quiet(): Promise<void> {
+    const leftMs = Math.max(...this.nodes.map(({ pausedUntilMs }) => pausedUntilMs)) - this.clock.monotonicMs()
+    if (leftMs >= 0) await new Promise<void>((resolve) => this.clock.after(leftMs + SLOW_MS_MAX, resolve))
+  }
+
+  #clockOf(node: CacheNode): Clock {
+    const { clock } = this
+    const timer = (start: 'after' | 'every', delayMs: number, callback: () => void): Timer => {
+      let isCanceled = false
+      const own = clock[start](Math.ceil(delayMs / node.clockRate), () =>
+        this.#when(node, () => isCanceled || callback()),
+      )
+      return { cancel: () => ((isCanceled = true), own.cancel()) }
+    }
+    return {
+      nowMs: () => Math.floor(clock.nowMs() + clock.monotonicMs() * (node.clockRate - 1)),
+      monotonicMs: () => clock.monotonicMs() * node.clockRate,
+      after: (delayMs, callback) => timer('after', delayMs, callback),
+      every: (intervalMs, callback) => timer('every', intervalMs, callback),
+    }
   }
 
   #fileOf(node: CacheNode): SavedCache {
@@ -240,13 +297,13 @@ export class CacheWorld {
 
   /** Elects a node that can reach a majority. As in Raft, all members of the majority learn the new term. */
   elect(candidate: CacheNode): void {
-    const supporters = this.nodes.filter((one) => one.process !== null && this.areConnected(one, candidate))
-    if (candidate.process === null || supporters.length < 2) return
+    const supporters = this.nodes.filter((one) => this.#isRunning(one) && this.areConnected(one, candidate))
+    if (!this.#isRunning(candidate) || supporters.length < 2) return
     const term = Math.max(...supporters.map((one) => one.term)) + 1
     for (const node of supporters) {
       node.term = term
       node.leader = candidate
-      node.leadsSinceMs = node === candidate ? this.clock.monotonicMs() : null
+      node.leadsSinceMs = node === candidate ? this.#clockOf(node).monotonicMs() : null
       node.epoch += 1
     }
   }
@@ -256,7 +313,11 @@ export class CacheWorld {
     const progress = { isDone: false }
     const end = (): void => void (progress.isDone = true)
     work.then(end, end)
-    while (!progress.isDone) await this.step()
+    const endMs = this.clock.monotonicMs() + RUN_MS_MAX
+    while (!progress.isDone) {
+      if (this.clock.monotonicMs() > endMs) throw new Error('a request is never answered')
+      await this.step()
+    }
     return work
   }
 
@@ -295,9 +356,10 @@ export class CacheWorld {
       get voters() {
         return { count: 3, isSelfVoter: true, addresses: otherAddresses() }
       },
+      memberCount: nodes.length,
       otherAddresses,
       respond: (type, responder) => void responders.set(type, responder as unknown as Responder),
-      schedule: (callback) => void this.clock.after(0, callback),
+      schedule: (callback) => void this.#clockOf(node).after(0, callback),
       ask: (address, request, timeoutMs) => this.#ask(node, address, request, timeoutMs) as never,
     }
     return {
@@ -325,10 +387,10 @@ export class CacheWorld {
     const to = this.nodes.find((one) => one.address === address)
     const sender = from.process
     return new Promise((resolve) => {
-      const timer = this.clock.after(timeoutMs, () => resolve(null))
+      const timer = this.#clockOf(from).after(timeoutMs, () => resolve(null))
       const settle = (response: ServiceResponse | null): void => {
         timer.cancel()
-        resolve(response)
+        this.#when(from, () => resolve(response))
       }
       const isRare = (): boolean => this.#random.int(100) < RARE_PERCENT
       // The connection breaks instead.
@@ -339,7 +401,7 @@ export class CacheWorld {
       }
       const delayMs = (): number => this.#random.int(isRare() ? SLOW_MS_MAX : 4)
       const extraMs = to === undefined ? 0 : this.delayOf(to, request)
-      this.clock.after(delayMs() + extraMs, () => {
+      const deliver = (): void => {
         if (to === undefined || to.process === null || !this.areConnected(from, to) || isCut()) return
         if (!fits({ type: 'Request', requestId: 1, request })) return
         const responder = to.process.responders.get(request.type)
@@ -352,7 +414,8 @@ export class CacheWorld {
             if (fits({ type: 'Response', requestId: 1, response: answer })) settle(answer)
           })
         })
-      })
+      }
+      this.clock.after(delayMs() + extraMs, () => this.#when(to, deliver))
     })
   }
 }

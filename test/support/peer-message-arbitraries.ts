@@ -130,6 +130,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('cache-copy'), term: uint, part: uint, data: bytes }),
   fc.record({ type: type('cache-used'), keys: fc.array(fewBytes, { maxLength: 3 }) }),
   fc.record({ type: type('declarations') }),
+  fc.record({ type: type('cache-lease'), term: uint, runId: uint }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -199,6 +200,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('cache-fetch'), isDone: fc.boolean() }),
   fc.record({ type: type('cache-used') }),
   fc.record({ type: type('declarations'), fingerprints: fc.array(fc.string(), { maxLength: 3 }) }),
+  fc.record({ type: type('cache-lease'), isGranted: fc.boolean() }),
 )
 
 /** Any message that one node may send to another. */

@@ -391,6 +391,7 @@ monitoring:
           - InsiVoterCountMismatch
           - InsiBackupTooOld
           - InsiDeclarationRefused
+          - InsiCacheNoLeader
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -335,6 +335,9 @@ metrics:
     labels:
       space: any
       result: any
+  insi_cache_leader_waiting:
+    type: gauge
+    unit: none
   insi_cache_entries:
     type: gauge
     unit: entries
@@ -529,6 +532,7 @@ alerts:
   InsiCertExpiresToday: critical
   InsiCertRefused: warning
   InsiClockSkew: warning
+  InsiCacheNoLeader: critical
   InsiDeclarationRefused: warning
   InsiVersionSkew: warning
   InsiOverloaded: warning

@@ -1,5 +1,8 @@
 // Changes of the cache that were made together, as the leader sends them to the other members.
+import { latin1Of } from '../../base/latin1.ts'
 import type { CacheBatch, CachePoint } from '../../peers/service-messages.ts'
+import { PREFIXES } from '../../storage/keyspace.ts'
+import { holdIn } from '../mixed/hold.ts'
 
 /** What a small record takes up besides its bytes. */
 const RECORD_BYTES = 400
@@ -29,4 +32,23 @@ export function partsOf(records: CacheBatch['records'], sizeBytesMax: number): C
 
 export function isSame(one: CachePoint, other: CachePoint): boolean {
   return one.index === other.index && one.term === other.term
+}
+
+/** The store keys of each batch that a reader has asked about. */
+const writtenKeys = new WeakMap<CacheBatch, ReadonlySet<string>>()
+
+/** Whether a batch writes or holds any of these store keys, which have one character per byte. */
+export function touches(batch: CacheBatch, storeKeys: readonly string[]): boolean {
+  let keys = writtenKeys.get(batch)
+  if (keys === undefined) {
+    const isHold = ({ key }: CacheBatch['records'][number]): boolean => key[0] === PREFIXES.hold
+    const all = batch.records.flatMap((one) => (isHold(one) && one.value ? holdIn(one.key, one.value).keys : [one.key]))
+    writtenKeys.set(batch, (keys = new Set(all.map(latin1Of))))
+  }
+  return storeKeys.some((key) => keys.has(key))
+}
+
+/** Call this when a batch is no longer pending. It may be kept for members that are behind. */
+export function forgetKeys(batch: CacheBatch): void {
+  writtenKeys.delete(batch)
 }

@@ -8,7 +8,7 @@ import type { CacheBatch, CachePoint, ServiceRequestOf } from '../../peers/servi
 import type { InstallingSnapshot } from '../../state/snapshots/installing-snapshot.ts'
 import type { CacheMachine } from '../cache-machine.ts'
 import type { CacheParts } from '../parts.ts'
-import { isSame, sizeOfBatch } from './batches.ts'
+import { forgetKeys, isSame, sizeOfBatch, touches } from './batches.ts'
 
 const RUN_IDS = 2 ** 47
 const REACH_MS_MAX = 5_000
@@ -42,6 +42,8 @@ export class CacheFollower {
   #commonIndex = 0
   /** Received, but maybe not by all complete copies. */
   #pending: CacheBatch[] = []
+  /** Being applied, or not yet told to watchers. */
+  #applying: readonly CacheBatch[] = []
   /** What came before, for members that are a little behind. */
   #recent: CacheBatch[] = []
   #recentBytes = 0
@@ -203,7 +205,8 @@ export class CacheFollower {
 
   async #apply(throughIndex: number): Promise<void> {
     const ready = this.#pending.findIndex(({ through }) => through.index > throughIndex)
-    for (const batch of this.#pending.splice(0, ready === -1 ? this.#pending.length : ready)) {
+    this.#applying = this.#pending.splice(0, ready === -1 ? this.#pending.length : ready)
+    for (const batch of this.#applying) {
       await this.#machine.absorb(
         batch.records.map(({ key, revision, value }) =>
           value === null ? { type: 'del', key, revision } : { type: 'put', key, value },
@@ -212,6 +215,8 @@ export class CacheFollower {
       this.#remember(batch)
       this.#setPoint(batch.through)
     }
+    this.#applying.forEach(forgetKeys)
+    this.#applying = []
     this.#onCommon(this.#commonIndex)
     this.#wake()
   }
@@ -251,6 +256,14 @@ export class CacheFollower {
       const waiting = { point, resolve: end }
       this.#waiting.push(waiting)
     })
+  }
+
+  /** Whether this copy continues that of the leader of `term`, and no write of these keys is pending here. Only counts with a lease. */
+  isCurrent(term: number, storeKeys: readonly string[]): boolean {
+    const isFollowing = this.joinedTerm === term && this.#seenTerm === term && this.#point !== null && !this.#isStopped
+    if (!isFollowing || this.#copy !== null || this.#machine.appliedIndex > this.#commonIndex) return false
+    const isPending = (batch: CacheBatch): boolean => touches(batch, storeKeys)
+    return !this.#pending.some(isPending) && !this.#applying.some(isPending) && !this.#machine.isHeld(storeKeys)
   }
 
   /** A new copy, or that of a former leader, can have changes that may still be lost. */

@@ -8,7 +8,7 @@ import type { TriedTxn } from '../../state/apply/transactions.ts'
 import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
 import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
-import { HeldEntries } from '../held-entries.ts'
+import { HeldEntries } from '../mixed/held-entries.ts'
 import type { CacheParts } from '../parts.ts'
 import { CacheCopies } from './copies.ts'
 import type { CopiesDeps } from './copies.ts'
@@ -91,10 +91,22 @@ export class CacheLeader {
     return this.#copies.recent
   }
 
+  /** Whether no write of these store keys is pending or held. Only counts with a lease, or after a read barrier. */
+  isCurrent(storeKeys: readonly string[]): boolean {
+    if (this.isEnded || this.#writing !== null) return false
+    return this.#copies.isSettledFor(storeKeys) && !this.#deps.machine.isHeld(storeKeys)
+  }
+
+  /** Call this after confirming that this node still leads. */
+  grantLease(address: string, runId: number): boolean {
+    return this.#copies.grantLease(address, runId)
+  }
+
   /** `isHolder`: the command holds its entries. `isDecided`: it also fits into the cache, as was decided before. */
   async propose(command: Uint8Array, { isHolder = false, isDecided = false } = {}): Promise<CommandResult> {
     if (this.isEnded) throw noCacheLeader()
-    if (this.#openBytes > OPEN_BYTES_MAX) throw insiError('OVERLOADED')
+    // The commands that fill the queue may be waiting for this holder.
+    if (this.#openBytes > OPEN_BYTES_MAX && !isHolder) throw insiError('OVERLOADED')
     this.#openBytes += command.length
     try {
       return await new Promise((resolve, reject) => {
@@ -137,8 +149,9 @@ export class CacheLeader {
    * NO_LEADER or READ_TIMEOUT.
    */
   async settled(isRead = true): Promise<void> {
-    if (this.isEnded) throw isRead ? noCacheLeader() : unconfirmedWrite()
     await this.#writing
+    // Only now, because nothing answers a request that starts to wait after the end.
+    if (this.isEnded) throw isRead ? noCacheLeader() : unconfirmedWrite()
     if (this.#copies.isSettled) return
     await new Promise<void>((resolve, reject) => {
       const sinceMs = this.#deps.clock.monotonicMs()
@@ -274,7 +287,7 @@ export class CacheLeader {
     const taken: Proposal[] = []
     let sizeBytes = 0
     for (const one of this.#queue) {
-      if ('txn' in one || (taken[0]?.isDecided ?? one.isDecided) !== one.isDecided) break
+      if ('txn' in one || (this.#isFull && (taken[0]?.isDecided ?? one.isDecided) !== one.isDecided)) break
       sizeBytes += one.command.length
       if (taken.length > 0 && (taken.length >= ENTRIES_PER_BATCH_MAX || sizeBytes > BATCH_BYTES_MAX)) break
       taken.push(one)

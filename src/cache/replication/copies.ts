@@ -7,7 +7,8 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import type { CacheBatch, CachePoint } from '../../peers/service-messages.ts'
 import type { CacheMachine } from '../cache-machine.ts'
 import type { CacheParts } from '../parts.ts'
-import { isSame, partsOf, sizeOfBatch } from './batches.ts'
+import { forgetKeys, isSame, partsOf, sizeOfBatch, touches } from './batches.ts'
+import type { GrantedLeases } from './leases.ts'
 import { sendCopy } from './whole-copy.ts'
 
 interface Member {
@@ -40,6 +41,7 @@ export interface CopiesDeps extends CacheParts<'clock'> {
   readonly channel: PeerChannel
   readonly machine: CacheMachine
   readonly term: number
+  readonly leases: GrantedLeases
   /** Identifies this node's copy, which is complete. */
   readonly runId: number
   /** The complete copies according to the replicated state. Null if it still has the entries itself, and keeps them until others have them. */
@@ -60,6 +62,8 @@ const ANNOUNCE_MS = 10
 const IDLE_MS_MAX = 1_000
 /** A copy that delays writes for longer does not count as complete anymore. */
 const LAG_MS_MAX = 300
+/** A copy that delays writes for longer gets no new lease, so that its last one ends before it is left out. */
+const LEASE_LAG_MS_MAX = 100
 /** For how long it does not. Doubles each time, until the member has kept up for this long. */
 const SLOW_MS_MIN = 1_000
 const SLOW_MS_MAX = 60_000
@@ -79,6 +83,8 @@ export class CacheCopies {
   /** What came before them. Null if that is not known. */
   #before: CachePoint | null
   #last: CachePoint
+  /** The changes that not all complete copies have yet. */
+  #pending: CacheBatch[] = []
   #commonIndex = 0
   /** Everything up to here may have been acknowledged by earlier leaders. */
   readonly #firstIndex: number
@@ -95,6 +101,7 @@ export class CacheCopies {
   #isAlone = false
   #waiting: Waiting[] = []
   readonly #timer: Timer
+  #leaseTimer: Timer | null = null
   #isEnded = false
 
   constructor(deps: CopiesDeps) {
@@ -132,6 +139,7 @@ export class CacheCopies {
     this.#batches.push(batch)
     this.#batchesBytes += sizeOfBatch(batch)
     this.#last = batch.through
+    this.#pending.push(batch)
     for (const { wake } of this.#members.values()) wake()
   }
 
@@ -146,6 +154,26 @@ export class CacheCopies {
 
   get isSettled(): boolean {
     return this.#commonIndex === this.#last.index && this.#isSpread
+  }
+
+  /** Whether no change of these store keys can still be lost. */
+  isSettledFor(storeKeys: readonly string[]): boolean {
+    return (
+      this.#commonIndex >= this.#firstIndex && this.#isSpread && !this.#pending.some((one) => touches(one, storeKeys))
+    )
+  }
+
+  /** Grants a lease if the copy is in the in-sync set, stays there, and keeps up. */
+  grantLease(address: string, runId: number): boolean {
+    const { point = null, runId: knownId } = this.#members.get(address) ?? {}
+    const isStaying = this.#certain.has(runId) && (!this.#isRecording || this.#proposed.has(runId))
+    if (this.#isEnded || point === null || knownId !== runId || !isStaying || point.index < this.#commonIndex)
+      return false
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (this.#waiting.some(({ index, sinceMs }) => index > point.index && nowMs - sinceMs > LEASE_LAG_MS_MAX))
+      return false
+    this.#deps.leases.grant(runId)
+    return true
   }
 
   /** Whether this copy is recorded as complete, and a majority of all, unless the others did not get one in time. */
@@ -176,6 +204,8 @@ export class CacheCopies {
     const common = this.#findCommon()
     if (common > this.#commonIndex) {
       this.#commonIndex = common
+      while (this.#pending[0] !== undefined && this.#pending[0].through.index <= common)
+        forgetKeys(this.#pending.shift() as CacheBatch)
       this.#deps.onCommon(common)
       this.#announce()
     }
@@ -230,7 +260,9 @@ export class CacheCopies {
    */
   async #updateRecord(): Promise<void> {
     if (this.#isRecording || this.#isEnded) return
-    const next = this.#completeCopies()
+    const next = new Set(this.#completeCopies())
+    // A copy with a lease answers reads, so it must get every write.
+    for (const runId of this.#recorded) if (!next.has(runId) && this.#hasLease(runId)) next.add(runId)
     const isFirst = this.#deps.recorded === null && this.#certain.size === 0
     if (isFirst && !this.#hasJoined && next.size <= this.#deps.channel.voters.count / 2) return
     const isSame = next.size === this.#recorded.size && [...next].every((runId) => this.#recorded.has(runId))
@@ -245,6 +277,21 @@ export class CacheCopies {
     this.#proposed = new Set()
     this.#isRecording = false
     if (isDone) this.#advance()
+  }
+
+  /** Also looks again when the lease ends. */
+  #hasLease(runId: number): boolean {
+    const leftMs = this.#deps.leases.leftMs(runId)
+    if (leftMs <= 0) return false
+    if (leftMs < POLL_MS && this.#leaseTimer === null) {
+      this.#leaseTimer = this.#deps.clock.after(leftMs, () => this.#onLeaseEnd(), { unref: true })
+    }
+    return true
+  }
+
+  #onLeaseEnd(): void {
+    this.#leaseTimer = null
+    void this.#updateRecord()
   }
 
   /** A slow member must not delay writes again and again. */

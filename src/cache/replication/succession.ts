@@ -1,21 +1,27 @@
 // Lets this node lead the cache while it leads the cluster: finds a complete copy, waits until the others have the same, and removes what
 // is no longer needed.
 import { delay } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
+import { CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { Command } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
+import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
 import type { CacheFollower } from './cache-follower.ts'
 import { CacheLeader } from './cache-leader.ts'
+import { GrantedLeases } from './leases.ts'
 
 const POLL_MS = 50
 const ASK_MS = 1_000
 const UPGRADE_POLL_MS = 2_000
 /** Members with this version of commands support the cache in memory. */
 export const CACHE_VERSION = 3
+/** How often a leader that is not ready says why. */
+const REPORT_MS = 2_000
 const CLEAN_MS = 250
 const CLEANED_COUNT = 1_000
 /** How long a new leader looks for a complete copy before it begins with an empty cache. */
@@ -32,6 +38,8 @@ const FETCH_COUNT_MAX = 10
 const REVISIONS_PER_MS = 64
 
 export interface CacheGroupDeps extends CacheState, CacheParts<'clock' | 'log' | 'random' | 'reader' | 'replicator'> {
+  /** Shows the time of this node, not of the cluster. */
+  readonly localClock: Clock
   /** Whether the cache makes room by itself when it is full. If not, it rejects new data. */
   readonly evicts: boolean
 }
@@ -41,6 +49,10 @@ export class CacheSuccession {
   readonly #follower: CacheFollower
   readonly #onCommon: (index: number) => void
   readonly #stored: StoredCache
+  readonly #leases: GrantedLeases
+  readonly mixed: MixedCommands
+  /** When the leader first saw that each entity was gone. */
+  #departedMs = new Map<number, number>()
   #leader: CacheLeader | null = null
   /** False while the replicated state has old entries, because an earlier release that leads soon would show them. */
   #isWritable = false
@@ -56,6 +68,8 @@ export class CacheSuccession {
   #fetchCount = 0
   /** The replicated state must keep the cache for now. */
   #isHeldBack = false
+  /** What this node is waiting for while it leads the cluster, but not the cache. */
+  #awaited = ''
   #isRefusedUntilMs = Number.NEGATIVE_INFINITY
 
   /** `onCommon`: see CopiesDeps. */
@@ -64,6 +78,8 @@ export class CacheSuccession {
     this.#follower = follower
     this.#onCommon = onCommon
     this.#stored = new StoredCache(deps)
+    this.#leases = new GrantedLeases(deps.clock, deps.replicator.channel)
+    this.mixed = new MixedCommands(deps)
   }
 
   /** Null while another node leads, or while this one is not ready. */
@@ -74,6 +90,12 @@ export class CacheSuccession {
   /** Whether the leader accepts commands. */
   get isWritable(): boolean {
     return this.#isWritable
+  }
+
+  /** Whether this node should lead the cache, but is not ready. */
+  get isWaiting(): boolean {
+    const isExpected = this.#deps.replicator.channel.leadsSinceMs !== null && this.isSupported
+    return isExpected && (this.#leader === null || !this.#isWritable)
   }
 
   get isStarted(): boolean {
@@ -105,7 +127,12 @@ export class CacheSuccession {
     this.#isHeldBack = false
     this.#fetchCount = 0
     this.#yield()
-    if (channel.leadsSinceMs !== null) void this.#lead(this.#epoch)
+    if (channel.leadsSinceMs === null) return
+    const report = (): void => {
+      if (this.isWaiting) this.#deps.log.warn({ waitingFor: this.#awaited }, 'the cache has no leader yet')
+    }
+    const reports = this.#deps.clock.every(REPORT_MS, report, { unref: true })
+    void this.#lead(this.#epoch).finally(() => reports.cancel())
   }
 
   /** Ends this node's leadership if there is a later leader. */
@@ -115,10 +142,10 @@ export class CacheSuccession {
 
   /** Ends this node's leadership. */
   #yield(): void {
-    this.#candidate?.end()
+    // A candidate may have finished holds.
+    const leader = this.#leader ?? this.#candidate
     this.#candidate = null
-    if (this.#leader === null) return
-    const leader = this.#leader
+    if (leader === null) return
     leader.end()
     void this.#follower.exclusively(() => this.#follower.startFrom(leader.recent))
     this.#leader = null
@@ -140,20 +167,27 @@ export class CacheSuccession {
           continue
         }
         this.#deps.gate.isClosed = true
+        this.#awaited = 'the log to be applied'
         // Everything that was already on its way into the log.
         await replicator.readBarrier()
         if (this.#candidate === null || this.#candidate.isEnded) {
+          this.#awaited = 'a complete copy on this node'
           const candidate = await this.#prepare(replicator.term, isCurrent)
           if (candidate === null) continue
           if (!isCurrent()) return candidate.end()
           this.#candidate = candidate
         }
         const leader = this.#candidate
+        this.#awaited = 'the copies on the other nodes'
         await leader.settled()
+        this.#awaited = 'the mixed writes of the previous leader'
+        await this.mixed.resumeAll(leader, [...this.#deps.machine.holds.keys()])
         if (!isCurrent()) return
+        if (leader.isEnded) continue
         this.#leader = leader
         this.#candidate = null
         this.#isWritable = false
+        this.#awaited = 'the removal of cache entries from the disk'
         return await this.#clean(epoch)
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'the cache is not ready yet')
@@ -173,6 +207,7 @@ export class CacheSuccession {
     const { gate, storedCache } = this.#deps
     if (storedCache.completeCopies !== null && isCurrent()) {
       gate.isClosed = true
+      await this.#leasesEnded()
       // If earlier releases have written entries since the move, the others have long been removed.
       if (!(await storedCache.hasUnmoved())) await this.#stored.removeMoved(isCurrent)
       await this.#stored.removeRecord(isCurrent)
@@ -186,7 +221,14 @@ export class CacheSuccession {
   /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */
   async #prepare(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
     if (!this.#follower.obeys(term)) return null
-    return (await this.#deps.storedCache.hasUnmoved()) ? this.#import(term, isCurrent) : this.#takeOver(term, isCurrent)
+    if (!(await this.#deps.storedCache.hasUnmoved())) return this.#takeOver(term, isCurrent)
+    await this.#leasesEnded()
+    return this.#import(term, isCurrent)
+  }
+
+  /** Call this before giving up all recorded copies. */
+  #leasesEnded(): Promise<void> {
+    return this.#leases.ended(this.#deps.storedCache.completeCopies ?? [])
   }
 
   /** Copies entries from the replicated state. */
@@ -211,6 +253,7 @@ export class CacheSuccession {
     const recorded = storedCache.completeCopies ?? []
     const isComplete = follower.hasCopy && (this.#fetchedTerm === term || follower.isOneOf(recorded))
     if (!isComplete && recorded.length > 0 && (await this.#mayFetch(term, recorded))) return null
+    if (!isComplete) await this.#leasesEnded()
     return follower.exclusivelyIn(term, async () => {
       if (!isCurrent()) return null
       if (isComplete) {
@@ -287,6 +330,7 @@ export class CacheSuccession {
       ...this.#deps,
       channel: replicator.channel,
       exclusively: this.#follower.exclusively.bind(this.#follower),
+      leases: this.#leases,
       onCommon: this.#onCommon,
       proveLeadership: () => replicator.readBarrier(),
       recent: this.#follower.recent,
@@ -334,8 +378,14 @@ export class CacheSuccession {
     const { clock, machine } = this.#deps
     const timeMs = clock.nowMs()
     const limits = { timeMs, countMax: CLEANED_COUNT }
+    const nowMs = clock.monotonicMs()
+    this.#departedMs = new Map(machine.reader.departedEntities.map((one) => [one, this.#departedMs.get(one) ?? nowMs]))
+    // A node with an older lease may not know yet that the entity is gone, and would report its entries as missing.
+    const departed = [...this.#departedMs].flatMap(([one, sinceMs]) =>
+      nowMs - sinceMs > CACHE_LEASE_WAIT_MS ? one : [],
+    )
     let open: Command[] = [
-      ...machine.reader.departedEntities.map((entityId) => ({ type: 'entity.purge', entityId, ...limits }) as const),
+      ...departed.map((entityId) => ({ type: 'entity.purge', entityId, ...limits }) as const),
       ...machine.reader
         .expiredEntities(timeMs)
         .map((entityId) => ({ type: 'expiry.sweep', entityId, ...limits }) as const),

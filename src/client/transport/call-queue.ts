@@ -32,10 +32,13 @@ const OPERATIONS = new Map<Route, { readonly op: string; readonly space?: 'cache
   [EVENTS.publish, { op: 'publish' }],
 ])
 
-/** Reads change nothing, so they need no idempotency key. Events have their own rate limit, so other writes do not wait for them. */
+/** Values, the cache and events have their own batches, so that none waits for another. Reads need no idempotency key. */
 const READS: Route = { ...TRANSACTIONS.batch, kind: 'node' }
+const CACHE_READS: Route = { ...READS }
 const WRITES: Route = TRANSACTIONS.batch
+const CACHE_WRITES: Route = { ...WRITES }
 const EVENT_WRITES: Route = { ...WRITES }
+const isRead = (batchRoute: Route | undefined): boolean => batchRoute?.kind === 'node'
 
 /** A call that uses a single key or topic. */
 interface Operation {
@@ -99,11 +102,12 @@ export function operationOf(
   const { key = fields['topic'], meta } = fields
   if (operation === undefined || key === undefined) return undefined
   const { op, space } = operation
+  const [reads, writes] = space === undefined ? [READS, WRITES] : [CACHE_READS, CACHE_WRITES]
   const isPossible = canShare && op !== 'getdel' && meta === undefined
   const text = isPossible ? JSON.stringify({ ...operation, ...fields }, requireFinite) : ''
   return {
     target: `${key as string}\0${space ?? op === 'publish'}`,
-    batchRoute: op === 'publish' ? EVENT_WRITES : op === 'get' ? READS : WRITES,
+    batchRoute: op === 'publish' ? EVENT_WRITES : op === 'get' ? reads : writes,
     text: isPossible && text.length <= OPERATION_CHARS_MAX ? text : undefined,
   }
 }
@@ -113,7 +117,9 @@ export class CallQueue {
   readonly #lines = new Map<string | undefined, Line>()
   /** The newest request to each route that is waiting for a connection. Further calls can join a batch. */
   readonly #open = new Map<Route | undefined, Batch>()
-  readonly #slots = new Map([READS, WRITES, EVENT_WRITES].map((route) => [route, new Slots(BATCHES_MAX)]))
+  readonly #slots = new Map(
+    [READS, CACHE_READS, WRITES, CACHE_WRITES, EVENT_WRITES].map((route) => [route, new Slots(BATCHES_MAX)]),
+  )
 
   constructor(sender: Sender) {
     this.#sender = sender
@@ -149,15 +155,15 @@ export class CallQueue {
       const { options, route, text } = call
       const newest = line.runningCount > 0 ? line.batch : undefined
       // A read can be part of the batch with the write before it.
-      const isAmongWrites = call.batchRoute === READS && newest?.route === WRITES
-      const batchRoute = isAmongWrites ? WRITES : call.batchRoute
+      const isAmongWrites = isRead(call.batchRoute) && (newest?.route === WRITES || newest?.route === CACHE_WRITES)
+      const batchRoute = isAmongWrites ? newest.route : call.batchRoute
       const open = text === undefined ? undefined : this.#open.get(batchRoute)
       const canJoin =
         open !== undefined &&
         open.calls.length < BATCH_CALLS_MAX &&
         open.sizeChars < BATCH_CHARS_MAX &&
         open.calls[0]?.options.timeoutMs === options.timeoutMs
-      const areReads = batchRoute === READS && newest?.calls[0]?.batchRoute === READS
+      const areReads = isRead(batchRoute) && isRead(newest?.calls[0]?.batchRoute)
       if (newest !== undefined && !areReads && !(canJoin && open === newest)) break
       const batch = canJoin ? open : this.#begin(text === undefined ? route : (batchRoute as Route))
       batch.calls.push(call)
@@ -227,7 +233,7 @@ export class CallQueue {
 function settle(calls: readonly QueuedCall[], { facts, results }: SharedResults): QueuedCall[] {
   const newest = new Map<string | undefined, number>()
   for (const [at, { batchRoute, target }] of calls.entries())
-    if (batchRoute !== READS && results[at]?.ok === true) newest.set(target, at)
+    if (!isRead(batchRoute) && results[at]?.ok === true) newest.set(target, at)
   const refused = results.filter(({ ok }) => !ok)
   // A separate request gets the complete error, and can evict others to make room. The error alone is not worth many requests.
   const canRepeat = refused.length <= PARTS || refused.some(({ errorType = '' }) => /^(TOO|MEM)/.test(errorType))
@@ -236,12 +242,11 @@ function settle(calls: readonly QueuedCall[], { facts, results }: SharedResults)
     const { batchRoute, target } = call
     const result = results[at] as SharedResult
     const { data, ok, revision = 0 } = result
-    const isRead = batchRoute === READS
     const isOverwritten = (newest.get(target) ?? 0) > at
     // A read must see the writes before it, even if they are repeated.
-    if (!isOverwritten && (ok ? isRead && repeated.has(target) : canRepeat)) return repeated.add(target)
+    if (!isOverwritten && (ok ? isRead(batchRoute) && repeated.has(target) : canRepeat)) return repeated.add(target)
     if (!ok) call.reject(refusalOf(call.route, result, facts))
-    else if (isRead) call.resolve(data === undefined ? undefined : result)
+    else if (isRead(batchRoute)) call.resolve(data === undefined ? undefined : result)
     // All writes of a batch have the same revision, but the key no longer has the revision of a write that was overwritten.
     else call.resolve(isOverwritten ? { ...result, revision: revision - 1 } : result)
     return false

@@ -129,7 +129,9 @@ export class Scripts {
       const answer = await this.#threads.run(caller.entityId, { scripts, records, nowMs, ...limits })
       if ('missing' in answer) for (const name of answer.missing) reads.add(name)
       else {
-        if (answer.operations.length === 0) return answer.outcomes
+        // Only the comparisons show that values and cache entries were not read in the middle of a write of both.
+        const isMixed = compare.some(({ space }) => space !== compare[0]?.space)
+        if (answer.operations.length === 0 && !isMixed) return answer.outcomes
         const options = { compare, isGuarded: true, isAtomic: true }
         const { succeeded } = await services.transactions.run(caller, answer.operations.map(withBuffers), options)
         return succeeded ? answer.outcomes : null

@@ -2,6 +2,7 @@
 // visible. If this node dies before that, the leader removes what was written (purge-driver.ts).
 import { decompressed } from '../../archive/compression.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
+import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { decodeContentHead } from '../../contract/backup-stream.ts'
@@ -10,7 +11,7 @@ import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
-import { BACKUP_DURATION_MS_MAX, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import { BACKUP_DURATION_MS_MAX, CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
@@ -153,11 +154,13 @@ class EntityCopy {
   readonly #sourceId: EntityId
   readonly #entityId: EntityId | null
   readonly #files = new Set<Promise<void>>()
+  readonly #begunMs: number
   #batch: RestoredRecord[] = []
   #batchBytes = 0
 
   constructor(deps: EntityRestoreDeps, sourceId: EntityId, entityId: EntityId | null) {
     this.#deps = deps
+    this.#begunMs = deps.clock.monotonicMs()
     this.#sourceId = sourceId
     this.#entityId = entityId
   }
@@ -187,8 +190,11 @@ class EntityCopy {
 
   /** `details` are for the audit log. */
   async end(ending: RestoreEnding, audit?: AuditTrail, details?: AuditDetails): Promise<void> {
-    const { clock, proposer } = this.#deps
+    const { clock, proposer, replicator } = this.#deps
     if (this.#entityId === null) return
+    // Nodes whose leases are older than the restore would go on reading the cache entries that it replaces.
+    const leftMs = this.#begunMs + CACHE_LEASE_WAIT_MS - clock.monotonicMs()
+    if (ending.type === 'replace' && leftMs > 0 && replicator.channel.memberCount > 1) await delay(clock, leftMs)
     const command = { type: 'restore.end', timeMs: clock.nowMs(), entityId: this.#entityId, ending } as const
     await proposer.apply(audit?.audited(command, details) ?? command)
   }

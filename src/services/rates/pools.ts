@@ -14,6 +14,9 @@ export const PREFETCH_MS = 250
 /** A node prefetches about as many tokens as it needed in this time. */
 const DEMAND_WINDOW_MS = 50
 
+/** With at least this many tokens in a grant, the load is steady enough to ask for the next one before they are used up. */
+const STEADY_TOKENS_MIN = 16
+
 /** How long a request waits for tokens from the leader before this node decides on its own. */
 export const GRANT_WAIT_MS = 100
 
@@ -46,6 +49,10 @@ export interface Demand extends RateSubject {
 interface Pool extends Demand {
   tokens: number
   expiresMs: number
+  /** What was left of the previous grant when the current one arrived. It is used first. */
+  earlier: { tokens: number; readonly expiresMs: number }
+  /** The next grant is requested when this many tokens are left. -1 if it is not. */
+  lowTokens: number
   deniedUntilMs: number
   /** The limit at the time of the denial. */
   deniedLimit: number
@@ -77,8 +84,13 @@ export class RatePools {
     const nowMs = this.#deps.clock.monotonicMs()
     const pool = this.#poolOf(subject)
     countDemand(pool, nowMs)
+    if (pool.earlier.tokens > 0 && nowMs < pool.earlier.expiresMs) {
+      pool.earlier.tokens -= 1
+      return 0
+    }
     if (pool.tokens > 0 && nowMs < pool.expiresMs) {
       pool.tokens -= 1
+      if (pool.tokens === pool.lowTokens && this.#mayAsk(nowMs)) this.#ask(pool)
       return 0
     }
     if (nowMs < pool.deniedUntilMs && pool.deniedLimit === limit) return pool.deniedUntilMs - nowMs
@@ -163,7 +175,9 @@ export class RatePools {
       return
     }
     this.#isLeaderSilent = false
+    pool.earlier = { tokens: pool.tokens, expiresMs: pool.expiresMs }
     pool.tokens = grant.granted
+    pool.lowTokens = grant.granted >= STEADY_TOKENS_MIN ? Math.floor(grant.granted / 2) : -1
     // Tokens are valid from when the request was sent, so that the leader knows when they expire.
     pool.expiresMs = sentMs + PREFETCH_MS
     pool.deniedUntilMs = grant.waitMs > 0 ? this.#deps.clock.monotonicMs() + grant.waitMs : 0
@@ -226,6 +240,8 @@ function newPool({ entityId, keyUuid, rateClass }: RateSubject, whole: number | 
     whole,
     tokens: 0,
     expiresMs: 0,
+    earlier: { tokens: 0, expiresMs: 0 },
+    lowTokens: -1,
     deniedUntilMs: 0,
     deniedLimit: 0,
     isAsking: false,

@@ -38,6 +38,7 @@ const PURGED: ForEachKind<((tx: EntryContext, key: Buffer) => void) | 'with its 
   meta: 'kept',
   keySecret: 'kept',
   audit: 'kept',
+  hold: 'kept',
 }
 
 /** Idempotent. Returns the existing entity if it was already created. */

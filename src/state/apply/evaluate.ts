@@ -29,6 +29,7 @@ import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet 
 import type { MutableEntryContext, EntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
 import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
+import { applyHoldBegin, applyHoldEnd } from './holds.ts'
 import { applyDeleteRange } from './key-values.ts'
 import { applyOnce } from './once.ts'
 import { applyRestore } from './restore.ts'
@@ -115,6 +116,8 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'key-secret.set': applyKeySecretSet,
   'session.end': applySessionEnd,
   'cache.trim': applyCacheTrim,
+  'hold.begin': applyHoldBegin,
+  'hold.end': (tx, command) => applyHoldEnd(tx, command, (data) => applyCommand(tx, data)),
   'audit.note': applyAuditNote,
   'audit.sweep': applyAuditSweep,
 }

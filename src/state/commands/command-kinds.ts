@@ -182,6 +182,11 @@ export const COMMAND_KINDS = {
   /** Evicts cache entries of an entity until `sizeBytes` of memory are free. */
   'cache.trim': steady(41, { ...entity, sizeBytes: uint48 }),
 
+  /** Only for the cache in memory. Stores a hold, which cache/mixed/hold.ts describes. */
+  'hold.begin': steady(43, { id: shortBytes, hold: longBytes }),
+  /** Applies the encoded command `ending` unless it is empty, and returns its result. If it is accepted, also removes the hold. */
+  'hold.end': steady(44, { id: shortBytes, ending: longBytes }),
+
   /** Takes a slot for a subscriber on a member. The result has the entity's current `epoch`. Rejected with SUBSCRIBER_LIMIT_EXCEEDED. */
   'subscription.acquire': steady(22, { ...entity, memberId: shortText }),
   /** Releases `count` slots that were acquired in `epoch`. Does nothing if the epoch is outdated, because its slots no longer exist. */

@@ -124,3 +124,9 @@ function storedSizeBytes({ entityId, key, space, timeMs }: KvCommand, reader: St
     return Number.POSITIVE_INFINITY
   }
 }
+
+/** Whether an operation changes nothing. */
+export function isRead(operation: OperationCommand): boolean {
+  if (operation.type !== 'kv.update') return operation.type === 'kv.get'
+  return operation.change.type === 'none' && operation.expiry.type === 'keep'
+}

@@ -59,7 +59,7 @@ interface SalvageOptions {
 type Step = (from: RecordSource, state: SalvagedState, report: SalvageReport) => Promise<void>
 
 /** What salvages each kind of record, in this order. A name means that the step of that kind does it. */
-const STEPS: ForEachKind<Step | RecordKind | 'last'> = {
+const STEPS: ForEachKind<Step | RecordKind | 'last' | 'never on disk'> = {
   entity: salvageEntities,
   apiKey: 'entity',
   subscribers: 'entity',
@@ -78,6 +78,7 @@ const STEPS: ForEachKind<Step | RecordKind | 'last'> = {
   resultMemory: 'result',
   audit: salvageAudit,
   meta: 'last',
+  hold: 'never on disk',
 }
 
 /** Copies everything that can be salvaged from `damaged` to the empty store `to`. */

@@ -44,6 +44,7 @@ const RESTORED_AS = byPrefix<EntityDatum['space'] | null>({
   event: null,
   result: null,
   audit: null,
+  hold: null,
 })
 
 /** Throws InsiError RESTORE_REFUSED if the backup is from a newer release whose records this one may not be able to read. */

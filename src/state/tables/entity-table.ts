@@ -95,6 +95,7 @@ export class EntityTable {
   readonly #byName = new TextIndex(this.#entities, ({ entityId, name, status }) =>
     entityId !== ROOT_ENTITY_ID && status === 'active' ? name : undefined,
   )
+  readonly #restoring = new TextIndex(this.#entities, ({ status }) => (status === 'restoring' ? status : undefined))
   readonly #byDigest = new TextIndex(this.#keys, (key) => (isChosen(key) ? hexOf(key.tokenDigest) : undefined))
 
   constructor() {
@@ -124,9 +125,12 @@ export class EntityTable {
 
   /** Whether an entity is being restored, as seen by the transaction. */
   get isRestoring(): boolean {
-    const isRestored = (entity: EntityRecord): boolean => this.#entities.get(entity.entityId)?.status === 'restoring'
-    const staged = [...this.#entities.staged().values()].filter((entity) => entity !== undefined)
-    return [...staged, ...this.#entities.committedValues()].some(isRestored)
+    return this.#restoring.find('restoring').length > 0
+  }
+
+  /** The same as seen by readers. */
+  get hasCommittedRestore(): boolean {
+    return !this.#restoring.isEmpty
   }
 
   /** The entity, or undefined if it is being deleted or restored. */
@@ -178,6 +182,7 @@ export class EntityTable {
     this.#byExpiry.update()
     this.#byName.update()
     this.#byDigest.update()
+    this.#restoring.update()
     this.#entities.commit()
     this.#keys.commit()
   }

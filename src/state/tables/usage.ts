@@ -34,6 +34,7 @@ export const QUOTAS = {
   event: null,
   result: null,
   audit: null,
+  hold: null,
 } as const satisfies ForEachKind<Space | null>
 
 const usageRow = struct({

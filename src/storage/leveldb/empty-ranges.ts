@@ -4,6 +4,7 @@
 //
 //   a x x x x x f g     x: removed. A search from a has found f, so the next one starts there.
 //     [         )       the range that is remembered until a key in it is written
+import { latin1Of } from '../../base/latin1.ts'
 import type { RangeOptions, WriteOp } from '../ordered-store.ts'
 
 /** One in this many removed keys is remembered. A range is worth remembering if it contains one of them. */
@@ -102,8 +103,4 @@ function areJoined(one: EmptyRange, other: EmptyRange): boolean {
 /** Ends the range at a written key. Nothing is known about the rest. */
 function shorten(range: EmptyRange, key: string): void {
   if (range.start <= key && key < range.end) range.end = key
-}
-
-function latin1Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }

@@ -64,7 +64,7 @@ afterAll(async () => {
   await node.stop()
 })
 
-test('reads, writes and events made at the same time are three requests, and each call gets its own result', async () => {
+test('reads and writes of values and of the cache, and events, are five requests, and each call gets its own result', async () => {
   await client.values.set('number', '41')
   const binary = new Uint8Array([255, 0])
   transport.paths.length = 0
@@ -82,7 +82,7 @@ test('reads, writes and events made at the same time are three requests, and eac
   const [revision, eventId] = [results[3], results[7]]
   expect(results.slice(0, 3)).toEqual(['41', undefined, undefined])
   expect(results.slice(3)).toEqual([revision, expect.any(Number), 5, revision, eventId, eventId + 1])
-  expect(transport.paths).toEqual(['batch', 'batch', 'batch'])
+  expect(transport.paths).toEqual(['batch', 'cache/get', 'batch', 'cache/set', 'batch'])
   expect(await client.cache.getBytes('binary')).toEqual(binary)
   expect((await client.values.getEntry('text'))?.revision).toBe(revision)
 })

@@ -154,6 +154,8 @@ export class StateModel {
         this.keys.sealedSecret = Buffer.from(command.sealed)
         return { ok: true, revision: step.index }
       case 'cache.trim':
+      case 'hold.begin':
+      case 'hold.end':
         return rejection('COMMAND_UNKNOWN')
       case 'restore.begin':
       case 'restore.write':
@@ -219,6 +221,8 @@ export class StateModel {
           | 'audit.sweep'
           | 'key-secret.set'
           | 'cache.trim'
+          | 'hold.begin'
+          | 'hold.end'
       }
     >,
   ): CommandResult {

@@ -70,6 +70,8 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
   'key-secret.set': [{ replaces: key, sealed: tokenDigest }, '00036b65790006646967657374'],
   'session.end': [{ entityId, sessionId: Buffer.alloc(16, 2) }, '0000000102020202020202020202020202020202'],
   'cache.trim': [{ entityId, sizeBytes: 2 }, '00000001000000000002'],
+  'hold.begin': [{ id: key, hold: tokenDigest }, '00036b657900000006646967657374'],
+  'hold.end': [{ id: key, ending: tokenDigest }, '00036b657900000006646967657374'],
   'subscription.acquire': [{ entityId, memberId: 'node' }, '0000000100046e6f6465'],
   'subscription.release': [
     { entityId, memberId: 'node', count: 2, epoch: 3 },

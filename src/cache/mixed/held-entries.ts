@@ -1,7 +1,7 @@
 // Lets only one txn at a time use a cache entry. All other commands on the entry wait, and then run in the order in which they arrived.
-import { cacheEntriesUsedBy, usesAny } from '../state/commands/command-needs.ts'
-import { directOf } from '../state/commands/commands.ts'
-import type { Command } from '../state/commands/commands.ts'
+import { cacheEntriesUsedBy, usesAny } from '../../state/commands/command-needs.ts'
+import { directOf } from '../../state/commands/commands.ts'
+import type { Command } from '../../state/commands/commands.ts'
 
 interface Turn {
   readonly sinceMs: number

@@ -1,9 +1,7 @@
-// Runs commands that use both the cache in memory and the replicated state. The leader first holds the cache entries and finds out what
-// would happen to them. Then the rest of the command goes through the log, and finally the cache entries change. If the leader fails in
-// between, they may remain as they were.
-import { must } from '../base/assert.ts'
-import type { TriedTxn } from '../state/apply/transactions.ts'
-import { directOf, accepted, rejected } from '../state/commands/commands.ts'
+// Divides a txn or batch into its part for the cache and its part for the replicated state, and puts their results together.
+import { must } from '../../base/assert.ts'
+import type { TriedTxn } from '../../state/apply/transactions.ts'
+import { directOf, accepted, rejected } from '../../state/commands/commands.ts'
 import type {
   BatchCommand,
   Command,
@@ -12,7 +10,7 @@ import type {
   GuardedCommand,
   OperationCommand,
   TxnCommand,
-} from '../state/commands/commands.ts'
+} from '../../state/commands/commands.ts'
 
 type Part = Compare | OperationCommand
 
@@ -22,12 +20,21 @@ const isOther = (part: Part): boolean => !isCached(part)
 /** Is never true, because the first log entry has no command. */
 const NEVER: Compare = { type: 'revision', space: 'value', key: Buffer.of(0), revision: 1 }
 
+/** The second part, if all comparisons are true, and if not. */
+export interface Endings {
+  readonly ifTrue: Command
+  readonly ifFalse: Command
+}
+
 export interface TxnSteps {
   /** The first part has been applied before, because the request is a retry. The second part may be missing. */
   readonly isRepeated: boolean
   /** What the cache's part of the txn would do. */
   readonly tryCached: (txn: TxnCommand) => Promise<TriedTxn>
-  readonly changeState: (command: Command) => Promise<CommandResult>
+  /** Sends a command through the log that changes nothing. */
+  readonly look: (command: Command) => Promise<CommandResult>
+  /** Sends the first part through the log. */
+  readonly decide: (command: Command, endings: Endings) => Promise<CommandResult>
   readonly changeCache: (command: Command) => Promise<CommandResult>
 }
 
@@ -48,30 +55,36 @@ export async function runMixedTxn(command: Command, steps: TxnSteps): Promise<Co
   }
   if (refusalIn('then') !== null || refusalIn('else') !== null) {
     // Find out first which branch would run, because a refused txn must not be remembered as if it had been applied.
-    const seen = await steps.changeState(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
+    const seen = await steps.look(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
     const refusal = seen.ok ? refusalIn(seen.succeeded === true ? 'then' : 'else') : seen
     if (refusal !== null) return refusal
   }
-  const changed = await steps.changeState(
+  const endingOf = (branch: 'then' | 'else'): Command =>
+    withDirect(command, { ...cached, compare: [], then: tried[branch].ok ? cached[branch] : [], else: [] })
+  const changed = await steps.decide(
     withDirect(command, {
       ...others,
       compare,
       then: tried.then.ok ? others.then : [],
       else: tried.else.ok ? others.else : [],
     }),
+    { ifTrue: endingOf('then'), ifFalse: endingOf('else') },
   )
   if (!changed.ok) {
-    const seen = await steps.changeState(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
+    const seen = await steps.look(withDirect(withoutOnce(command), { ...others, compare, then: [], else: [] }))
     return withPosition(changed, txn, isOther, seen.ok && seen.succeeded === false ? 'else' : 'then')
   }
   const branch = changed.succeeded === true ? 'then' : 'else'
   const refusal = refusalIn(branch)
   if (refusal !== null) return refusal
   if (isComplete(txn[branch], changed)) return changed
-  const finished = await steps.changeCache(
-    withDirect(command, { ...cached, compare: [], then: cached[branch], else: [] }),
-  )
+  const finished = await steps.changeCache(endingOf(branch))
   return together(txn[branch], changed, finished)
+}
+
+export function isAtomic(command: Command): boolean {
+  const direct = directOf(command)
+  return direct.type === 'txn' || (direct.type === 'guarded' && direct.isAtomic)
 }
 
 /** Atomic operations that only run if all comparisons are true are a txn. */
@@ -100,9 +113,11 @@ export async function runMixedBatch(command: Command, steps: TxnSteps): Promise<
       command,
       'compare' in direct ? { ...direct, compare: left, commands: included } : { ...direct, commands: included },
     )
-  const changed = await steps.changeState(partOf(holds ? compare.filter(isOther) : [NEVER], commands.filter(isOther)))
+  const ifTrue = partOf([], holds ? commands.filter(isCached) : [])
+  const first = partOf(holds ? compare.filter(isOther) : [NEVER], commands.filter(isOther))
+  const changed = await steps.decide(first, { ifTrue, ifFalse: partOf([], []) })
   if (!changed.ok || changed.succeeded === false || isComplete(commands, changed)) return changed
-  return together(commands, changed, await steps.changeCache(partOf([], commands.filter(isCached))))
+  return together(commands, changed, await steps.changeCache(ifTrue))
 }
 
 /** Whether all operations have been applied together. This is the case if the cache was still in the replicated state. */
@@ -137,7 +152,10 @@ function partOf(txn: TxnCommand, isIncluded: (part: Part) => boolean): TxnComman
 
 /** The command with another one inside. */
 function withDirect(command: Command, direct: BatchCommand | GuardedCommand | TxnCommand): Command {
-  return 'command' in command ? ({ ...command, command: withDirect(command.command, direct) } as Command) : direct
+  if ('command' in command) return { ...command, command: withDirect(command.command, direct) } as Command
+  // A guarded command can have more operations than a txn.
+  const isGuarded = command.type === 'guarded' && direct.type === 'txn'
+  return isGuarded ? { ...command, compare: direct.compare, commands: direct.then } : direct
 }
 
 /** A rejection says which operation of the whole txn has failed. */

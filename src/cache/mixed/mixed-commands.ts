@@ -1,0 +1,206 @@
+// Runs the commands that use both the cache and the replicated state, on the leader. The log decides, and a hold makes the cache follow:
+//
+//   entries are held ── the hold is in all in-sync copies ── the other part goes through the log ── entries change, and the hold ends
+import { delay } from '../../base/clock.ts'
+import { InsiError } from '../../base/errors.ts'
+import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
+import {
+  FINGERPRINT_BYTES,
+  IDEMPOTENCY_KEY_BYTES,
+  encodeCommand,
+  onceKeyOf,
+} from '../../state/commands/command-codec.ts'
+import { cacheEntriesUsedBy, isRead } from '../../state/commands/command-needs.ts'
+import { accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
+import type { BatchCommand, Command, CommandResult, OnceCommand } from '../../state/commands/commands.ts'
+import type { CacheState } from '../cache-state.ts'
+import type { CacheParts } from '../parts.ts'
+import { noCacheLeader, unconfirmedWrite } from '../replication/cache-leader.ts'
+import type { CacheLeader } from '../replication/cache-leader.ts'
+import { LEASE_VERSION } from '../replication/leases.ts'
+import { StoredCache } from '../stored-cache.ts'
+import { applyDecided, dropHold, finishHold, resumeHold } from './finish-hold.ts'
+import { holdPayload } from './hold.ts'
+import { isAtomic, runMixedBatch, runMixedTxn } from './mixed-txn.ts'
+import type { Endings, TxnSteps } from './mixed-txn.ts'
+
+const RETRY_MS = 50
+const TIME_BYTES = 6
+
+type MixedDeps = CacheParts<'clock' | 'random' | 'reader' | 'replicator'> &
+  Pick<CacheState, 'gate' | 'machine' | 'storedCache'>
+
+/** The hold of one command. */
+interface Holding {
+  /** Null until it is proposed. */
+  id: Buffer | null
+}
+
+export class MixedCommands {
+  readonly #deps: MixedDeps
+
+  constructor(deps: MixedDeps) {
+    this.#deps = deps
+  }
+
+  /** Finishes the holds that a new leader has found in its copy. Call this before it serves. */
+  async resumeAll(leader: CacheLeader, ids: readonly string[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.#resume(leader, Buffer.from(id, 'latin1'))))
+  }
+
+  run(leader: CacheLeader, command: Command, encoded: Uint8Array): Promise<CommandResult> {
+    const direct = directOf(command)
+    if (direct.type === 'batch' && direct.commands.every(({ type }) => type === 'kv.get'))
+      return this.#read(leader, direct)
+    const answer = Promise.withResolvers<CommandResult>()
+    const work = async (): Promise<void> => {
+      const holding: Holding = { id: null }
+      const isDecided = await this.#write(leader, command, encoded, holding).then(
+        (result) => (answer.resolve(result), true),
+        (error: unknown) => (answer.reject(error), false),
+      )
+      // The entries stay held until it is certain what the log has decided.
+      if (holding.id !== null && !(isDecided && (await this.#drop(leader, holding.id))))
+        await this.#resume(leader, holding.id)
+    }
+    leader.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
+    return answer.promise
+  }
+
+  async #write(leader: CacheLeader, command: Command, encoded: Uint8Array, holding: Holding): Promise<CommandResult> {
+    const { clock, machine, reader, replicator } = this.#deps
+    const epoch = replicator.channel.leadershipEpoch
+    // Another leader may already have changed the entries.
+    const isWanted = (): boolean => !leader.isEnded && replicator.channel.leadershipEpoch === epoch
+    const direct = directOf(command)
+    const isTxn = isAtomic(direct)
+    // An earlier attempt may have ended while this one waited.
+    const isRepeated = reader.remembers(encoded)
+    const isFinished = machine.reader.remembers(encoded)
+    // The cache forgets idempotency keys sooner than the replicated state, and must reject one before anything has changed.
+    const once = isRepeated || isFinished ? null : onceKeyOf(encoded)
+    const refusal = once && machine.reader.refusalOfIdempotencyKey(once.entityId, once.idempotencyKey, clock.nowMs())
+    if (refusal) return rejected(refusal)
+    const changeState = async (part: Command) =>
+      (await replicator.propose(encodeCommand(part), isWanted)) as CommandResult
+    const steps: TxnSteps = {
+      isRepeated,
+      tryCached: async (txn) => {
+        const tried = await leader.try(txn)
+        // A former leader's entries may be outdated.
+        await this.#confirmLeadership()
+        return tried
+      },
+      look: changeState,
+      decide: async (part, endings) =>
+        changeState(isRepeated ? part : await this.#hold(leader, part, endings, holding)),
+      changeCache: async (part) => {
+        // The cache has been lost or has forgotten the result since the first attempt, so others may have changed the entries.
+        if (direct.type !== 'batch' && isRepeated && !isFinished) throw unconfirmedWrite()
+        const { id } = holding
+        const changed = id === null ? applyDecided(leader, part, isTxn) : finishHold(leader, id, withoutCaller(part))
+        const result = await changed.catch(() => null)
+        // The result of a retry may have been forgotten.
+        if (result?.ok === true || (isRepeated && result?.code === 'IDEMPOTENCY_KEY_EXPIRED')) return result
+        throw unconfirmedWrite()
+      },
+    }
+    return (isTxn ? runMixedTxn : runMixedBatch)(command, steps)
+  }
+
+  /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. */
+  async #hold(leader: CacheLeader, part: Command, endings: Endings, holding: Holding): Promise<Command> {
+    const { clock, random, replicator } = this.#deps
+    const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
+    if (replicator.channel.commandVersion < LEASE_VERSION || operations.every(isRead)) return part
+    const id = Buffer.from(random.bytes(IDEMPOTENCY_KEY_BYTES))
+    id.writeUIntBE(Math.floor(clock.nowMs()), 0, TIME_BYTES)
+    const { command, receipt } = withReceipt(part, id)
+    const keys = [endings.ifTrue, endings.ifFalse].flatMap((one) => [...cacheEntriesUsedBy(directOf(one))])
+    const hold = holdPayload.encode({
+      keys: keys.map((key) => Buffer.from(key, 'latin1')),
+      receipt,
+      ifTrue: encodeCommand(withoutCaller(endings.ifTrue)),
+      ifFalse: encodeCommand(withoutCaller(endings.ifFalse)),
+    })
+    holding.id = id
+    await applyDecided(leader, { type: 'hold.begin', timeMs: 0, id, hold }, true).catch(() => {
+      throw noCacheLeader()
+    })
+    return command
+  }
+
+  /** Resolves with false if that may have failed. */
+  async #drop(leader: CacheLeader, id: Buffer): Promise<boolean> {
+    if (!this.#deps.machine.holds.has(id.toString('latin1'))) return true
+    return dropHold(leader, id).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  /** Resolves when the hold or the leader has ended. Never rejects. */
+  async #resume(leader: CacheLeader, id: Buffer): Promise<void> {
+    const { clock, machine, reader } = this.#deps
+    while (!leader.isEnded) {
+      try {
+        await new StoredCache(this.#deps).flushLog(() => !leader.isEnded)
+        const hold = machine.holds.get(id.toString('latin1'))
+        if (hold === undefined) return
+        return await resumeHold(leader, reader, id, hold, machine.isOverwritten(id, hold))
+      } catch {
+        await delay(clock, RETRY_MS)
+      }
+    }
+  }
+
+  /** Reads values and cache entries at a moment when no write is half done. The caller's key is checked elsewhere. */
+  async #read(leader: CacheLeader, batch: BatchCommand): Promise<CommandResult> {
+    const keys = cacheEntriesUsedBy(batch)
+    await this.#confirmLeadership()
+    if (leader.isCurrent([...keys])) return this.#readNow(batch)
+    return leader.holding(keys, async () => {
+      await leader.settled()
+      return this.#readNow(batch)
+    })
+  }
+
+  #readNow({ commands, entityId }: BatchCommand): CommandResult {
+    const { clock, reader } = this.#deps
+    const nowMs = clock.nowMs()
+    let readBytes = 0
+    const results = commands.map((one) => {
+      if (!('key' in one) || readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
+      try {
+        const value = reader.get(one.space, entityId, one.key, nowMs)?.value
+        readBytes += value?.length ?? 0
+        return accepted(reader.revisionIn(one.space), value && { value })
+      } catch (error) {
+        if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
+        throw error
+      }
+    })
+    return accepted(reader.appliedIndex, { results })
+  }
+
+  async #confirmLeadership(): Promise<void> {
+    await this.#deps.replicator.readBarrier().catch(() => {
+      throw noCacheLeader()
+    })
+  }
+}
+
+/** The log has checked the caller's key. If it is deleted afterward, the write is still finished. */
+function withoutCaller(command: Command): Command {
+  return command.type === 'key.act' ? command.command : command
+}
+
+/** Makes the replicated state remember the result of a command. Without an idempotency key of the client, it uses `id`. */
+function withReceipt(command: Command, id: Buffer): { readonly command: Command; readonly receipt: OnceCommand } {
+  const inner = command.type === 'key.act' ? command.command : command
+  if (inner.type === 'once') return { command, receipt: inner }
+  const { entityId } = directOf(inner) as BatchCommand
+  const own = { entityId, idempotencyKey: id, fingerprint: Buffer.alloc(FINGERPRINT_BYTES) }
+  const receipt = { type: 'once', timeMs: command.timeMs, ...own, command: inner } as const
+  return { command: command.type === 'key.act' ? { ...command, command: receipt } : receipt, receipt }
+}
