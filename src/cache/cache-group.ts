@@ -1,5 +1,5 @@
 // The cache of the cluster. The leader of the cluster also leads the cache, and every member has a copy in memory. The replicated state
-// records which copies have everything that was acknowledged. A new leader continues with one of them.
+// records which copies have everything that was acknowledged. A new primary continues with one of them.
 import { delay } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
@@ -13,9 +13,9 @@ import type { Command, CommandResult, EntityId } from '../state/commands/command
 import type { StateReader } from '../state/state-reader.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
 import type { Hold } from './mixed/hold.ts'
-import { CacheFollower } from './replication/cache-follower.ts'
-import { noCacheLeader, unconfirmedWrite } from './replication/cache-leader.ts'
-import type { CacheLeader } from './replication/cache-leader.ts'
+import { CacheBackup } from './replication/backup.ts'
+import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
+import type { CachePrimary } from './replication/primary.ts'
 import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
 import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
@@ -45,11 +45,11 @@ export interface CacheRead {
 
 export class CacheGroup {
   readonly #deps: CacheGroupDeps
-  readonly #follower: CacheFollower
+  readonly #backup: CacheBackup
   readonly #succession: CacheSuccession
   readonly #lease: ReadLease
   #timers: readonly Timer[] = []
-  /** Changes that other complete copies may not have yet. If a new leader does not have them, it sends its whole copy. */
+  /** Changes that other in-sync copies may not have yet. If a new primary does not have them, it sends its whole copy. */
   #unsure: { readonly index: number; readonly changes: readonly Change[] }[] = []
   /** What the listener has heard of. */
   readonly told = { appliedIndex: 0 }
@@ -59,11 +59,11 @@ export class CacheGroup {
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
     const { machine, replicator } = deps
-    const follower: CacheFollower = new CacheFollower(machine, deps, {
-      // A copy that is recorded as complete stays, because a new leader may need it.
+    const backup: CacheBackup = new CacheBackup(machine, deps, {
+      // A copy that is in the recorded set stays, because a new primary may need it.
       isInTheWay: () =>
         deps.stores.sizeBytes + deps.stores.replacementBytes > deps.sizeBytesMax &&
-        !follower.isOneOf(deps.storedCache.completeCopies ?? []),
+        !backup.isOneOf(deps.storedCache.inSyncIds ?? []),
       onCommon: (index) => this.#tell(index),
       onMoved: (isInMemory) => {
         deps.place.isInMemory = isInMemory
@@ -72,31 +72,31 @@ export class CacheGroup {
       schedule: (callback) => replicator.channel.schedule(callback),
       termOf: () => replicator.term,
     })
-    this.#follower = follower
-    const succession = new CacheSuccession(deps, follower, (index) => this.#tell(index))
+    this.#backup = backup
+    const succession = new CacheSuccession(deps, backup, (index) => this.#tell(index))
     this.#succession = succession
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
     const { channel } = replicator
     channel.respond('cache-join', async (request) => {
       const isLoading = !succession.isStarted
-      if (isLoading) return { type: 'cache-join', points: [], runId: follower.runId, isLoading }
+      if (isLoading) return { type: 'cache-join', points: [], runId: backup.runId, isLoading }
       succession.yieldTo(request.term)
-      const answer = await follower.onJoin(request)
+      const answer = await backup.onJoin(request)
       return answer === null ? null : { type: 'cache-join', ...answer }
     })
     channel.respond('cache-changes', async (request) => {
-      return { type: 'cache-changes', isAccepted: await follower.onChanges(request) }
+      return { type: 'cache-changes', isAccepted: await backup.onChanges(request) }
     })
     channel.respond('cache-part', async (request) => {
-      return { type: 'cache-part', isAccepted: await follower.onPart(request) }
+      return { type: 'cache-part', isAccepted: await backup.onPart(request) }
     })
     channel.respond('cache-copy', async (request) => {
-      return { type: 'cache-copy', isAccepted: !succession.isInUse && (await follower.onCopy(request)) }
+      return { type: 'cache-copy', isAccepted: !succession.isInUse && (await backup.onCopy(request)) }
     })
     channel.respond('cache-fetch', async ({ term }, address) => {
-      const release = async (): Promise<true> => (await follower.releaseAll(), true)
-      if ((await follower.exclusivelyIn(term, release)) === null) return null
+      const release = async (): Promise<true> => (await backup.releaseAll(), true)
+      if ((await backup.exclusivelyIn(term, release)) === null) return null
       return { type: 'cache-fetch', isDone: (await sendCopy({ channel, machine, term }, address)) !== null }
     })
     channel.respond('cache-write', async ({ command }) => {
@@ -112,8 +112,8 @@ export class CacheGroup {
       }
     })
     channel.respond('cache-lease', async ({ runId, term }, address) => {
-      const leader = await this.#confirmedLeader().catch(() => null)
-      return { type: 'cache-lease', isGranted: leader?.term === term && leader.grantLease(address, runId) }
+      const primary = await this.#confirmedPrimary().catch(() => null)
+      return { type: 'cache-lease', isGranted: primary?.term === term && primary.grantLease(address, runId) }
     })
     channel.respond('cache-used', ({ keys }) => {
       for (const key of keys) deps.useOrder.touch(Buffer.from(key).toString('latin1'))
@@ -136,7 +136,7 @@ export class CacheGroup {
     if (!this.#succession.isStarted) return false
     const { clock, replicator } = this.#deps
     const isLate = clock.monotonicMs() - this.#startedAtMs >= READY_MS_MAX
-    return this.isLeading || this.#follower.joinedTerm === replicator.term || !this.#succession.isSupported || isLate
+    return this.isLeading || this.#backup.joinedTerm === replicator.term || !this.#succession.isSupported || isLate
   }
 
   /** Whether this node leads the cluster, but the cache accepts no writes yet. */
@@ -145,7 +145,7 @@ export class CacheGroup {
   }
 
   get isLeading(): boolean {
-    return this.#succession.leader !== null
+    return this.#succession.primary !== null
   }
 
   setListener(listener: CacheListener): void {
@@ -164,13 +164,13 @@ export class CacheGroup {
 
   /** Loads what save() has stored. Whether it has everything is recorded in the replicated state. */
   load(saved: SavedCache): Promise<void> {
-    return this.#follower.exclusively(async () => {
+    return this.#backup.exclusively(async () => {
       const { log, machine, replicator } = this.#deps
       try {
-        // The leader may have sent a newer copy.
-        if (this.#follower.hasCopy || this.#follower.isReceiving) return await saved.remove()
+        // The primary may have sent a newer copy.
+        if (this.#backup.hasCopy || this.#backup.isReceiving) return await saved.remove()
         const runId = await loadCopy(machine, saved, replicator.channel.startNumber)
-        if (runId !== null) this.#follower.restore(runId)
+        if (runId !== null) this.#backup.restore(runId)
       } catch (error) {
         log.warn({ reason: messageOf(error) }, 'this node has lost its copy of the cache')
       }
@@ -181,14 +181,14 @@ export class CacheGroup {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel()
     this.#succession.stop()
-    await this.#follower.stop()
+    await this.#backup.stop()
   }
 
   /** Stores the copy of this node, so that the cache outlives a restart of all nodes. Call this after stop(). */
   async save(saved: SavedCache): Promise<void> {
     const { log, machine, replicator } = this.#deps
-    if (!this.#follower.hasCopy) return
-    const { runId } = this.#follower
+    if (!this.#backup.hasCopy) return
+    const { runId } = this.#backup
     const { startNumber } = replicator.channel
     await saveCopy(machine, saved, { runId, startNumber }).catch((error: unknown) => {
       log.warn({ reason: messageOf(error) }, 'could not store the cache for the next start')
@@ -247,28 +247,28 @@ export class CacheGroup {
   isCurrent(entityId: EntityId, keys: readonly Uint8Array[]): boolean {
     const { reader, replicator } = this.#deps
     const storeKeys = storeKeysOf(entityId, keys)
-    const { isInUse, leader } = this.#succession
+    const { isInUse, primary } = this.#succession
     const isCurrent = isInUse
-      ? leader?.isCurrent(storeKeys) === true
-      : this.#follower.isCurrent(replicator.term, storeKeys)
+      ? primary?.isCurrent(storeKeys) === true
+      : this.#backup.isCurrent(replicator.term, storeKeys)
     // The lease is checked last, because the process can be paused at any time.
-    return this.#follower.hasCopy && !reader.isRestoring && this.#lease.isHeld(this.#leaseScope) && isCurrent
+    return this.#backup.hasCopy && !reader.isRestoring && this.#lease.isHeld(this.#leaseScope) && isCurrent
   }
 
   get #leaseScope(): string {
     const { channel, term } = this.#deps.replicator
-    return `${term} ${channel.leadershipEpoch} ${this.#follower.runId}`
+    return `${term} ${channel.leadershipEpoch} ${this.#backup.runId}`
   }
 
   async #requestLease(): Promise<string | null> {
     const { replicator } = this.#deps
     const { channel, term } = replicator
     const scope = this.#leaseScope
-    if (channel.leadsSinceMs !== null) return (await this.#confirmedLeader()) === null ? null : scope
+    if (channel.leadsSinceMs !== null) return (await this.#confirmedPrimary()) === null ? null : scope
     if (channel.leaderAddress === null || channel.commandVersion < LEASE_VERSION) return null
     const answer = channel.ask(
       channel.leaderAddress,
-      { type: 'cache-lease', term, runId: this.#follower.runId },
+      { type: 'cache-lease', term, runId: this.#backup.runId },
       CACHE_LEASE_MS,
     )
     // So this node knows of all restores and deleted entities that are older than its lease.
@@ -276,19 +276,19 @@ export class CacheGroup {
     return (await answer)?.isGranted === true ? scope : null
   }
 
-  /** Resolves with the leader of the cache if this node was still leading at the time of the call, and all members support leases. */
-  async #confirmedLeader(): Promise<CacheLeader | null> {
+  /** Resolves with the primary of the cache if this node was still leading at the time of the call, and all members support leases. */
+  async #confirmedPrimary(): Promise<CachePrimary | null> {
     const { replicator } = this.#deps
     if (!this.#succession.isStarted) return null
     this.#succession.poll()
-    const { leader } = this.#succession
-    if (leader === null || replicator.channel.commandVersion < LEASE_VERSION) return null
+    const { primary } = this.#succession
+    if (primary === null || replicator.channel.commandVersion < LEASE_VERSION) return null
     await replicator.readBarrier()
     this.#succession.poll()
-    return leader === this.#succession.leader ? leader : null
+    return primary === this.#succession.primary ? primary : null
   }
 
-  /** Repeats what certainly had no effect because the cache had no leader. */
+  /** Repeats what certainly had no effect because the cache had no primary. */
   async #untilLed<Result>(work: () => Promise<Result>): Promise<Result> {
     const { clock } = this.#deps
     const endMs = clock.monotonicMs() + LEADER_WAIT_MS
@@ -305,12 +305,12 @@ export class CacheGroup {
   async #propose(command: Uint8Array): Promise<CommandResult | null> {
     const { channel } = this.#deps.replicator
     if (channel.leadsSinceMs !== null) return this.#proposeHere(command)
-    const address = await this.#addressOfLeader()
+    const address = await this.#addressOfPrimary()
     if (address === null) return null
     const epoch = channel.leadershipEpoch
     const answer = await channel.ask(address, { type: 'cache-write', command }, WRITE_MS)
     if (answer?.outcome === 'log') {
-      if (channel.leadershipEpoch !== epoch) throw noCacheLeader()
+      if (channel.leadershipEpoch !== epoch) throw noPrimary()
       return null
     }
     const code = answer?.errorCode ?? ''
@@ -322,58 +322,58 @@ export class CacheGroup {
 
   /** Runs a command if this node leads the cache. */
   async #proposeHere(command: Uint8Array): Promise<CommandResult | null> {
-    if (!this.#succession.isStarted) throw noCacheLeader()
+    if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
     if (!this.#succession.isSupported) return null
     const mixed = mixedIn(command)
     // It was applied before the cache moved into memory.
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     if ((command[0] ?? 0) > COMMAND_VERSION) throw insiError('UPGRADE_PENDING')
-    if (this.#succession.leader === null || !this.#succession.isWritable) throw noCacheLeader()
+    if (this.#succession.primary === null || !this.#succession.isWritable) throw noPrimary()
     return mixed === null
-      ? this.#succession.leader.propose(command)
-      : this.#succession.mixed.run(this.#succession.leader, mixed, command)
+      ? this.#succession.primary.propose(command)
+      : this.#succession.mixed.run(this.#succession.primary, mixed, command)
   }
 
-  /** Null if the leader does not support the cache in memory. */
-  async #addressOfLeader(): Promise<string | null> {
+  /** Null if the primary does not support the cache in memory. */
+  async #addressOfPrimary(): Promise<string | null> {
     const { leaderAddress, leaderCommandVersion } = this.#deps.replicator.channel
-    if (leaderAddress === null || leaderCommandVersion === null) throw noCacheLeader()
+    if (leaderAddress === null || leaderCommandVersion === null) throw noPrimary()
     if (leaderCommandVersion >= CACHE_VERSION) return leaderAddress
     await this.#succession.leaveMemory()
     return null
   }
 
   async #confirm(): Promise<boolean> {
-    if (!this.#succession.isStarted) throw noCacheLeader()
+    if (!this.#succession.isStarted) throw noPrimary()
     const { channel } = this.#deps.replicator
     if (channel.leadsSinceMs !== null) return this.#confirmHere()
-    const address = await this.#addressOfLeader()
+    const address = await this.#addressOfPrimary()
     if (address === null) return false
     const epoch = channel.leadershipEpoch
     const answer = await channel.ask(address, { type: 'cache-read' }, ASK_MS)
-    // What an earlier leader says may no longer hold.
-    if (channel.leadershipEpoch !== epoch) throw noCacheLeader()
+    // What an earlier primary says may no longer hold.
+    if (channel.leadershipEpoch !== epoch) throw noPrimary()
     if (answer?.isInMemory === false) {
       await this.#succession.leaveMemory()
       return false
     }
-    if (answer === null || answer.point === null) throw noCacheLeader()
-    await this.#follower.reach(answer.point)
+    if (answer === null || answer.point === null) throw noPrimary()
+    await this.#backup.reach(answer.point)
     return true
   }
 
-  /** Resolves when the leader's copy has everything that was acknowledged. Resolves with false if the cache is in the replicated state. */
+  /** Resolves when the primary's copy has everything that was acknowledged. Resolves with false if the cache is in the replicated state. */
   async #confirmHere(): Promise<boolean> {
-    if (!this.#succession.isStarted) throw noCacheLeader()
+    if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
-    const leader = this.#succession.leader
+    const primary = this.#succession.primary
     if (!this.#succession.isSupported) return false
-    if (leader === null) throw noCacheLeader()
+    if (primary === null) throw noPrimary()
     await this.#deps.replicator.readBarrier().catch(() => {
-      throw noCacheLeader()
+      throw noPrimary()
     })
-    await leader.settled()
+    await primary.settled()
     return true
   }
 

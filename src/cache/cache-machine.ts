@@ -1,4 +1,4 @@
-// The state machine of a copy of the cache. The leader applies commands to it, and the other members write what the leader has written.
+// The state machine of a copy of the cache. The primary applies commands to it, and the other members write what the primary has written.
 import { crc32 } from 'node:zlib'
 import { must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
@@ -86,7 +86,7 @@ export class CacheMachine extends StateMachine {
     return storeKeys.reduce((sum, key) => sum + (this.#endCounts[markOf(key)] ?? 0), this.#loadCount)
   }
 
-  /** Whether an entry was written although it was held. A leader of a release without holds does that. */
+  /** Whether an entry was written although it was held. A primary of a release without holds does that. */
   isOverwritten(id: Uint8Array, { keys }: Hold): boolean {
     const revisionOf = (key: Uint8Array): number => {
       const record = this.loaded.store.get(Buffer.from(key))

@@ -1,4 +1,4 @@
-// Reads the cache entries in the replicated state while the cache moves into memory or back, and the record of complete copies in memory.
+// Reads the cache entries in the replicated state while the cache moves into memory or back, and the in-sync set in memory.
 import { isExpired } from '../base/expiry.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import type { EntityId } from '../state/commands/commands.ts'
@@ -30,7 +30,7 @@ export class StoredCacheReader {
   }
 
   /** The run IDs of the copies in memory that have all cache entries. Null if the cache is here. */
-  get completeCopies(): readonly number[] | null {
+  get inSyncIds(): readonly number[] | null {
     const record = this.#record
     return record === undefined ? null : (JSON.parse(Buffer.from(record.payload).toString()) as number[])
   }
@@ -53,7 +53,7 @@ export class StoredCacheReader {
     return entriesBytes + (cacheCount.committed ?? 0) * ENTRY_BYTES
   }
 
-  /** Where there are cache entries here, apart from the record of complete copies. */
+  /** Where there are cache entries here, apart from the in-sync set. */
   async next(): Promise<{ readonly entityId: EntityId; readonly prefix: Buffer } | null> {
     const { store, tables } = this.#current()
     const owners = tables.usage.entityIds().filter((entityId) => tables.usage.committed(entityId).memoryBytes > 0)

@@ -1,4 +1,4 @@
-// What the replicated state has of the cache: the record of complete copies, and entries that earlier releases have stored.
+// What the replicated state has of the cache: the in-sync set, and entries that earlier releases have stored.
 import { delay } from '../base/clock.ts'
 import { encodeCommand } from '../state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
@@ -24,7 +24,7 @@ export class StoredCache {
     this.#deps = deps
   }
 
-  /** Stores which copies are complete. Resolves with false if the state refuses that. */
+  /** Stores the in-sync set. Resolves with false if the state refuses that. */
   record(runIds: readonly number[], isCurrent: () => boolean): Promise<boolean> {
     const value = Buffer.from(JSON.stringify(runIds).padEnd(RECORD_BYTES))
     const timeMs = this.#deps.clock.nowMs()

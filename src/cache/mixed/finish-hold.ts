@@ -7,7 +7,7 @@ import { isRead } from '../../state/commands/command-needs.ts'
 import { SEND_AGAIN, directOf, operationsIn } from '../../state/commands/commands.ts'
 import type { Command, CommandResult } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import type { CacheLeader } from '../replication/cache-leader.ts'
+import type { CachePrimary } from '../replication/primary.ts'
 import type { Hold } from './hold.ts'
 import { isAtomic } from './mixed-txn.ts'
 
@@ -15,47 +15,55 @@ import { isAtomic } from './mixed-txn.ts'
 const ATTEMPTS_MAX = 100
 
 /** Applies a command whose other part has been applied. Nothing but success is certain. */
-export async function applyDecided(leader: CacheLeader, command: Command, isDecided: boolean): Promise<CommandResult> {
+export async function applyDecided(
+  primary: CachePrimary,
+  command: Command,
+  isDecided: boolean,
+): Promise<CommandResult> {
   for (let attempt = 1; ; attempt += 1) {
-    const result = await leader.propose(encodeCommand(command), { isHolder: true, isDecided })
+    const result = await primary.propose(encodeCommand(command), { isHolder: true, isDecided })
     if (result.ok || result.code !== SEND_AGAIN || attempt === ATTEMPTS_MAX) return result
   }
 }
 
 /** Ends a hold with the first of the commands that is accepted, and resolves with its result. Without one, resolves with null. */
 async function tryEnd(
-  leader: CacheLeader,
+  primary: CachePrimary,
   id: Uint8Array,
   commands: readonly (Command | null)[],
 ): Promise<CommandResult | null> {
   for (const command of commands) {
-    // The time of the leader counts.
+    // The time of the primary counts.
     const ending = command === null ? Buffer.alloc(0) : encodeCommand({ ...command, timeMs: 0 })
     const isBatch = command !== null && !isAtomic(command)
-    const result = await applyDecided(leader, { type: 'hold.end', timeMs: 0, id, ending }, !isBatch)
+    const result = await applyDecided(primary, { type: 'hold.end', timeMs: 0, id, ending }, !isBatch)
     if (result.ok) return result
   }
   return null
 }
 
 /** Ends a hold and changes nothing else. */
-export async function dropHold(leader: CacheLeader, id: Uint8Array): Promise<void> {
-  await tryEnd(leader, id, [null])
+export async function dropHold(primary: CachePrimary, id: Uint8Array): Promise<void> {
+  await tryEnd(primary, id, [null])
 }
 
 /**
  * Ends a hold with `command`, also if its idempotency key has expired since. If that is no longer possible, for example because an entry
  * has expired, deletes the entries that would be outdated, and resolves with null.
  */
-export async function finishHold(leader: CacheLeader, id: Uint8Array, command: Command): Promise<CommandResult | null> {
-  const result = await tryEnd(leader, id, [command, directOf(command)])
-  if (result === null) await deleteEntries(leader, id, [command])
+export async function finishHold(
+  primary: CachePrimary,
+  id: Uint8Array,
+  command: Command,
+): Promise<CommandResult | null> {
+  const result = await tryEnd(primary, id, [command, directOf(command)])
+  if (result === null) await deleteEntries(primary, id, [command])
   return result
 }
 
 /** Finishes a hold by what the replicated state remembers. Everything that was proposed to the log before must have been applied. */
 export async function resumeHold(
-  leader: CacheLeader,
+  primary: CachePrimary,
   reader: StateReader,
   id: Uint8Array,
   hold: Hold,
@@ -67,17 +75,17 @@ export async function resumeHold(
   ) as [Command, Command]
   const known = reader.recall(entityId, idempotencyKey)
   if (known === undefined || (known !== 'forgotten' && Buffer.compare(known.fingerprint, fingerprint) !== 0)) {
-    return dropHold(leader, id)
+    return dropHold(primary, id)
   }
   // The state does not remember large results.
   if (isOverwritten || known === 'forgotten' || (!known.result.ok && known.result.code === 'IDEMPOTENCY_KEY_EXPIRED')) {
-    await deleteEntries(leader, id, [ifTrue, ifFalse])
-  } else if (known.result.ok) await finishHold(leader, id, known.result.succeeded === false ? ifFalse : ifTrue)
-  else await dropHold(leader, id)
+    await deleteEntries(primary, id, [ifTrue, ifFalse])
+  } else if (known.result.ok) await finishHold(primary, id, known.result.succeeded === false ? ifFalse : ifTrue)
+  else await dropHold(primary, id)
 }
 
 /** Ends a hold, and deletes the entries that the commands would write. */
-async function deleteEntries(leader: CacheLeader, id: Uint8Array, commands: readonly Command[]): Promise<void> {
+async function deleteEntries(primary: CachePrimary, id: Uint8Array, commands: readonly Command[]): Promise<void> {
   const directs = commands.map(directOf)
   const { entityId } = directs[0] as Extract<Command, { type: 'batch' }>
   const keys = directs
@@ -89,10 +97,10 @@ async function deleteEntries(leader: CacheLeader, id: Uint8Array, commands: read
   const deletions = keys.map((key) => ({ type: 'kv.delete', timeMs: 0, space: 'cache', entityId, key }) as const)
   while (deletions.length > 0) {
     const some = deletions.splice(0, BATCH_COMMANDS_MAX)
-    const result = await applyDecided(leader, { type: 'batch', timeMs: 0, entityId, commands: some }, true)
+    const result = await applyDecided(primary, { type: 'batch', timeMs: 0, entityId, commands: some }, true)
     // One command can only remove a limited amount of data.
     const isLeft = (one: CommandResult | undefined): boolean => one?.ok === false && one.code === 'TOO_MUCH_STORED_DATA'
     if (result.ok) deletions.push(...some.filter((_, at) => at > 0 && isLeft(result.results?.[at])))
   }
-  await dropHold(leader, id)
+  await dropHold(primary, id)
 }

@@ -1,5 +1,5 @@
 // A hold: the record in the cache that says what a mixed write will do to its entries. Every in-sync copy has it before the other part of
-// the write is proposed to the log. So readers know that they have to wait, and every later leader can finish the write.
+// the write is proposed to the log. So readers know that they have to wait, and every later primary can finish the write.
 import { bytes, list, struct, uint } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'

@@ -1,4 +1,4 @@
-// Runs the commands that use both the cache and the replicated state, on the leader. The log decides, and a hold makes the cache follow:
+// Runs the commands that use both the cache and the replicated state, on the primary. The log decides, and a hold makes the cache follow:
 //
 //   entries are held ── the hold is in all in-sync copies ── the other part goes through the log ── entries change, and the hold ends
 import { delay } from '../../base/clock.ts'
@@ -15,8 +15,8 @@ import { accepted, directOf, operationsIn, rejected } from '../../state/commands
 import type { BatchCommand, Command, CommandResult, OnceCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import type { CacheParts } from '../parts.ts'
-import { noCacheLeader, unconfirmedWrite } from '../replication/cache-leader.ts'
-import type { CacheLeader } from '../replication/cache-leader.ts'
+import { noPrimary, unconfirmedWrite } from '../replication/primary.ts'
+import type { CachePrimary } from '../replication/primary.ts'
 import { LEASE_VERSION } from '../replication/leases.ts'
 import { StoredCache } from '../stored-cache.ts'
 import { applyDecided, dropHold, finishHold, resumeHold } from './finish-hold.ts'
@@ -43,35 +43,35 @@ export class MixedCommands {
     this.#deps = deps
   }
 
-  /** Finishes the holds that a new leader has found in its copy. Call this before it serves. */
-  async resumeAll(leader: CacheLeader, ids: readonly string[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.#resume(leader, Buffer.from(id, 'latin1'))))
+  /** Finishes the holds that a new primary has found in its copy. Call this before it serves. */
+  async resumeAll(primary: CachePrimary, ids: readonly string[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.#resume(primary, Buffer.from(id, 'latin1'))))
   }
 
-  run(leader: CacheLeader, command: Command, encoded: Uint8Array): Promise<CommandResult> {
+  run(primary: CachePrimary, command: Command, encoded: Uint8Array): Promise<CommandResult> {
     const direct = directOf(command)
     if (direct.type === 'batch' && direct.commands.every(({ type }) => type === 'kv.get'))
-      return this.#read(leader, direct)
+      return this.#read(primary, direct)
     const answer = Promise.withResolvers<CommandResult>()
     const work = async (): Promise<void> => {
       const holding: Holding = { id: null }
-      const isDecided = await this.#write(leader, command, encoded, holding).then(
+      const isDecided = await this.#write(primary, command, encoded, holding).then(
         (result) => (answer.resolve(result), true),
         (error: unknown) => (answer.reject(error), false),
       )
       // The entries stay held until it is certain what the log has decided.
-      if (holding.id !== null && !(isDecided && (await this.#drop(leader, holding.id))))
-        await this.#resume(leader, holding.id)
+      if (holding.id !== null && !(isDecided && (await this.#drop(primary, holding.id))))
+        await this.#resume(primary, holding.id)
     }
-    leader.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
+    primary.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
     return answer.promise
   }
 
-  async #write(leader: CacheLeader, command: Command, encoded: Uint8Array, holding: Holding): Promise<CommandResult> {
+  async #write(primary: CachePrimary, command: Command, encoded: Uint8Array, holding: Holding): Promise<CommandResult> {
     const { clock, machine, reader, replicator } = this.#deps
     const epoch = replicator.channel.leadershipEpoch
-    // Another leader may already have changed the entries.
-    const isWanted = (): boolean => !leader.isEnded && replicator.channel.leadershipEpoch === epoch
+    // Another primary may already have changed the entries.
+    const isWanted = (): boolean => !primary.isEnded && replicator.channel.leadershipEpoch === epoch
     const direct = directOf(command)
     const isTxn = isAtomic(direct)
     // An earlier attempt may have ended while this one waited.
@@ -86,19 +86,19 @@ export class MixedCommands {
     const steps: TxnSteps = {
       isRepeated,
       tryCached: async (txn) => {
-        const tried = await leader.try(txn)
-        // A former leader's entries may be outdated.
+        const tried = await primary.try(txn)
+        // A former primary's entries may be outdated.
         await this.#confirmLeadership()
         return tried
       },
       look: changeState,
       decide: async (part, endings) =>
-        changeState(isRepeated ? part : await this.#hold(leader, part, endings, holding)),
+        changeState(isRepeated ? part : await this.#hold(primary, part, endings, holding)),
       changeCache: async (part) => {
         // The cache has been lost or has forgotten the result since the first attempt, so others may have changed the entries.
         if (direct.type !== 'batch' && isRepeated && !isFinished) throw unconfirmedWrite()
         const { id } = holding
-        const changed = id === null ? applyDecided(leader, part, isTxn) : finishHold(leader, id, withoutCaller(part))
+        const changed = id === null ? applyDecided(primary, part, isTxn) : finishHold(primary, id, withoutCaller(part))
         const result = await changed.catch(() => null)
         // The result of a retry may have been forgotten.
         if (result?.ok === true || (isRepeated && result?.code === 'IDEMPOTENCY_KEY_EXPIRED')) return result
@@ -109,7 +109,7 @@ export class MixedCommands {
   }
 
   /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. */
-  async #hold(leader: CacheLeader, part: Command, endings: Endings, holding: Holding): Promise<Command> {
+  async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command> {
     const { clock, random, replicator } = this.#deps
     const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
     if (replicator.channel.commandVersion < LEASE_VERSION || operations.every(isRead)) return part
@@ -124,30 +124,30 @@ export class MixedCommands {
       ifFalse: encodeCommand(withoutCaller(endings.ifFalse)),
     })
     holding.id = id
-    await applyDecided(leader, { type: 'hold.begin', timeMs: 0, id, hold }, true).catch(() => {
-      throw noCacheLeader()
+    await applyDecided(primary, { type: 'hold.begin', timeMs: 0, id, hold }, true).catch(() => {
+      throw noPrimary()
     })
     return command
   }
 
   /** Resolves with false if that may have failed. */
-  async #drop(leader: CacheLeader, id: Buffer): Promise<boolean> {
+  async #drop(primary: CachePrimary, id: Buffer): Promise<boolean> {
     if (!this.#deps.machine.holds.has(id.toString('latin1'))) return true
-    return dropHold(leader, id).then(
+    return dropHold(primary, id).then(
       () => true,
       () => false,
     )
   }
 
-  /** Resolves when the hold or the leader has ended. Never rejects. */
-  async #resume(leader: CacheLeader, id: Buffer): Promise<void> {
+  /** Resolves when the hold or the primary has ended. Never rejects. */
+  async #resume(primary: CachePrimary, id: Buffer): Promise<void> {
     const { clock, machine, reader } = this.#deps
-    while (!leader.isEnded) {
+    while (!primary.isEnded) {
       try {
-        await new StoredCache(this.#deps).flushLog(() => !leader.isEnded)
+        await new StoredCache(this.#deps).flushLog(() => !primary.isEnded)
         const hold = machine.holds.get(id.toString('latin1'))
         if (hold === undefined) return
-        return await resumeHold(leader, reader, id, hold, machine.isOverwritten(id, hold))
+        return await resumeHold(primary, reader, id, hold, machine.isOverwritten(id, hold))
       } catch {
         await delay(clock, RETRY_MS)
       }
@@ -155,12 +155,12 @@ export class MixedCommands {
   }
 
   /** Reads values and cache entries at a moment when no write is half done. The caller's key is checked elsewhere. */
-  async #read(leader: CacheLeader, batch: BatchCommand): Promise<CommandResult> {
+  async #read(primary: CachePrimary, batch: BatchCommand): Promise<CommandResult> {
     const keys = cacheEntriesUsedBy(batch)
     await this.#confirmLeadership()
-    if (leader.isCurrent([...keys])) return this.#readNow(batch)
-    return leader.holding(keys, async () => {
-      await leader.settled()
+    if (primary.isCurrent([...keys])) return this.#readNow(batch)
+    return primary.holding(keys, async () => {
+      await primary.settled()
       return this.#readNow(batch)
     })
   }
@@ -185,7 +185,7 @@ export class MixedCommands {
 
   async #confirmLeadership(): Promise<void> {
     await this.#deps.replicator.readBarrier().catch(() => {
-      throw noCacheLeader()
+      throw noPrimary()
     })
   }
 }

@@ -1,4 +1,4 @@
-// Changes of the cache that were made together, as the leader sends them to the other members.
+// Changes of the cache that were made together, as the primary sends them to the other members.
 import { latin1Of } from '../../base/latin1.ts'
 import type { CacheBatch, CachePoint } from '../../peers/service-messages.ts'
 import { PREFIXES } from '../../storage/keyspace.ts'

@@ -1,14 +1,14 @@
-// Read leases. A copy with a lease answers reads without asking anyone, because the leader keeps it in the in-sync set until the lease has
+// Read leases. A copy with a lease answers reads without asking anyone, because the primary keeps it in the in-sync set until the lease has
 // ended, and acknowledges no write without that set. The only assumption is that no clock runs 6% faster than another.
 //
-//   requested ── leader confirms that it leads ── granted ── local reads ── ends for the holder ── ends for the leader
+//   requested ── primary confirms that it leads ── granted ── local reads ── ends for the holder ── ends for the primary
 //       |<──────────────────────────── LEASE_MS ───────────────────────────────────>|
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { CACHE_LEASE_MS, CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 
-/** Members with this version of commands wait for leases, and finish the holds of earlier leaders. */
+/** Members with this version of commands wait for leases, and finish the holds of earlier primaries. */
 export const LEASE_VERSION = 4
 
 /** A read renews a lease of this age in the background. Also the pause after a refusal. */
@@ -49,7 +49,7 @@ export class ReadLease {
   }
 }
 
-/** The leases that a leader has to wait for: those that it has granted, and those of earlier leaders. */
+/** The leases that a primary has to wait for: those that it has granted, and those of earlier primaries. */
 export class GrantedLeases {
   readonly #clock: Clock
   readonly #channel: PeerChannel
@@ -69,7 +69,7 @@ export class GrantedLeases {
 
   /** How much longer a copy may have a lease. Zero or less if it has none. */
   leftMs(runId: number): number {
-    // Earlier leaders confirmed that they led after each request, so all requests were made before this node was elected.
+    // Earlier primaries confirmed that they led after each request, so all requests were made before this node was elected.
     const inheritedEndMs = (this.#channel.leadsSinceMs ?? Number.POSITIVE_INFINITY) + CACHE_LEASE_WAIT_MS
     return Math.max(inheritedEndMs, this.#endsMs.get(runId) ?? 0) - this.#clock.monotonicMs()
   }

@@ -11,8 +11,8 @@ import type { CacheState } from '../cache-state.ts'
 import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
-import type { CacheFollower } from './cache-follower.ts'
-import { CacheLeader } from './cache-leader.ts'
+import type { CacheBackup } from './backup.ts'
+import { CachePrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
 
 const POLL_MS = 50
@@ -20,19 +20,19 @@ const ASK_MS = 1_000
 const UPGRADE_POLL_MS = 2_000
 /** Members with this version of commands support the cache in memory. */
 export const CACHE_VERSION = 3
-/** How often a leader that is not ready says why. */
+/** How often a primary that is not ready says why. */
 const REPORT_MS = 2_000
 const CLEAN_MS = 250
 const CLEANED_COUNT = 1_000
-/** How long a new leader looks for a complete copy before it begins with an empty cache. */
+/** How long a new primary looks for a complete copy before it begins with an empty cache. */
 const PATIENCE_MS = 4_000
 /** The same if a member is still loading the copy that it has stored before a restart. */
 const LOADING_MS_MAX = 60_000
-/** How long the replicated state keeps the cache after it has refused the record of complete copies. */
+/** How long the replicated state keeps the cache after it has refused the in-sync set. */
 const REFUSED_MS = 600_000
 const FETCH_MS_MAX = 3_600_000
 const FETCH_PAUSE_MS_MAX = 3_000
-/** How often a leader tries to get a copy. */
+/** How often a primary tries to get a copy. */
 const FETCH_COUNT_MAX = 10
 /** Revisions continue here after the cache was lost. They stay greater than all earlier ones with up to 64,000 writes per second. */
 const REVISIONS_PER_MS = 64
@@ -46,18 +46,18 @@ export interface CacheGroupDeps extends CacheState, CacheParts<'clock' | 'log' |
 
 export class CacheSuccession {
   readonly #deps: CacheGroupDeps
-  readonly #follower: CacheFollower
+  readonly #backup: CacheBackup
   readonly #onCommon: (index: number) => void
   readonly #stored: StoredCache
   readonly #leases: GrantedLeases
   readonly mixed: MixedCommands
-  /** When the leader first saw that each entity was gone. */
+  /** When the primary first saw that each entity was gone. */
   #departedMs = new Map<number, number>()
-  #leader: CacheLeader | null = null
+  #primary: CachePrimary | null = null
   /** False while the replicated state has old entries, because an earlier release that leads soon would show them. */
   #isWritable = false
-  /** It becomes the leader when the other copies are ready. */
-  #candidate: CacheLeader | null = null
+  /** It becomes the primary when the other copies are ready. */
+  #candidate: CachePrimary | null = null
   #epoch = -1
   /** Before, this node does not know what it has. */
   #isStarted = false
@@ -72,10 +72,10 @@ export class CacheSuccession {
   #awaited = ''
   #isRefusedUntilMs = Number.NEGATIVE_INFINITY
 
-  /** `onCommon`: see CopiesDeps. */
-  constructor(deps: CacheGroupDeps, follower: CacheFollower, onCommon: (index: number) => void) {
+  /** `onCommon`: see InSyncDeps. */
+  constructor(deps: CacheGroupDeps, backup: CacheBackup, onCommon: (index: number) => void) {
     this.#deps = deps
-    this.#follower = follower
+    this.#backup = backup
     this.#onCommon = onCommon
     this.#stored = new StoredCache(deps)
     this.#leases = new GrantedLeases(deps.clock, deps.replicator.channel)
@@ -83,11 +83,11 @@ export class CacheSuccession {
   }
 
   /** Null while another node leads, or while this one is not ready. */
-  get leader(): CacheLeader | null {
-    return this.#leader
+  get primary(): CachePrimary | null {
+    return this.#primary
   }
 
-  /** Whether the leader accepts commands. */
+  /** Whether the primary accepts commands. */
   get isWritable(): boolean {
     return this.#isWritable
   }
@@ -95,7 +95,7 @@ export class CacheSuccession {
   /** Whether this node should lead the cache, but is not ready. */
   get isWaiting(): boolean {
     const isExpected = this.#deps.replicator.channel.leadsSinceMs !== null && this.isSupported
-    return isExpected && (this.#leader === null || !this.#isWritable)
+    return isExpected && (this.#primary === null || !this.#isWritable)
   }
 
   get isStarted(): boolean {
@@ -104,7 +104,7 @@ export class CacheSuccession {
 
   /** This node's copy is ahead of all others. */
   get isInUse(): boolean {
-    return this.#leader !== null || this.#candidate !== null
+    return this.#primary !== null || this.#candidate !== null
   }
 
   start(): void {
@@ -121,7 +121,7 @@ export class CacheSuccession {
   /** Follows changes of the cluster's leader. */
   poll(): void {
     const { channel } = this.#deps.replicator
-    const isSupported = this.#leader === null || this.isSupported
+    const isSupported = this.#primary === null || this.isSupported
     if (channel.leadershipEpoch === this.#epoch && isSupported) return
     this.#epoch = channel.leadershipEpoch
     this.#isHeldBack = false
@@ -135,20 +135,20 @@ export class CacheSuccession {
     void this.#lead(this.#epoch).finally(() => reports.cancel())
   }
 
-  /** Ends this node's leadership if there is a later leader. */
+  /** Ends this node's leadership if there is a later primary. */
   yieldTo(term: number): void {
-    if (term > (this.#leader ?? this.#candidate ?? { term }).term) this.#yield()
+    if (term > (this.#primary ?? this.#candidate ?? { term }).term) this.#yield()
   }
 
   /** Ends this node's leadership. */
   #yield(): void {
     // A candidate may have finished holds.
-    const leader = this.#leader ?? this.#candidate
+    const primary = this.#primary ?? this.#candidate
     this.#candidate = null
-    if (leader === null) return
-    leader.end()
-    void this.#follower.exclusively(() => this.#follower.startFrom(leader.recent))
-    this.#leader = null
+    if (primary === null) return
+    primary.end()
+    void this.#backup.exclusively(() => this.#backup.startFrom(primary.recent))
+    this.#primary = null
   }
 
   async #lead(epoch: number): Promise<void> {
@@ -160,7 +160,7 @@ export class CacheSuccession {
         // Restores and deletions of entities go on where they have begun.
         const isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
         const isRefused = clock.monotonicMs() < this.#isRefusedUntilMs
-        this.#isHeldBack = (storedCache.hasPassing || isTooLarge || isRefused) && storedCache.completeCopies === null
+        this.#isHeldBack = (storedCache.hasPassing || isTooLarge || isRefused) && storedCache.inSyncIds === null
         if (!this.isSupported) {
           await this.leaveMemory(isCurrent)
           waitMs = UPGRADE_POLL_MS
@@ -177,14 +177,14 @@ export class CacheSuccession {
           if (!isCurrent()) return candidate.end()
           this.#candidate = candidate
         }
-        const leader = this.#candidate
+        const primary = this.#candidate
         this.#awaited = 'the copies on the other nodes'
-        await leader.settled()
+        await primary.settled()
         this.#awaited = 'the mixed writes of the previous leader'
-        await this.mixed.resumeAll(leader, [...this.#deps.machine.holds.keys()])
+        await this.mixed.resumeAll(primary, [...this.#deps.machine.holds.keys()])
         if (!isCurrent()) return
-        if (leader.isEnded) continue
-        this.#leader = leader
+        if (primary.isEnded) continue
+        this.#primary = primary
         this.#candidate = null
         this.#isWritable = false
         this.#awaited = 'the removal of cache entries from the disk'
@@ -192,7 +192,7 @@ export class CacheSuccession {
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'the cache is not ready yet')
       } finally {
-        if (this.#leader === null) await delay(clock, waitMs)
+        if (this.#primary === null) await delay(clock, waitMs)
       }
     }
   }
@@ -205,7 +205,7 @@ export class CacheSuccession {
   /** Uses the replicated state, for example because a member does not support the cache in memory. */
   async leaveMemory(isCurrent = (): boolean => false): Promise<void> {
     const { gate, storedCache } = this.#deps
-    if (storedCache.completeCopies !== null && isCurrent()) {
+    if (storedCache.inSyncIds !== null && isCurrent()) {
       gate.isClosed = true
       await this.#leasesEnded()
       // If earlier releases have written entries since the move, the others have long been removed.
@@ -213,14 +213,14 @@ export class CacheSuccession {
       await this.#stored.removeRecord(isCurrent)
     }
     gate.isClosed = false
-    if (!this.#follower.hasCopy) return
+    if (!this.#backup.hasCopy) return
     this.#deps.log.warn({}, 'the cache is empty, because a member runs an earlier release')
-    await this.#follower.drop()
+    await this.#backup.drop()
   }
 
   /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */
-  async #prepare(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
-    if (!this.#follower.obeys(term)) return null
+  async #prepare(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
+    if (!this.#backup.obeys(term)) return null
     if (!(await this.#deps.storedCache.hasUnmoved())) return this.#takeOver(term, isCurrent)
     await this.#leasesEnded()
     return this.#import(term, isCurrent)
@@ -228,44 +228,44 @@ export class CacheSuccession {
 
   /** Call this before giving up all recorded copies. */
   #leasesEnded(): Promise<void> {
-    return this.#leases.ended(this.#deps.storedCache.completeCopies ?? [])
+    return this.#leases.ended(this.#deps.storedCache.inSyncIds ?? [])
   }
 
   /** Copies entries from the replicated state. */
-  #import(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
+  #import(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
     const { evicts, log, machine, storedCache, sizeBytesMax } = this.#deps
-    return this.#follower.exclusivelyIn(term, async () => {
-      this.#follower.disown()
+    return this.#backup.exclusivelyIn(term, async () => {
+      this.#backup.disown()
       const isMoved = await machine.restart(this.#startOf(term), async (state) => {
         const isWhole = await storedCache.copyTo(state, sizeBytesMax)
         if (!isWhole && evicts) log.warn({}, 'the memory is too small for all cache entries. The oldest were removed')
         return isWhole || evicts
       })
       if (!isCurrent()) return null
-      return isMoved ? this.#createLeader(term, null) : null
+      return isMoved ? this.#createPrimary(term, null) : null
     })
   }
 
   /** Continues with a copy that has everything. Resolves with null if this has to be tried again. */
-  async #takeOver(term: number, isCurrent: () => boolean): Promise<CacheLeader | null> {
+  async #takeOver(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
     const { clock, log, machine, reader, storedCache, replicator } = this.#deps
-    const follower = this.#follower
-    const recorded = storedCache.completeCopies ?? []
-    const isComplete = follower.hasCopy && (this.#fetchedTerm === term || follower.isOneOf(recorded))
+    const backup = this.#backup
+    const recorded = storedCache.inSyncIds ?? []
+    const isComplete = backup.hasCopy && (this.#fetchedTerm === term || backup.isOneOf(recorded))
     if (!isComplete && recorded.length > 0 && (await this.#mayFetch(term, recorded))) return null
     if (!isComplete) await this.#leasesEnded()
-    return follower.exclusivelyIn(term, async () => {
+    return backup.exclusivelyIn(term, async () => {
       if (!isCurrent()) return null
       if (isComplete) {
-        await follower.releaseAll()
+        await backup.releaseAll()
         await machine.reload()
         if (!isCurrent()) return null
-        return this.#createLeader(term, recorded)
+        return this.#createPrimary(term, recorded)
       }
       // A lone node always loses it in a crash.
       const level = replicator.channel.memberCount > 1 ? 'warn' : 'info'
       if (recorded.length > 0) log[level]({}, 'the cache is empty, because no complete copy is left')
-      follower.disown()
+      backup.disown()
       const timeMs = clock.nowMs()
       await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {
         // The results of requests are lost as well, and a late retry must not bring an old entry back.
@@ -275,7 +275,7 @@ export class CacheSuccession {
         return true
       })
       if (!isCurrent()) return null
-      return this.#createLeader(term, [])
+      return this.#createPrimary(term, [])
     })
   }
 
@@ -314,36 +314,36 @@ export class CacheSuccession {
     void fetched.then(() => (progress.isOver = true))
     const stopped = async (): Promise<null> => {
       const isActive = (): boolean =>
-        clock.monotonicMs() - Math.max(sinceMs, this.#follower.receivingMs) < FETCH_PAUSE_MS_MAX
+        clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < FETCH_PAUSE_MS_MAX
       while (!progress.isOver && isActive()) await delay(clock, POLL_MS)
       return null
     }
     return Promise.race([fetched, stopped()])
   }
 
-  #createLeader(term: number, recorded: readonly number[] | null): CacheLeader {
+  #createPrimary(term: number, recorded: readonly number[] | null): CachePrimary {
     const { replicator } = this.#deps
     const epoch = replicator.channel.leadershipEpoch
     const isCurrent = (): boolean => replicator.channel.leadershipEpoch === epoch
-    this.#follower.startFrom(this.#follower.recent)
-    return new CacheLeader({
+    this.#backup.startFrom(this.#backup.recent)
+    return new CachePrimary({
       ...this.#deps,
       channel: replicator.channel,
-      exclusively: this.#follower.exclusively.bind(this.#follower),
+      exclusively: this.#backup.exclusively.bind(this.#backup),
       leases: this.#leases,
       onCommon: this.#onCommon,
       proveLeadership: () => replicator.readBarrier(),
-      recent: this.#follower.recent,
+      recent: this.#backup.recent,
       record: (runIds) => this.#record(runIds, isCurrent),
       recorded,
-      runId: this.#follower.runId,
+      runId: this.#backup.runId,
       term,
     })
   }
 
   async #record(runIds: readonly number[], isCurrent: () => boolean): Promise<boolean> {
     const isDone = await this.#stored.record(runIds, isCurrent).catch(() => null)
-    if (isDone === false && this.#deps.storedCache.completeCopies === null) {
+    if (isDone === false && this.#deps.storedCache.inSyncIds === null) {
       this.#deps.log.warn({}, 'the cache stays on disk for now, because root cannot store an entry in it')
       this.#isRefusedUntilMs = this.#deps.clock.monotonicMs() + REFUSED_MS
       this.#yield()
@@ -359,13 +359,13 @@ export class CacheSuccession {
   /** Removes what is not needed: entries that are now in memory, expired ones, and those of deleted entities. */
   async #clean(epoch: number): Promise<void> {
     const { clock, log, replicator } = this.#deps
-    while (this.#leader !== null && replicator.channel.leadershipEpoch === epoch) {
-      const leader = this.#leader
+    while (this.#primary !== null && replicator.channel.leadershipEpoch === epoch) {
+      const primary = this.#primary
       try {
-        await this.#stored.removeMoved(() => this.#leader === leader)
-        if (this.#leader !== leader) return
+        await this.#stored.removeMoved(() => this.#primary === primary)
+        if (this.#primary !== primary) return
         this.#isWritable = true
-        await this.#sweep(leader)
+        await this.#sweep(primary)
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'removal of old cache entries interrupted')
       }
@@ -374,7 +374,7 @@ export class CacheSuccession {
   }
 
   /** Removes a few entries of each entity in turn, so that one with many does not delay the others. */
-  async #sweep(leader: CacheLeader): Promise<void> {
+  async #sweep(primary: CachePrimary): Promise<void> {
     const { clock, machine } = this.#deps
     const timeMs = clock.nowMs()
     const limits = { timeMs, countMax: CLEANED_COUNT }
@@ -393,7 +393,7 @@ export class CacheSuccession {
     while (open.length > 0) {
       const unfinished: Command[] = []
       for (const command of open) {
-        const result = await leader.propose(encodeCommand(command))
+        const result = await primary.propose(encodeCommand(command))
         if (result.ok && result.done === false) unfinished.push(command)
       }
       open = unfinished

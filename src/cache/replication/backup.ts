@@ -1,4 +1,4 @@
-// This node's copy of the cache while another node leads. It keeps what the leader sends, and shows it to readers once all complete copies
+// This node's copy of the cache while another node leads. It keeps what the primary sends, and shows it to readers once all in-sync copies
 // have it.
 import type { Clock } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
@@ -14,33 +14,33 @@ const RUN_IDS = 2 ** 47
 const REACH_MS_MAX = 5_000
 const RECENT_BYTES_MAX = 4 * 1024 * 1024
 
-interface FollowerHooks {
+interface BackupHooks {
   /** Whether this copy has to make room for the one that is arriving. */
   readonly isInTheWay: () => boolean
-  /** Called when all complete copies have everything up to the index, and this one can show it. */
+  /** Called when all in-sync copies have everything up to the index, and this one can show it. */
   readonly onCommon: (index: number) => void
   readonly onMoved: (hasCopy: boolean) => void
   readonly schedule: PeerChannel['schedule']
   readonly termOf: () => number
 }
 
-export class CacheFollower {
+export class CacheBackup {
   readonly #machine: CacheMachine
   readonly #clock: Clock
   readonly #termOf: () => number
-  readonly #onCommon: FollowerHooks['onCommon']
+  readonly #onCommon: BackupHooks['onCommon']
   readonly #onMoved: (hasCopy: boolean) => void
   readonly #isInTheWay: () => boolean
   readonly #random: Random
   /** Identifies this copy. */
   runId: number
-  /** The newest term of a leader that this node has obeyed. */
+  /** The newest term of a primary that this node has obeyed. */
   #seenTerm = 0
   /** What has been applied. Null without a complete copy. */
   #point: CachePoint | null = null
-  /** All complete copies have everything up to here. */
+  /** All in-sync copies have everything up to here. */
   #commonIndex = 0
-  /** Received, but maybe not by all complete copies. */
+  /** Received, but maybe not by all in-sync copies. */
   #pending: CacheBatch[] = []
   /** Being applied, or not yet told to watchers. */
   #applying: readonly CacheBatch[] = []
@@ -53,7 +53,7 @@ export class CacheFollower {
   #receivedMs = Number.NEGATIVE_INFINITY
   #turn: Promise<unknown> = Promise.resolve()
   #waiting: { readonly point: CachePoint; readonly resolve: () => void }[] = []
-  /** This copy continues that of the leader of this term. */
+  /** This copy continues that of the primary of this term. */
   joinedTerm = 0
   #isStopped = false
   readonly #schedule: PeerChannel['schedule']
@@ -62,7 +62,7 @@ export class CacheFollower {
   constructor(
     machine: CacheMachine,
     { clock, random }: CacheParts<'clock' | 'random'>,
-    { isInTheWay, onCommon, onMoved, schedule, termOf }: FollowerHooks,
+    { isInTheWay, onCommon, onMoved, schedule, termOf }: BackupHooks,
   ) {
     this.#isInTheWay = isInTheWay
     this.#onCommon = onCommon
@@ -84,7 +84,7 @@ export class CacheFollower {
     return this.#isInstalling ? this.#clock.monotonicMs() : this.#receivedMs
   }
 
-  /** Whether the leader is sending a complete copy. */
+  /** Whether the primary is sending a complete copy. */
   get isReceiving(): boolean {
     return this.#copy !== null
   }
@@ -107,12 +107,12 @@ export class CacheFollower {
     return done
   }
 
-  /** Like exclusively(), but does nothing if this node has obeyed a later leader than that of `term` in the meantime. */
+  /** Like exclusively(), but does nothing if this node has obeyed a later primary than that of `term` in the meantime. */
   exclusivelyIn<Result>(term: number, work: () => Promise<Result>): Promise<Result | null> {
     return this.exclusively(() => (term === this.#seenTerm && this.obeys(term) ? work() : null))
   }
 
-  /** What a new leader needs to know. The node then ignores earlier leaders. */
+  /** What a new primary needs to know. The node then ignores earlier primaries. */
   onJoin({ term }: ServiceRequestOf<'cache-join'>) {
     // This can take seconds.
     if (this.#isInstalling) return { points: [], runId: this.runId, isLoading: true }
@@ -164,7 +164,7 @@ export class CacheFollower {
     })
   }
 
-  /** Resolves before anything is applied, because the leader waits for the answer. */
+  /** Resolves before anything is applied, because the primary waits for the answer. */
   onChanges(request: ServiceRequestOf<'cache-changes'>): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>()
     void this.exclusively(async () => {
@@ -186,7 +186,7 @@ export class CacheFollower {
       isSame(point, after),
     )
     if (known === -1) return false
-    // A new leader may not have what follows. Later, this can be a late message, which must not remove what has been confirmed.
+    // A new primary may not have what follows. Later, this can be a late message, which must not remove what has been confirmed.
     if (term > this.joinedTerm) this.#pending.splice(known)
     const isKnown = ({ through }: CacheBatch): boolean => this.#pending.some((one) => isSame(one.through, through))
     // Parts belong to the only batch of a message.
@@ -197,7 +197,7 @@ export class CacheFollower {
     return true
   }
 
-  /** Shows what all complete copies have. */
+  /** Shows what all in-sync copies have. */
   #release(commonIndex: number): Promise<void> {
     this.#commonIndex = Math.max(this.#commonIndex, commonIndex)
     return this.#apply(commonIndex)
@@ -237,7 +237,7 @@ export class CacheFollower {
     await this.#apply(Number.POSITIVE_INFINITY)
   }
 
-  /** Resolves when readers see everything up to a point of the current leader. */
+  /** Resolves when readers see everything up to a point of the current primary. */
   async reach(point: CachePoint): Promise<void> {
     if (this.#isReached(point)) return
     await this.exclusively(async () => {
@@ -258,7 +258,7 @@ export class CacheFollower {
     })
   }
 
-  /** Whether this copy continues that of the leader of `term`, and no write of these keys is pending here. Only counts with a lease. */
+  /** Whether this copy continues that of the primary of `term`, and no write of these keys is pending here. Only counts with a lease. */
   isCurrent(term: number, storeKeys: readonly string[]): boolean {
     const isFollowing = this.joinedTerm === term && this.#seenTerm === term && this.#point !== null && !this.#isStopped
     if (!isFollowing || this.#copy !== null || this.#machine.appliedIndex > this.#commonIndex) return false
@@ -266,7 +266,7 @@ export class CacheFollower {
     return !this.#pending.some(isPending) && !this.#applying.some(isPending) && !this.#machine.isHeld(storeKeys)
   }
 
-  /** A new copy, or that of a former leader, can have changes that may still be lost. */
+  /** A new copy, or that of a former primary, can have changes that may still be lost. */
   #isReached({ index, term }: CachePoint): boolean {
     const { appliedIndex } = this.#machine
     return this.joinedTerm >= term && appliedIndex >= index && appliedIndex <= this.#commonIndex
@@ -299,7 +299,7 @@ export class CacheFollower {
     const copy = this.#copy
     if (copy === null || part !== copy.nextPart) return false
     if (this.hasCopy && this.#isInTheWay()) {
-      // The leader then restarts the transfer and sees that the old copy is gone.
+      // The primary then restarts the transfer and sees that the old copy is gone.
       await copy.incoming.abort()
       this.#copy = null
       await this.#drop()

@@ -1,5 +1,5 @@
-// The copies of the cache on the other members. The replicated state records which copies are complete, and the leader acknowledges a write
-// only when all of them have it. So a new leader always knows where everything is.
+// The copies of the cache on the other members. The replicated state records the in-sync set, and the primary acknowledges a write
+// only when all of them have it. So a new primary always knows where everything is.
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -15,16 +15,16 @@ interface Member {
   readonly address: string
   /** Identifies its process. Null before the first answer. */
   runId: number | null
-  /** What it has. Null while it does not have the same content as the leader. */
+  /** What it has. Null while it does not have the same content as the primary. */
   point: CachePoint | null
   /** The first changes that it needs after a complete copy, while that is being sent. */
   copiedFromIndex: number | null
-  /** How much of the cache all complete copies have, as far as it knows. */
+  /** How much of the cache all in-sync copies have, as far as it knows. */
   announcedIndex: number
   /** Whether it did not answer the last message. */
   isLost: boolean
   answeredMs: number
-  /** It does not count as complete until then, because it was too slow. */
+  /** It does not count as in sync until then, because it was too slow. */
   slowUntilMs: number
   /** How long it did not count the last time. */
   slowMs: number
@@ -37,7 +37,7 @@ interface Waiting {
   readonly resolve: () => void
 }
 
-export interface CopiesDeps extends CacheParts<'clock'> {
+export interface InSyncDeps extends CacheParts<'clock'> {
   readonly channel: PeerChannel
   readonly machine: CacheMachine
   readonly term: number
@@ -46,12 +46,12 @@ export interface CopiesDeps extends CacheParts<'clock'> {
   readonly runId: number
   /** The complete copies according to the replicated state. Null if it still has the entries itself, and keeps them until others have them. */
   readonly recorded: readonly number[] | null
-  /** Records which copies are complete. Resolves with false if that may have failed. */
+  /** Records the in-sync set. Resolves with false if that may have failed. */
   readonly record: (runIds: readonly number[]) => Promise<boolean>
   /** The latest batches, for members that are a little behind. */
   readonly recent: readonly CacheBatch[]
   readonly retainedBytesMax: number
-  /** Called when all complete copies have everything up to the index. */
+  /** Called when all in-sync copies have everything up to the index. */
   readonly onCommon: (index: number) => void
 }
 
@@ -60,7 +60,7 @@ const RETRY_MS = 100
 const MESSAGE_TIMEOUT_MS = 1_000
 const ANNOUNCE_MS = 10
 const IDLE_MS_MAX = 1_000
-/** A copy that delays writes for longer does not count as complete anymore. */
+/** A copy that delays writes for longer does not count as in sync anymore. */
 const LAG_MS_MAX = 300
 /** A copy that delays writes for longer gets no new lease, so that its last one ends before it is left out. */
 const LEASE_LAG_MS_MAX = 100
@@ -74,8 +74,8 @@ const MESSAGE_BYTES_MAX = 2 * 1024 * 1024
 const RECENT_BYTES_MIN = 4 * 1024 * 1024
 const RECENT_BYTES_MAX = 5 * 1024 * 1024
 
-export class CacheCopies {
-  readonly #deps: CopiesDeps
+export class InSyncSet {
+  readonly #deps: InSyncDeps
   readonly #members = new Map<string, Member>()
   /** The changes since some time, oldest first. */
   #batches: CacheBatch[]
@@ -83,15 +83,15 @@ export class CacheCopies {
   /** What came before them. Null if that is not known. */
   #before: CachePoint | null
   #last: CachePoint
-  /** The changes that not all complete copies have yet. */
+  /** The changes that not all in-sync copies have yet. */
   #pending: CacheBatch[] = []
   #commonIndex = 0
-  /** Everything up to here may have been acknowledged by earlier leaders. */
+  /** Everything up to here may have been acknowledged by earlier primaries. */
   readonly #firstIndex: number
-  /** Copies that may be recorded as complete. */
+  /** Copies that may be in the recorded set. */
   #recorded: ReadonlySet<number>
   #proposed: ReadonlySet<number> = new Set()
-  /** Copies that are certainly recorded as complete. */
+  /** Copies that are certainly in the recorded set. */
   #certain: ReadonlySet<number>
   #hasFailed = false
   #isRecording = false
@@ -104,7 +104,7 @@ export class CacheCopies {
   #leaseTimer: Timer | null = null
   #isEnded = false
 
-  constructor(deps: CopiesDeps) {
+  constructor(deps: InSyncDeps) {
     const { clock, machine, recent, recorded } = deps
     this.#deps = deps
     this.#batches = [...recent]
@@ -122,7 +122,7 @@ export class CacheCopies {
     return this.#batches
   }
 
-  /** Whether a majority of the voters has a complete copy. They reject earlier leaders. */
+  /** Whether a majority of the voters has a complete copy. They reject earlier primaries. */
   get hasMajority(): boolean {
     const { addresses, count, isSelfVoter } = this.#deps.channel.voters
     const others = addresses.filter((address) => this.#isRequired(this.#members.get(address)))
@@ -143,7 +143,7 @@ export class CacheCopies {
     for (const { wake } of this.#members.values()) wake()
   }
 
-  /** Resolves when this copy is recorded as complete, and all other complete ones have the same. Never resolves after end(). */
+  /** Resolves when this copy is in the recorded set, and all other complete ones have the same. Never resolves after end(). */
   settled(): Promise<void> {
     if (this.isSettled) return Promise.resolve()
     return new Promise((resolve) => {
@@ -176,7 +176,7 @@ export class CacheCopies {
     return true
   }
 
-  /** Whether this copy is recorded as complete, and a majority of all, unless the others did not get one in time. */
+  /** Whether this copy is in the recorded set, and a majority of all, unless the others did not get one in time. */
   get #isSpread(): boolean {
     const hasMajority = this.#certain.size > this.#deps.channel.voters.count / 2
     if (hasMajority) this.#isAlone = false
@@ -197,7 +197,7 @@ export class CacheCopies {
     return this.#recorded.has(runId) || this.#proposed.has(runId)
   }
 
-  /** Resolves what all complete copies have. */
+  /** Resolves what all in-sync copies have. */
   #advance(): void {
     if (this.#isEnded) return
     if (!this.#isWhole) void this.#updateRecord()
@@ -217,7 +217,7 @@ export class CacheCopies {
     this.#forget()
   }
 
-  /** Whether all members have a copy that is recorded as complete. Then, the record only changes if one becomes slow. */
+  /** Whether all members have a copy that is in the recorded set. Then, the record only changes if one becomes slow. */
   get #isWhole(): boolean {
     if (this.#hasFailed || this.#recorded !== this.#certain || this.#certain.size !== this.#members.size + 1)
       return false
@@ -255,12 +255,12 @@ export class CacheCopies {
   }
 
   /**
-   * Records which copies are complete. Until it is certain that one no longer counts, writes wait for it, so that everything that was
-   * acknowledged is in every copy that a new leader can choose.
+   * Records the in-sync set. Until it is certain that one no longer counts, writes wait for it, so that everything that was
+   * acknowledged is in every copy that a new primary can choose.
    */
   async #updateRecord(): Promise<void> {
     if (this.#isRecording || this.#isEnded) return
-    const next = new Set(this.#completeCopies())
+    const next = new Set(this.#inSyncIds())
     // A copy with a lease answers reads, so it must get every write.
     for (const runId of this.#recorded) if (!next.has(runId) && this.#hasLease(runId)) next.add(runId)
     const isFirst = this.#deps.recorded === null && this.#certain.size === 0
@@ -304,7 +304,7 @@ export class CacheCopies {
   }
 
   /** Copies that were slow earlier are better than none. Fewer than a majority only count if the others do not come back in time. */
-  #completeCopies(): ReadonlySet<number> {
+  #inSyncIds(): ReadonlySet<number> {
     const nowMs = this.#deps.clock.monotonicMs()
     for (const slowBeforeMs of [nowMs, Number.POSITIVE_INFINITY]) {
       const soon = this.#copiesAfter(LAG_MS_MAX, nowMs, slowBeforeMs)

@@ -1,4 +1,4 @@
-// The leader's part of the cache. It applies commands in order, and answers them when all complete copies have what they wrote.
+// The primary's part of the cache. It applies commands in order, and answers them when all in-sync copies have what they wrote.
 import { must } from '../../base/assert.ts'
 import type { Timer } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
@@ -10,8 +10,8 @@ import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts
 import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
 import type { CacheParts } from '../parts.ts'
-import { CacheCopies } from './copies.ts'
-import type { CopiesDeps } from './copies.ts'
+import { InSyncSet } from './in-sync-set.ts'
+import type { InSyncDeps } from './in-sync-set.ts'
 
 /** Waits for the other copies. */
 interface Waiting {
@@ -50,21 +50,21 @@ const RETAINED_SHARE_MAX = 0.25
 /** The same for the remembered results of all entities. */
 const RESULTS_SHARE_MAX = 0.25
 
-export interface CacheLeaderDeps
+export interface CachePrimaryDeps
   extends
     Omit<CacheState, 'useOrder' | 'place' | 'gate' | 'storedCache'>,
     CacheParts<'log'>,
-    Omit<CopiesDeps, 'retainedBytesMax'> {
+    Omit<InSyncDeps, 'retainedBytesMax'> {
   readonly evicts: boolean
   /** Runs one change of this node's copy at a time. */
   readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>
-  /** Resolves if there was no later leader at the time of the call. */
+  /** Resolves if there was no later primary at the time of the call. */
   readonly proveLeadership: () => Promise<void>
 }
 
-export class CacheLeader {
-  readonly #deps: CacheLeaderDeps
-  readonly #copies: CacheCopies
+export class CachePrimary {
+  readonly #deps: CachePrimaryDeps
+  readonly #inSync: InSyncSet
   /** They run in this order. */
   #queue: (Proposal | Trial)[] = []
   /** Size of the commands that have no result yet. */
@@ -77,9 +77,9 @@ export class CacheLeader {
   readonly #timer: Timer
   isEnded = false
 
-  constructor(deps: CacheLeaderDeps) {
+  constructor(deps: CachePrimaryDeps) {
     this.#deps = deps
-    this.#copies = new CacheCopies({ ...deps, retainedBytesMax: deps.sizeBytesMax * RETAINED_SHARE_MAX })
+    this.#inSync = new InSyncSet({ ...deps, retainedBytesMax: deps.sizeBytesMax * RETAINED_SHARE_MAX })
     this.#timer = deps.clock.every(POLL_MS, () => this.#poll(), { unref: true })
   }
 
@@ -88,23 +88,23 @@ export class CacheLeader {
   }
 
   get recent(): readonly CacheBatch[] {
-    return this.#copies.recent
+    return this.#inSync.recent
   }
 
   /** Whether no write of these store keys is pending or held. Only counts with a lease, or after a read barrier. */
   isCurrent(storeKeys: readonly string[]): boolean {
     if (this.isEnded || this.#writing !== null) return false
-    return this.#copies.isSettledFor(storeKeys) && !this.#deps.machine.isHeld(storeKeys)
+    return this.#inSync.isSettledFor(storeKeys) && !this.#deps.machine.isHeld(storeKeys)
   }
 
   /** Call this after confirming that this node still leads. */
   grantLease(address: string, runId: number): boolean {
-    return this.#copies.grantLease(address, runId)
+    return this.#inSync.grantLease(address, runId)
   }
 
   /** `isHolder`: the command holds its entries. `isDecided`: it also fits into the cache, as was decided before. */
   async propose(command: Uint8Array, { isHolder = false, isDecided = false } = {}): Promise<CommandResult> {
-    if (this.isEnded) throw noCacheLeader()
+    if (this.isEnded) throw noPrimary()
     // The commands that fill the queue may be waiting for this holder.
     if (this.#openBytes > OPEN_BYTES_MAX && !isHolder) throw insiError('OVERLOADED')
     this.#openBytes += command.length
@@ -114,7 +114,7 @@ export class CacheLeader {
         const start = (): void => this.#enqueue({ command, isDecided, sinceMs, resolve, reject })
         const waits = isHolder || this.#held.isEmpty ? undefined : decodeCommand(command)
         if (waits === undefined) start()
-        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noCacheLeader()) })
+        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noPrimary()) })
       })
     } finally {
       this.#openBytes -= command.length
@@ -151,8 +151,8 @@ export class CacheLeader {
   async settled(isRead = true): Promise<void> {
     await this.#writing
     // Only now, because nothing answers a request that starts to wait after the end.
-    if (this.isEnded) throw isRead ? noCacheLeader() : unconfirmedWrite()
-    if (this.#copies.isSettled) return
+    if (this.isEnded) throw isRead ? noPrimary() : unconfirmedWrite()
+    if (this.#inSync.isSettled) return
     await new Promise<void>((resolve, reject) => {
       const sinceMs = this.#deps.clock.monotonicMs()
       const waiting: Waiting = {
@@ -165,10 +165,10 @@ export class CacheLeader {
         },
       }
       this.#waiting.add(waiting)
-      void this.#copies.settled().then(() => waiting.settle(null))
+      void this.#inSync.settled().then(() => waiting.settle(null))
     })
     // After a long wait, there may be later changes that could still be lost.
-    if (isRead && !this.#copies.isSettled) await this.settled()
+    if (isRead && !this.#inSync.isSettled) await this.settled()
   }
 
   /** Nothing is known about what the other copies do not have. */
@@ -176,20 +176,20 @@ export class CacheLeader {
     if (this.isEnded) return
     this.isEnded = true
     this.#timer.cancel()
-    this.#copies.end()
-    for (const { reject } of this.#queue.splice(0)) reject(noCacheLeader())
+    this.#inSync.end()
+    for (const { reject } of this.#queue.splice(0)) reject(noPrimary())
     this.#held.drop(Number.POSITIVE_INFINITY)
-    for (const { isRead, settle } of this.#waiting) settle(isRead ? noCacheLeader() : unconfirmedWrite())
+    for (const { isRead, settle } of this.#waiting) settle(isRead ? noPrimary() : unconfirmedWrite())
   }
 
   /** Keeps other commands away from the entries that a txn uses while `work` runs. */
   async holding<Result>(keys: ReadonlySet<string>, work: () => Promise<Result>): Promise<Result> {
     const sinceMs = this.#deps.clock.monotonicMs()
     await new Promise<void>((start, reject) => {
-      this.#held.hold(keys, { sinceMs, start, drop: () => reject(noCacheLeader()) })
+      this.#held.hold(keys, { sinceMs, start, drop: () => reject(noPrimary()) })
     })
     try {
-      if (this.isEnded) throw noCacheLeader()
+      if (this.isEnded) throw noPrimary()
       return await work()
     } finally {
       this.#held.release(keys)
@@ -198,7 +198,7 @@ export class CacheLeader {
 
   /** What a txn would do, after everything that was proposed before. */
   try(txn: TxnCommand): Promise<TriedTxn> {
-    if (this.isEnded) return Promise.reject(noCacheLeader())
+    if (this.isEnded) return Promise.reject(noPrimary())
     const sinceMs = this.#deps.clock.monotonicMs()
     return new Promise((resolve, reject) => this.#enqueue({ txn, sinceMs, resolve, reject }))
   }
@@ -261,10 +261,10 @@ export class CacheLeader {
     })
     const applied = taken.splice(0, results.length)
     // The state machine may apply only part of a batch.
-    if (this.isEnded) for (const { reject } of taken) reject(noCacheLeader())
+    if (this.isEnded) for (const { reject } of taken) reject(noPrimary())
     else this.#queue.unshift(...taken)
     this.#makeRoom(applied[0]?.isTrim === true ? results[0] : undefined)
-    this.#copies.add({ through: { index: machine.appliedIndex, term }, records: stores.lastOps.map(recordOf) })
+    this.#inSync.add({ through: { index: machine.appliedIndex, term }, records: stores.lastOps.map(recordOf) })
     this.#writing = null
     end()
     this.#acknowledged().then(
@@ -276,7 +276,7 @@ export class CacheLeader {
   /** Resolves when the newest changes can no longer be lost. */
   async #acknowledged(): Promise<void> {
     await this.settled(false)
-    if (this.#copies.hasMajority) return
+    if (this.#inSync.hasMajority) return
     await this.#deps.proveLeadership().catch(() => {
       throw unconfirmedWrite()
     })
@@ -306,7 +306,7 @@ export class CacheLeader {
     // Commands that have not been applied in time changed nothing.
     this.#held.drop(beforeMs)
     const isLate = ({ sinceMs }: Proposal | Trial): boolean => sinceMs <= beforeMs
-    for (const { reject } of this.#queue.filter(isLate)) reject(noCacheLeader())
+    for (const { reject } of this.#queue.filter(isLate)) reject(noPrimary())
     this.#queue = this.#queue.filter((one) => !isLate(one))
   }
 }
@@ -316,7 +316,7 @@ function recordOf(op: CacheState['stores']['lastOps'][number]): CacheBatch['reco
   return op.type === 'put' ? { key, value: op.value, revision: 0 } : { key, value: null, revision: op.revision ?? 0 }
 }
 
-export function noCacheLeader(): InsiError {
+export function noPrimary(): InsiError {
   return new InsiError('NO_LEADER', 'the cache has no leader at the moment. Nothing was changed')
 }
 
