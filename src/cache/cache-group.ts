@@ -55,6 +55,7 @@ export class CacheGroup {
   readonly told = { appliedIndex: 0 }
   #listener: CacheListener | null = null
   #startedAtMs = 0
+  #isLeaseRefused = false
 
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
@@ -142,6 +143,14 @@ export class CacheGroup {
   /** Whether this node leads the cluster, but the cache accepts no writes yet. */
   get isWaiting(): boolean {
     return this.#succession.isWaiting
+  }
+
+  /** Whether this node's copy is missing or not in sync, so that the primary should answer its reads. */
+  get isBehind(): boolean {
+    const { channel, term } = this.#deps.replicator
+    if (channel.leaderAddress === null || (channel.leaderCommandVersion ?? 0) < LEASE_VERSION) return false
+    const backup = this.#backup
+    return !backup.hasCopy || backup.isReceiving || backup.joinedTerm !== term || this.#isLeaseRefused
   }
 
   get isLeading(): boolean {
@@ -264,6 +273,7 @@ export class CacheGroup {
     const { replicator } = this.#deps
     const { channel, term } = replicator
     const scope = this.#leaseScope
+    if (channel.commandVersion < LEASE_VERSION) this.#isLeaseRefused = false
     if (channel.leadsSinceMs !== null) return (await this.#confirmedPrimary()) === null ? null : scope
     if (channel.leaderAddress === null || channel.commandVersion < LEASE_VERSION) return null
     const answer = channel.ask(
@@ -273,7 +283,9 @@ export class CacheGroup {
     )
     // So this node knows of all restores and deleted entities that are older than its lease.
     await replicator.readBarrier()
-    return (await answer)?.isGranted === true ? scope : null
+    const isGranted = (await answer)?.isGranted
+    this.#isLeaseRefused = isGranted === false
+    return isGranted === true ? scope : null
   }
 
   /** Resolves with the primary of the cache if this node was still leading at the time of the call, and all members support leases. */

@@ -46,6 +46,7 @@ export class CacheMachine extends StateMachine {
   readonly #holdIds = new Map<string, string>()
   readonly #endCounts = new Float64Array(END_MARK_COUNT)
   #loadCount = 0
+  readonly #collections = new Set<Set<string>>()
   readonly #parts: MemoryParts
   readonly #memory: ReplaceableMemoryStore
 
@@ -86,6 +87,14 @@ export class CacheMachine extends StateMachine {
     return storeKeys.reduce((sum, key) => sum + (this.#endCounts[markOf(key)] ?? 0), this.#loadCount)
   }
 
+  /** Resolves with the store keys that were held at any time during `work`. Null if this copy was replaced, and may have missed some. */
+  async heldDuring(work: () => Promise<void>): Promise<ReadonlySet<string> | null> {
+    const [held, loadCount] = [new Set(this.#holdIds.keys()), this.#loadCount]
+    this.#collections.add(held)
+    await work().finally(() => this.#collections.delete(held))
+    return this.#loadCount === loadCount ? held : null
+  }
+
   /** Whether an entry was written although it was held. A primary of a release without holds does that. */
   isOverwritten(id: Uint8Array, { keys }: Hold): boolean {
     const revisionOf = (key: Uint8Array): number => {
@@ -109,18 +118,21 @@ export class CacheMachine extends StateMachine {
       } else {
         const hold = holdIn(op.key, op.value)
         this.holds.set(id, hold)
-        for (const key of hold.keys) this.#holdIds.set(latin1Of(key), id)
+        for (const key of hold.keys.map(latin1Of)) {
+          this.#holdIds.set(key, id)
+          for (const held of this.#collections) held.add(key)
+        }
       }
     }
   }
 
-  /** What a txn would do at `timeMs`. */
+  /** What a txn would do at `timeMs`, which must not be earlier than the state's time. */
   try(command: TxnCommand, timeMs: number, isCacheFull: boolean): Promise<TriedTxn> {
     return this.exclusively(async () => {
       const { applied, store, tables } = this.loaded
       const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
       const changes = new ChangeCollector(null)
-      const point = { ...applied, index: applied.index + 1, timeMs: Math.max(timeMs, applied.timeMs) }
+      const point = { ...applied, index: applied.index + 1, timeMs }
       // It has to find out whether there is enough room after all evictions.
       const counts = { evictionCount: Number.NEGATIVE_INFINITY, readBytes: 0 }
       return tryTxn({ ...point, writes, tables, changes, ...counts, isCacheFull }, command)

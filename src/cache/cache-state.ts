@@ -1,4 +1,5 @@
 // Creates this node's copy of the cache.
+import { insiError } from '../contract/errors.ts'
 import { UNLIMITED } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
@@ -7,6 +8,7 @@ import type { CachePlace, StateReader } from '../state/state-reader.ts'
 import { EntityTable } from '../state/tables/entity-table.ts'
 import type { EntityRecord, KeyRecord } from '../state/tables/entity-table.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
+import type { StoreSnapshot } from '../storage/ordered-store.ts'
 import { CacheGate } from './cache-gate.ts'
 import { CacheMachine } from './cache-machine.ts'
 import { StoredCacheReader } from './stored-cache-reader.ts'
@@ -39,12 +41,31 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
   return { machine, place, stores, useOrder, gate, storedCache, sizeBytesMax }
 }
 
-/** A snapshot of the replicated state with the entries of the cache, wherever they are. */
+/**
+ * A snapshot of the replicated state with the entries of the cache, wherever they are. It leaves out those that a mixed write was changing,
+ * because they may not match the values. `barrier` resolves when this node has every acknowledged write of both.
+ */
 export async function openWholeSnapshot(
   state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
   { machine, place }: Pick<CacheState, 'machine' | 'place'>,
+  barrier: () => Promise<void>,
 ): Promise<StreamedSnapshot> {
-  return state.openSnapshot(place.isInMemory ? await wholeState(state.loaded.store, machine.loaded.store) : undefined)
+  if (!place.isInMemory) return state.openSnapshot()
+  const snapshots: StoreSnapshot[] = []
+  try {
+    const held = await machine.heldDuring(async () => {
+      // The values then have the writes whose holds have ended before.
+      await barrier()
+      snapshots.push(state.loaded.store.snapshot(), machine.loaded.store.snapshot())
+      // The holds of all writes in the values have then arrived.
+      await barrier()
+    })
+    if (held === null) throw insiError('READ_TIMEOUT', 'this node has just received a new copy of the cache')
+    return await state.openSnapshot(await wholeState(...(snapshots as [StoreSnapshot, StoreSnapshot]), held))
+  } catch (error) {
+    await Promise.all(snapshots.map((one) => one.close()))
+    throw error
+  }
 }
 
 /** Lets the cache read entities from the replicated state, because it does not store any itself. */

@@ -11,7 +11,7 @@ import type { StoreEntry } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 
-/** The cache entry of root that records which copies in memory are complete. No other key has this name, because it is not text. */
+/** The cache entry of root that records the in-sync set. No other key has this name, because it is not text. */
 export const CACHE_RECORD_KEY = Buffer.of(0xff)
 
 export class StoredCacheReader {

@@ -26,6 +26,7 @@ interface Keys {
 }
 
 export class UseOrder implements EvictionOrder {
+  readonly heldAtMs = new Map<string, number>()
   readonly #keys = new Map<EntityId, Keys>()
   readonly #read = new Set<string>()
 
@@ -88,17 +89,18 @@ export class UseOrder implements EvictionOrder {
   }
 
   /**
-   * The entry used least recently that is not in `kept`. The next call continues after it, because a new iterator would step over the places
+   * The entry used least recently that is neither held nor in `kept`. The next call continues after it, because a new iterator would step over the places
    * of all entries that have been removed.
    */
   oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined {
     const keys = this.#keys.get(entityId)
     if (keys === undefined) return undefined
-    for (const key of keys.first) if (!kept.has(key)) return key
+    const isFree = (key: string): boolean => !kept.has(key) && !this.heldAtMs.has(key)
+    for (const key of keys.first) if (isFree(key)) return key
     keys.changeCount = 0
     for (const isNew of [false, true]) {
       if (isNew || keys.position === null) keys.position = keys.rest.values()
-      for (const key of keys.position) if (!kept.has(key)) return key
+      for (const key of keys.position) if (isFree(key)) return key
     }
     return undefined
   }

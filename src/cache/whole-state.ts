@@ -1,13 +1,23 @@
 // Shows the replicated state as if the cache in memory were still part of it. Backups have this form, so a restored cluster finds the
 // entries there and moves them into memory.
 import { must } from '../base/assert.ts'
+import { latin1Of } from '../base/latin1.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../state/meta-records.ts'
 import { addToSum, markerChecksum, takeFromSum } from '../state/state-hash.ts'
 import { combinedUsage } from '../state/tables/usage.ts'
-import { PREFIXES, parseExpiryKey, prefixRange, wholeRange, byPrefix } from '../storage/keyspace.ts'
+import {
+  DATA_KEY_OFFSET,
+  PREFIXES,
+  entityIdOfKey,
+  parseExpiryKey,
+  prefixRange,
+  usageKey,
+  wholeRange,
+  byPrefix,
+} from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, RangeOptions, StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
-import { recordChecksum } from '../storage/record.ts'
+import { decodeRecord, recordChecksum } from '../storage/record.ts'
 
 type Source = Pick<OrderedStore, 'snapshot'>
 
@@ -50,10 +60,13 @@ const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] 
 const checksumOf = ({ key, value }: StoreEntry): number =>
   value.length === 0 ? markerChecksum(key) : recordChecksum(value)
 
-export async function wholeState(state: Source, cache: Source): Promise<Source> {
-  const values = state.snapshot()
-  const entries = cache.snapshot()
-  const usage = await usageIn(values, entries)
+/** `omitted`: the store keys of cache entries to leave out. */
+export async function wholeState(
+  values: StoreSnapshot,
+  entries: StoreSnapshot,
+  omitted: ReadonlySet<string>,
+): Promise<Source> {
+  const usage = await usageIn(values, entries, omitted)
   const applied = decodeAppliedPoint(must(values.get(APPLIED_KEY), 'a state has an applied point'))
   let { contentSum } = applied
   for (const prefix of REPLACED_PREFIXES) {
@@ -62,7 +75,7 @@ export async function wholeState(state: Source, cache: Source): Promise<Source> 
     }
   }
   for (const entry of usage) contentSum = addToSum(contentSum, checksumOf(entry))
-  for await (const entry of cacheRecords(entries)) contentSum = addToSum(contentSum, checksumOf(entry))
+  for await (const entry of cacheRecords(entries, omitted)) contentSum = addToSum(contentSum, checksumOf(entry))
   const point = encodeAppliedPoint({ ...applied, contentSum })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
@@ -70,7 +83,7 @@ export async function wholeState(state: Source, cache: Source): Promise<Source> 
       if (!entry.key.equals(APPLIED_KEY) && !isReplaced(entry.key)) yield entry
     }
     yield* usage
-    yield* cacheRecords(entries)
+    yield* cacheRecords(entries, omitted)
   }
   const close = async (): Promise<void> => void (await Promise.all([values.close(), entries.close()]))
   const snapshot = (): StoreSnapshot => ({
@@ -82,18 +95,37 @@ export async function wholeState(state: Source, cache: Source): Promise<Source> 
   return { snapshot }
 }
 
-async function* cacheRecords(entries: StoreSnapshot): AsyncGenerator<StoreEntry> {
-  for (const prefix of prefixesFrom('memory', 'both')) yield* entriesOf(entries, prefixRange(prefix))
+async function* cacheRecords(entries: StoreSnapshot, omitted: ReadonlySet<string>): AsyncGenerator<StoreEntry> {
+  const isOmitted = (key: Buffer): boolean =>
+    omitted.has(latin1Of(key[0] === PREFIXES.expiry ? parseExpiryKey(key).storeKey : key))
+  for (const prefix of prefixesFrom('memory', 'both')) {
+    for await (const entry of entriesOf(entries, prefixRange(prefix)))
+      if (omitted.size === 0 || !isOmitted(entry.key)) yield entry
+  }
 }
 
-async function usageIn(values: StoreSnapshot, entries: StoreSnapshot): Promise<StoreEntry[]> {
+async function usageIn(
+  values: StoreSnapshot,
+  entries: StoreSnapshot,
+  omitted: ReadonlySet<string>,
+): Promise<StoreEntry[]> {
+  const omittedBytes = new Map<string, number>()
+  for (const key of [...omitted].map((text) => Buffer.from(text, 'latin1'))) {
+    const record = entries.get(key)
+    const sizeBytes = record === undefined ? 0 : key.length - DATA_KEY_OFFSET + decodeRecord(key, record).payload.length
+    const name = latin1Of(usageKey(entityIdOfKey(key)))
+    omittedBytes.set(name, (omittedBytes.get(name) ?? 0) + sizeBytes)
+  }
   const keys = new Map<string, Buffer>()
   for (const store of [values, entries]) {
     for await (const { key } of entriesOf(store, { ...prefixRange(PREFIXES.usage), keysOnly: true })) {
       keys.set(key.toString('latin1'), key)
     }
   }
-  return [...keys.values()].map((key) => ({ key, value: combinedUsage(key, values.get(key), entries.get(key)) }))
+  return [...keys].map(([name, key]) => ({
+    key,
+    value: combinedUsage(key, values.get(key), entries.get(key), omittedBytes.get(name) ?? 0),
+  }))
 }
 
 function isWhole({ end, start }: RangeOptions): boolean {

@@ -83,7 +83,7 @@ export const SERVICE_REQUESTS = {
   /** Asks the leader how far the cache's copy on this node must be to contain every acknowledged write. */
   'cache-read': struct({}),
   /**
-   * The leader of `term` sends the changes after a point, and how far all complete copies have them. `partCount` is the number of
+   * The leader of `term` sends the changes after a point, and how far all in-sync copies have them. `partCount` is the number of
    * `cache-part` messages before this one. Their records belong to the only batch.
    */
   'cache-changes': struct({
@@ -107,6 +107,19 @@ export const SERVICE_REQUESTS = {
   declarations: struct({}),
   /** Asks the leader of `term` for a read lease for the copy `runId`. */
   'cache-lease': struct({ term: uint, runId: uint }),
+  /** Asks the leader to read the cache for a member whose copy is behind. See cache/forwarded-reads.ts. */
+  'cache-query': struct({
+    kind: choice(['get', 'listKeys', 'list', 'count', 'groups']),
+    entityId: uint,
+    keys: list(bytes),
+    prefix: bytes,
+    after: nullable(bytes),
+    offset: uint,
+    limit: uint,
+    reverse: boolean,
+    sizeBytesMax: uint,
+    groupsBytesMax: uint,
+  }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -146,6 +159,8 @@ export const SERVICE_RESPONSES = {
   /** A hash of each declaration. */
   declarations: struct({ fingerprints: list(string) }),
   'cache-lease': struct({ isGranted: boolean }),
+  /** Null if the node cannot answer. */
+  'cache-query': struct({ result: nullable(bytes) }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -9,7 +9,6 @@ import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
 import type { Consistency } from '../contract/route.ts'
 import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
-import type { StateMachine } from '../state/state-machine.ts'
 import type { BlobService } from './blobs/blobs.ts'
 import { SourceFailed } from './blobs/content-exchange.ts'
 import type { Caller } from './caller.ts'
@@ -24,7 +23,8 @@ const SIGN_BYTES = 64 * 1024 * 1024
 const NO_PIECE = Buffer.alloc(0)
 
 export interface BackupServiceDeps extends CommonParts {
-  readonly snapshots: Pick<StateMachine, 'openSnapshot'>
+  /** See openWholeSnapshot(). */
+  readonly snapshots: { openSnapshot(barrier: () => Promise<void>): Promise<StreamedSnapshot> }
   readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
   readonly version: string
 }
@@ -63,12 +63,13 @@ export class BackupService {
       ended.resolve()
     }
     try {
-      await readGate.enter(caller, consistency, ['value', 'cache'])
+      const barrier = (): Promise<void> => readGate.enter(caller, consistency, ['value', 'cache'])
+      await barrier()
       const origin = this.#usableOrigin()
       releaseContent = blobs.keepContent(() =>
         abortion.abort(insiError('DISK_FULL', 'The disk is too full for a backup')),
       )
-      const snapshot = await snapshots.openSnapshot()
+      const snapshot = await snapshots.openSnapshot(barrier)
       this.#underWay.add(ended.promise)
       return new Backup(this.#deps, origin, snapshot, signal, onEnd)
     } catch (error) {

@@ -7,14 +7,7 @@ import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTI
 import type { Consistency, OutputOf } from '../contract/route.ts'
 import { shownKey } from '../state/apply/records.ts'
 import type { RejectionCode, Space } from '../state/commands/commands.ts'
-import type {
-  Abortable,
-  GroupsPage,
-  IterateOptions,
-  ListPage,
-  StateReader,
-  StoredRecord,
-} from '../state/state-reader.ts'
+import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { Turns } from './fairness/turns.ts'
 import { stepOf } from './idempotency.ts'
@@ -36,7 +29,7 @@ const GROUPS_PAGE_BYTES_MAX = 32 * 1024 * 1024
 /** It also ends when its groups need this much memory. */
 const GROUPS_BYTES_MAX = 2 * 1024 * 1024
 
-type KeyValueDeps = Parts<'clock' | 'commandOf' | 'reader' | 'readGate' | 'proposer'>
+type KeyValueDeps = Parts<'clock' | 'commandOf' | 'readGate' | 'proposer'>
 
 /** Without a TTL, the space's default TTL applies. */
 type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'ttlMs'> & { readonly ttlMs?: number | null }
@@ -71,7 +64,7 @@ export interface FoundEntries extends ListPage {
 export type KeyValueService = ReturnType<typeof createKeyValues>
 
 /** Keys and values are UTF-8. The HTTP layer has already checked their length. Writes resolve with their result, including the new revision. */
-export function createKeyValues({ clock, commandOf, proposer, reader, readGate }: KeyValueDeps, space: Space) {
+export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyValueDeps, space: Space) {
   const reads = { hits: 0, misses: 0 }
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
   const pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
@@ -80,13 +73,12 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
   function inTurn<Result>(
     caller: Caller,
     consistency: Consistency,
-    read: (nowMs: number) => Promise<Result>,
+    read: (lists: Lists, nowMs: number) => Promise<Result>,
   ): Promise<Result> {
-    return pages.run(caller.entityId, async () => {
-      // Only now, because the entity's data could be replaced while the request waits for its turn.
-      await readGate.enter(caller, consistency, [space])
-      return read(clock.nowMs())
-    })
+    // The barrier comes later, because the entity's data could be replaced while the request waits for its turn.
+    return pages.run(caller.entityId, () =>
+      readGate.list(caller, consistency, space, (lists) => read(lists, clock.nowMs())),
+    )
   }
 
   function removeSome(caller: Caller, prefix: Buffer): Promise<AppliedResult> {
@@ -120,8 +112,8 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
         caller,
         consistency,
         [space],
-        () => {
-          const record = reader.get(space, caller.entityId, key, clock.nowMs())
+        (entries) => {
+          const record = entries.get(space, caller.entityId, key, clock.nowMs())
           if (record === undefined) {
             reads.misses += 1
             throw insiError('KEY_NOT_FOUND')
@@ -137,21 +129,18 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
     /** Keys in byte order, without the scope prefix. */
     async list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
       const owner = { space, entityId: caller.entityId }
-      return inTurn(caller, consistency, (nowMs) => readKeyPage(reader, owner, request, nowMs))
+      return inTurn(caller, consistency, (lists, nowMs) => readKeyPage(lists, owner, request, nowMs))
     },
 
     /** Keys with their values, revisions and expirations. */
     async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<FoundEntries> {
       const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
-      return inTurn(caller, consistency, async (nowMs) => {
-        const asOf = reader.revisionIn(space)
-        return { ...(await reader.list({ ...bounds, ...request }, nowMs)), asOf }
-      })
+      return inTurn(caller, consistency, (lists, nowMs) => lists.list({ ...bounds, ...request }, nowMs))
     },
 
     /** Number of keys with the prefix. */
     async count(caller: Caller, prefix: Buffer, consistency: Consistency, signal?: AbortSignal): Promise<number> {
-      return inTurn(caller, consistency, (nowMs) => reader.count(space, caller.entityId, prefix, nowMs, signal))
+      return inTurn(caller, consistency, (lists, nowMs) => lists.count(space, caller.entityId, prefix, nowMs, signal))
     },
 
     /** What the keys with the prefix use, by group. */
@@ -166,7 +155,7 @@ export function createKeyValues({ clock, commandOf, proposer, reader, readGate }
         sizeBytesMax: GROUPS_PAGE_BYTES_MAX,
         groupsBytesMax: GROUPS_BYTES_MAX,
       }
-      return inTurn(caller, consistency, (nowMs) => reader.groups({ ...owner, ...bounds, ...request }, nowMs))
+      return inTurn(caller, consistency, (lists, nowMs) => lists.groups({ ...owner, ...bounds, ...request }, nowMs))
     },
 
     /** Remaining TTL of a record in milliseconds. Null if it never expires. */
@@ -260,12 +249,12 @@ function isCertainlyUnchanged(error: unknown): boolean {
 
 /** The keys of values, cache entries or blobs in byte order, without the scope prefix. */
 export async function readKeyPage(
-  reader: StateReader,
+  lists: Lists,
   owner: Pick<IterateOptions, 'space' | 'entityId'>,
   request: ListRequest,
   nowMs: number,
 ): Promise<KeyPage> {
-  const keys = await reader.listKeys({ ...owner, ...request, sizeBytesMax: ITERATE_PAGE_BYTES_MAX }, nowMs)
+  const keys = await lists.listKeys({ ...owner, ...request, sizeBytesMax: ITERATE_PAGE_BYTES_MAX }, nowMs)
   const sizeBytes = keys.reduce((sum, key) => sum + key.length, 0)
   const isCut = sizeBytes >= ITERATE_PAGE_BYTES_MAX && keys.length < request.limit
   return { keys, nextOffset: isCut ? request.offset + keys.length : null }

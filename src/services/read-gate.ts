@@ -1,54 +1,94 @@
 // Makes a read wait until it may access the state of this node.
+import type { Clock } from '../base/clock.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import type { CacheGroup, CacheRead } from '../cache/cache-group.ts'
+import { ForwardedReads } from '../cache/forwarded-reads.ts'
 import { insiError } from '../contract/errors.ts'
 import type { Consistency } from '../contract/route.ts'
 import type { Replicator } from '../peers/replicator.ts'
 import type { Space } from '../state/commands/commands.ts'
-import type { StateReader } from '../state/state-reader.ts'
+import type { Entries, Lists, StateReader } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { ReadPace } from './fairness/read-pace.ts'
+import { Turns } from './fairness/turns.ts'
 
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
 
+/** For each entity. Their answers share the connection to the leader with the log. */
+const FORWARDED_READS_MAX = 16
+
 interface ReadGateDeps {
   readonly reader: StateReader
   readonly replicator: Replicator
-  readonly cacheGroup: Pick<CacheGroup, 'isCurrent' | 'isLeading' | 'readBarrier'>
+  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'isCurrent' | 'isLeading' | 'readBarrier' | 'reader'>
+  readonly clock: Clock
 }
 
 export class ReadGate {
   readonly #deps: ReadGateDeps
+  readonly #forwarded: ForwardedReads
   readonly #pace: ReadPace
+  readonly #forwardings = new Turns({ runningMax: FORWARDED_READS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   #endOfTurn: Promise<void> | null = null
 
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
+    this.#forwarded = new ForwardedReads(deps)
     this.#pace = new ReadPace((callback) => deps.replicator.channel.schedule(callback))
   }
 
   /**
    * Like enter(), and then calls `work`. For results that can be large, so `work` must report their size with count(). If it only reads the
-   * cache entries `keys`, a lease usually takes the place of the barrier.
+   * cache entries `keys`, a lease usually takes the place of the barrier, and `entries` can come from the primary.
    */
   async read<Result>(
     caller: Caller,
     consistency: Consistency,
     spaces: readonly Space[],
-    work: () => Result,
+    work: (entries: Entries) => Result,
     keys?: readonly Uint8Array[],
   ): Promise<Result> {
+    const { cacheGroup, reader } = this.#deps
     const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
     if (mayUseLease) await this.#turnEnded()
     for (;;) {
+      let entries: Entries | null = null
       // Also after a pause, because the cache can then have changes that may still be lost.
       if (mayUseLease && this.#isCurrent(caller, keys)) this.requireAccess(caller)
-      else await this.enter(caller, consistency, spaces, keys)
+      else {
+        if (mayUseLease && cacheGroup.isBehind) {
+          entries = await this.#forward(caller, () => this.#forwarded.entries(caller.entityId, keys))
+        }
+        if (entries === null) await this.enter(caller, consistency, spaces, keys)
+      }
       const pause = this.#pace.pause(caller.entityId)
-      if (pause === undefined) return work()
+      if (pause === undefined) return work(entries ?? reader)
       await pause
     }
+  }
+
+  /** Like enter(), and then calls `work`, which reads ranges of keys. */
+  async list<Result>(
+    caller: Caller,
+    consistency: Consistency,
+    space: Space,
+    work: (lists: Lists) => Promise<Result>,
+  ): Promise<Result> {
+    const { cacheGroup, reader } = this.#deps
+    const enter = (): Promise<void> => this.enter(caller, consistency, [space])
+    if (space === 'cache' && consistency !== 'local' && cacheGroup.isBehind) {
+      return this.#forward(caller, () => work(this.#forwarded.lists(enter)))
+    }
+    await enter()
+    return work(reader)
+  }
+
+  async #forward<Result>(caller: Caller, ask: () => Promise<Result>): Promise<Result> {
+    const result = await this.#forwardings.run(caller.entityId, ask)
+    // Afterward, because the entity may have been deleted or restored before the primary read its entries.
+    await this.enter(caller, 'linearizable')
+    return result
   }
 
   count({ entityId }: Caller, sizeBytes: number): void {

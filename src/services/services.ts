@@ -100,7 +100,7 @@ export function createServices(given: ServicesDeps) {
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
   const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict })
   const proposer = new Proposer({ cacheGroup, clock, replicator })
-  const readGate = new ReadGate({ ...given, cacheGroup })
+  const readGate = new ReadGate({ ...given, cacheGroup, clock })
   const memory = createClientMemory(given.heapBytes)
   const shared = { ...given, clock, localClock, commandOf, memory, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
@@ -122,7 +122,9 @@ export function createServices(given: ServicesDeps) {
   const entities = createEntities(forApiKeys, config.entityDefaults)
 
   const operations = new OperationsService({ clock, channel })
-  const backedUp = { openSnapshot: () => openWholeSnapshot(snapshots, given.cacheState) }
+  const backedUp = {
+    openSnapshot: (barrier: () => Promise<void>) => openWholeSnapshot(snapshots, given.cacheState, barrier),
+  }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({ ...shared, health })

@@ -26,6 +26,7 @@ import type {
   TxnCommand,
 } from '../state/commands/commands.ts'
 import { operationSizeBytes } from '../state/commands/operation-codec.ts'
+import type { Entries } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { Turns } from './fairness/turns.ts'
 import type { ParsedOperation, StoreOperation } from './operation-commands.ts'
@@ -40,8 +41,8 @@ export interface TxnResult {
   readonly revision: number
 }
 
-type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'reader' | 'readGate' | 'replicator'> & {
-  readonly cacheGroup: Pick<CacheGroup, 'watchMixedWrites'>
+type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'readGate' | 'replicator'> & {
+  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'watchMixedWrites'>
 }
 interface Place {
   readonly space: Space
@@ -101,7 +102,7 @@ export class TransactionService {
       const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
       if (cached.length === 0 || cached.length === gets.length)
         return this.#read(caller, gets, (read) => readEach(gets, read))
-      for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX; attempt += 1) {
+      for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
         const isWhole = this.#deps.cacheGroup.watchMixedWrites(caller.entityId, cached)
         const results = await this.#read(caller, gets, (read) => (isWhole() ? readEach(gets, read) : null))
         if (results !== null) return results
@@ -167,7 +168,11 @@ export class TransactionService {
    * Calls `work` when this node has every acknowledged write. It receives a function that gives the same results for updates that change
    * nothing as run() would, and calls it for about as many `operations`. All of them read the same state.
    */
-  read<Result>(caller: Caller, operations: readonly Place[], work: (read: ReadRecord) => Result): Promise<Result> {
+  read<Result>(
+    caller: Caller,
+    operations: readonly Place[],
+    work: (read: ReadRecord, entries: Entries) => Result,
+  ): Promise<Result> {
     const count = operations.length
     if (count <= BRIEF_READS_MAX) return this.#read(caller, operations, work)
     const { channel } = this.#deps.replicator
@@ -178,19 +183,23 @@ export class TransactionService {
     return this.#readTurns.run(caller.entityId, unhurried, count)
   }
 
-  #read<Result>(caller: Caller, operations: readonly Place[], work: (read: ReadRecord) => Result): Promise<Result> {
-    const { clock, reader, readGate } = this.#deps
+  #read<Result>(
+    caller: Caller,
+    operations: readonly Place[],
+    work: (read: ReadRecord, entries: Entries) => Result,
+  ): Promise<Result> {
+    const { clock, readGate } = this.#deps
     return readGate.read(
       caller,
       'linearizable',
       [...new Set(operations.map(({ space }) => space))],
-      () => {
+      (entries) => {
         const nowMs = clock.nowMs()
         let readBytes = 0
         const result = work(({ key, space, withValue }) => {
-          const revision = reader.revisionIn(space)
+          const revision = entries.revisionIn(space)
           try {
-            const record = reader.get(space, caller.entityId, key, nowMs)
+            const record = entries.get(space, caller.entityId, key, nowMs)
             if (record === undefined) return accepted(revision, { succeeded: true })
             const { expiresAtMs, value } = record
             readBytes += value.length
@@ -200,7 +209,7 @@ export class TransactionService {
             if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
             throw error
           }
-        })
+        }, entries)
         readGate.count(caller, readBytes)
         return result
       },

@@ -48,6 +48,10 @@ export interface CachePlace {
   isInMemory: boolean
 }
 
+/** The parts of a reader that another node can stand in for. */
+export type Entries = Pick<StateReader, 'get' | 'revisionIn'>
+export type Lists = Pick<StateReader, 'count' | 'groups' | 'list' | 'listKeys'>
+
 export class StateReader {
   /** Called for every read, because installing a snapshot replaces the state. */
   readonly #current: () => LoadedState
@@ -207,11 +211,11 @@ export class StateReader {
     return this.#readerOf(options.space).#readWhole((state) => listLiveKeys(state, options, nowMs))
   }
 
-  /** Records with the prefix that have not expired, in byte order, with their values. */
-  list(options: ListOptions, nowMs: number): Promise<ListPage> {
+  /** Records with the prefix that have not expired, in byte order, with their values. The page has every write up to the revision `asOf`. */
+  list(options: ListOptions, nowMs: number): Promise<ListPage & { readonly asOf: number }> {
     const reader = this.#readerOf(options.space)
     return reader
-      .#readWhole((state) => listRecords(state, options, nowMs))
+      .#readWhole(async (state) => ({ asOf: state.applied.index, ...(await listRecords(state, options, nowMs)) }))
       .catch((error: unknown) => reader.#fail(error))
   }
 

@@ -1,49 +1,28 @@
 // Situations in which the cache in memory could lose or resurrect entries.
+import { openWholeSnapshot } from '../../src/cache/cache-state.ts'
 import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
 import { directOf } from '../../src/state/commands/commands.ts'
-import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
+import type { Command } from '../../src/state/commands/commands.ts'
+import { StateMachine } from '../../src/state/state-machine.ts'
+import { ReplaceableMemoryStore } from '../../src/storage/memory-store.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
-import { CacheWorld } from './cache-world.ts'
+import { at, scenario, set } from './cache-scenario.ts'
 import type { CacheNode } from './cache-world.ts'
 
-/** No message is lost or slow. */
-class Calm extends SeededRandom {
-  override int(max: number): number {
-    return max > 1e6 ? super.int(max) : max - 1
-  }
-}
+type Scenario = ReturnType<typeof scenario>
 
 const EARLIER_VERSION = 2
-const at = (key: string) => ({ timeMs: 1, entityId: 0, key: Buffer.from(key) }) as const
-const set = (key: string, value: string, space: 'cache' | 'value' = 'cache'): Command => ({
-  type: 'kv.set',
-  ...at(key),
-  space,
-  value: Buffer.from(value),
-  ttlMs: 0,
-})
 const remove = (key: string): Command => ({ type: 'kv.delete', ...at(key), space: 'cache' })
 
-let world: CacheWorld
-let a: CacheNode, b: CacheNode, c: CacheNode
+let world: Scenario['world'], a: CacheNode, b: CacheNode, c: CacheNode
+let pass: Scenario['pass'], read: Scenario['read'], startAll: Scenario['startAll'], submit: Scenario['submit']
 beforeEach(() => {
-  world = new CacheWorld(new Calm(1))
-  ;[a, b, c] = world.nodes as [CacheNode, CacheNode, CacheNode]
+  ;({ a, b, c, pass, read, startAll, submit, world } = scenario())
 })
 
-const startAll = async (): Promise<void> => {
-  for (const node of world.nodes) await world.run(world.start(node))
-}
 const endAll = async (): Promise<void> => {
   for (const node of world.nodes) await world.run(world.end(node))
-}
-const pass = (ms: number): Promise<void> => world.run(new Promise((resolve) => void world.clock.after(ms, resolve)))
-const read = (node: CacheNode, key: string): Promise<string | undefined> => world.run(world.read(node, key))
-const submit = async (node: CacheNode, command: Command): Promise<CommandResult> => {
-  const result = await world.run(world.submit(node, command))
-  expect(result).toMatchObject({ ok: true })
-  return result
 }
 
 async function untilValue(key: string): Promise<void> {
@@ -304,22 +283,6 @@ test('a txn that needs more memory than its entity may use changes nothing', asy
   expect(await world.valueOf('v')).toBeUndefined()
 })
 
-test('a new leader gives up on a copy that never arrives', async () => {
-  await startAll()
-  world.elect(a)
-  await submit(a, set('x', 'old'))
-  await pass(1_000)
-  world.kill(b)
-  await submit(a, set('x', 'newer'))
-  await world.run(world.start(b))
-  world.delayOf = (_to, { type }) => (type === 'cache-copy' ? 20_000 : 0)
-  world.kill(a)
-  await world.run(world.start(a))
-  world.elect(b)
-  await pass(120_000)
-  expect(await read(b, 'x')).toBeUndefined()
-})
-
 test('what an earlier leader said during an upgrade does not empty the cache of the next one', async () => {
   await world.changeState(set('x', 'old'))
   const { commandVersion } = a
@@ -505,6 +468,30 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     expect([await read(c, 'x'), await world.valueOf('v')]).toEqual(['old', undefined])
   })
 
+  test('is not in a backup by half', async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, { ...set('x', 'old'), ttlMs: 60_000 })
+    await submit(a, set('y', 'kept'))
+    await pass(1_000)
+    void world.submit(a, request(world.clock.nowMs()))
+    await untilValue('v')
+    const { group, machine } = b.process as NonNullable<CacheNode['process']>
+    const barrier = async (): Promise<void> => void (await group.readBarrier({ entityId: 0, keys: [] }))
+    const snapshot = await world.run(
+      openWholeSnapshot(await world.values, { machine, place: { isInMemory: true } }, barrier),
+    )
+    const restored = await StateMachine.open(new ReplaceableMemoryStore())
+    const incoming = await restored.beginInstall()
+    for await (const chunk of snapshot.chunks(1_000)) await incoming.write(Buffer.from(chunk))
+    await incoming.verify()
+    await incoming.commitConverted(undefined)
+    const found = (space: 'cache' | 'value', key: string) =>
+      restored.reader.get(space, 0, Buffer.from(key), 0)?.value.toString()
+    expect([found('value', 'v'), found('cache', 'x'), found('cache', 'y')]).toEqual(['new', undefined, 'kept'])
+    expect(restored.reader.usage(0).memoryBytes).toBe('ykept'.length)
+  })
+
   test('is never seen half done, even by a copy with a lease', async () => {
     await startAll()
     world.elect(a)
@@ -551,6 +538,36 @@ describe('the retry of a txn that takes a lock in the cache and changes a value'
     expect(await submit(b, lockFor('second'))).toMatchObject({ succeeded: false })
     expect(await submit(b, first)).toMatchObject({ succeeded: true })
     expect([await world.valueOf('v'), await read(b, 'lock')]).toEqual(['first', 'first'])
+  })
+})
+
+describe('a txn that waits for the log finds the counter that it has compared', () => {
+  const bump = { type: 'kv.bump', ...at('n'), space: 'cache', delta: 1n, min: null, ttlMs: 0 } as const
+  const compare = [{ type: 'value', space: 'cache', key: Buffer.from('n'), value: Buffer.from('5') }]
+  const txn = { type: 'txn', ...at(''), compare, then: [bump, set('v', 'new', 'value')], else: [] } as Command
+  const begin = async (ttlMs: number): Promise<void> => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await pass(1_000)
+    await submit(a, { ...set('n', '5'), ttlMs })
+    world.logDelayMs = 1_000
+  }
+  const counted = { succeeded: true, results: [{ value: Buffer.from('6') }, { ok: true }] }
+
+  test('if it expires in the meantime', async () => {
+    await begin(300)
+    expect(await submit(a, txn)).toMatchObject(counted)
+    expect(await read(b, 'n')).toBeUndefined()
+  })
+
+  test('if the cache fills up in the meantime', async () => {
+    world.sizeBytesMax = 20_000
+    await begin(0)
+    const result = world.submit(a, txn)
+    for (let count = 0; count < 30; count += 1) await submit(a, set(`other${count}`, 'x'.repeat(2_000)))
+    expect(await read(a, 'other0')).toBeUndefined()
+    expect(await world.run(result)).toMatchObject(counted)
   })
 })
 

@@ -1,5 +1,6 @@
 // Runs the cache in memory under random faults, and checks the invariants of docs/architecture/cache.md.
 import type { InsiError } from '../../src/base/errors.ts'
+import type { Entries } from '../../src/state/state-reader.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'
@@ -24,12 +25,12 @@ interface Known {
   mayBeLost: boolean
 }
 
-export async function simulateCache(seed: number): Promise<{ reads: number; localReads: number; writes: number }> {
+export async function simulateCache(seed: number) {
   const random = new SeededRandom(seed)
   const world = new CacheWorld(random)
   const pick = <Item>(items: readonly Item[]): Item => items[random.int(items.length)] as Item
   const known = new Map([...KEYS, 'both'].map((key) => [key, newKnown()]))
-  const done = { reads: 0, localReads: 0, writes: 0 }
+  const done = { reads: 0, localReads: 0, forwardedReads: 0, writes: 0 }
   // An earlier release has stored entries.
   for (const key of seed % 2 === 0 ? KEYS : []) {
     const target = { timeMs: 1, entityId: 0, space: 'cache', key: Buffer.from(key) } as const
@@ -190,11 +191,16 @@ export async function simulateCache(seed: number): Promise<{ reads: number; loca
     const { seenNumber } = one
     const wasLost = one.mayBeLost
     const lossCountBefore = lossCount
+    let forwarded: Entries | null = null
     if (world.isLocal(node, key)) done.localReads += 1
-    else if (!(await canRead(node))) return
-    const found = process.group.reader.get('cache', 0, Buffer.from(key), world.clock.nowMs())
+    else {
+      if (process.group.isBehind) forwarded = await process.forwarded.entries(0, [Buffer.from(key)])
+      if (forwarded !== null) done.forwardedReads += 1
+      else if (!(await canRead({ process }))) return
+    }
+    const found = (forwarded ?? process.group.reader).get('cache', 0, Buffer.from(key), world.clock.nowMs())
     done.reads += 1
-    const told = heard.get(node)?.get(key)
+    const told = forwarded === null ? heard.get(node)?.get(key) : undefined
     const value = found?.value.toString() ?? ''
     if (told !== undefined && told !== value) throw new Error(`watchers of ${key} have heard '${told}', not '${value}'`)
     if (found === undefined) {
@@ -278,7 +284,7 @@ export async function simulateCache(seed: number): Promise<{ reads: number; loca
   return done
 }
 
-const canRead = async ({ process }: CacheNode): Promise<boolean> =>
+const canRead = async ({ process }: Pick<CacheNode, 'process'>): Promise<boolean> =>
   process !== null &&
   process.group.readBarrier().then(
     () => true,

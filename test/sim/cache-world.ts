@@ -5,6 +5,7 @@ import { InsiError } from '../../src/base/errors.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { CacheGate } from '../../src/cache/cache-gate.ts'
 import { CacheMachine } from '../../src/cache/cache-machine.ts'
+import { ForwardedReads } from '../../src/cache/forwarded-reads.ts'
 import { StoredCacheReader } from '../../src/cache/stored-cache-reader.ts'
 import type { ServiceRequest, ServiceResponse } from '../../src/peers/service-messages.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../src/base/peer-message-size.ts'
@@ -25,6 +26,7 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 type Responder = (request: ServiceRequest, address: string) => unknown
 
 interface Process {
+  readonly forwarded: ForwardedReads
   readonly gate: CacheGate
   readonly group: CacheGroup
   readonly machine: CacheMachine
@@ -209,7 +211,8 @@ export class CacheWorld {
     })
     const onApplied = (changes: readonly Change[]): void => changes.forEach((change) => this.onHeard(node, change))
     group.setListener({ onApplied, onMoved: () => {} })
-    node.process = { gate, group, machine, responders, stores }
+    const forwarded = new ForwardedReads({ cacheGroup: group, clock: this.#clockOf(node), reader, replicator })
+    node.process = { forwarded, gate, group, machine, responders, stores }
     await group.load(this.#fileOf(node))
     if (node.process?.group === group) group.start()
   }

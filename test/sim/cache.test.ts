@@ -1,4 +1,6 @@
 // The cache in memory under faults: no read is outdated, no transaction is half done, and nothing is lost unless most nodes restart.
+import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
+import { simulateChurn } from './cache-churn.ts'
 import { CACHE_BUGS } from './cache-planted-bugs.ts'
 import { simulateCache } from './cache-simulation.ts'
 
@@ -8,15 +10,33 @@ const PLANTED_SEEDS_MAX = 50
 test(
   'an entry that was deleted or replaced never comes back',
   async () => {
-    const all = { reads: 0, localReads: 0, writes: 0 }
+    const all = { reads: 0, localReads: 0, forwardedReads: 0, writes: 0 }
     for (let seed = 1; seed <= SEED_COUNT; seed += 1) {
       const done = await simulateCache(seed).catch((error: unknown) => {
         throw new Error(`seed ${seed}`, { cause: error })
       })
-      for (const name of ['reads', 'localReads', 'writes'] as const) all[name] += done[name]
+      for (const name of ['reads', 'localReads', 'forwardedReads', 'writes'] as const) all[name] += done[name]
     }
     // Otherwise the simulation would prove nothing.
-    expect(Math.min(...Object.values(all))).toBeGreaterThan(20 * SEED_COUNT)
+    expect(Math.min(all.reads, all.localReads, all.writes)).toBeGreaterThan(20 * SEED_COUNT)
+    expect(all.forwardedReads).toBeGreaterThan(SEED_COUNT)
+  },
+  180_000 + 2_000 * SEED_COUNT,
+)
+
+test.each([
+  ['this release', undefined],
+  ['a member without holds', LEASE_VERSION - 1],
+])(
+  'with many terms and long pauses, every node keeps every entry: %s',
+  async (_name, commandVersion) => {
+    let count = 0
+    for (let seed = 1; seed <= SEED_COUNT / 4; seed += 1) {
+      count += await simulateChurn(seed, commandVersion).catch((error: unknown) => {
+        throw new Error(`seed ${seed}`, { cause: error })
+      })
+    }
+    expect(count).toBeGreaterThan(20 * SEED_COUNT)
   },
   180_000 + 2_000 * SEED_COUNT,
 )

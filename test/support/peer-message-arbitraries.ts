@@ -131,6 +131,19 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('cache-used'), keys: fc.array(fewBytes, { maxLength: 3 }) }),
   fc.record({ type: type('declarations') }),
   fc.record({ type: type('cache-lease'), term: uint, runId: uint }),
+  fc.record({
+    type: type('cache-query'),
+    kind: fc.constantFrom('get' as const, 'listKeys' as const, 'list' as const, 'count' as const, 'groups' as const),
+    entityId: uint,
+    keys: fc.array(fewBytes, { maxLength: 3 }),
+    prefix: fewBytes,
+    after: fc.option(fewBytes, { nil: null }),
+    offset: uint,
+    limit: uint,
+    reverse: fc.boolean(),
+    sizeBytesMax: uint,
+    groupsBytesMax: uint,
+  }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -201,6 +214,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('cache-used') }),
   fc.record({ type: type('declarations'), fingerprints: fc.array(fc.string(), { maxLength: 3 }) }),
   fc.record({ type: type('cache-lease'), isGranted: fc.boolean() }),
+  fc.record({ type: type('cache-query'), result: fc.option(fewBytes, { nil: null }) }),
 )
 
 /** Any message that one node may send to another. */

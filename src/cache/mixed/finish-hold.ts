@@ -33,8 +33,7 @@ async function tryEnd(
   commands: readonly (Command | null)[],
 ): Promise<CommandResult | null> {
   for (const command of commands) {
-    // The time of the primary counts.
-    const ending = command === null ? Buffer.alloc(0) : encodeCommand({ ...command, timeMs: 0 })
+    const ending = command === null ? Buffer.alloc(0) : encodeCommand(command)
     const isBatch = command !== null && !isAtomic(command)
     const result = await applyDecided(primary, { type: 'hold.end', timeMs: 0, id, ending }, !isBatch)
     if (result.ok) return result
@@ -48,8 +47,8 @@ export async function dropHold(primary: CachePrimary, id: Uint8Array): Promise<v
 }
 
 /**
- * Ends a hold with `command`, also if its idempotency key has expired since. If that is no longer possible, for example because an entry
- * has expired, deletes the entries that would be outdated, and resolves with null.
+ * Ends a hold with `command`, also if its idempotency key has expired since. If that is no longer possible, for example because the
+ * quota is used up, deletes the entries that would be outdated, and resolves with null.
  */
 export async function finishHold(
   primary: CachePrimary,

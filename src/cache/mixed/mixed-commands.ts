@@ -1,6 +1,7 @@
 // Runs the commands that use both the cache and the replicated state, on the primary. The log decides, and a hold makes the cache follow:
 //
 //   entries are held ── the hold is in all in-sync copies ── the other part goes through the log ── entries change, and the hold ends
+import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
@@ -34,6 +35,8 @@ type MixedDeps = CacheParts<'clock' | 'random' | 'reader' | 'replicator'> &
 interface Holding {
   /** Null until it is proposed. */
   id: Buffer | null
+  /** The time at which its entries change. Null until it has looked at them. */
+  timeMs: number | null
 }
 
 export class MixedCommands {
@@ -54,7 +57,7 @@ export class MixedCommands {
       return this.#read(primary, direct)
     const answer = Promise.withResolvers<CommandResult>()
     const work = async (): Promise<void> => {
-      const holding: Holding = { id: null }
+      const holding: Holding = { id: null, timeMs: null }
       const isDecided = await this.#write(primary, command, encoded, holding).then(
         (result) => (answer.resolve(result), true),
         (error: unknown) => (answer.reject(error), false),
@@ -87,6 +90,7 @@ export class MixedCommands {
       isRepeated,
       tryCached: async (txn) => {
         const tried = await primary.try(txn)
+        holding.timeMs = tried.timeMs
         // A former primary's entries may be outdated.
         await this.#confirmLeadership()
         return tried
@@ -98,7 +102,8 @@ export class MixedCommands {
         // The cache has been lost or has forgotten the result since the first attempt, so others may have changed the entries.
         if (direct.type !== 'batch' && isRepeated && !isFinished) throw unconfirmedWrite()
         const { id } = holding
-        const changed = id === null ? applyDecided(primary, part, isTxn) : finishHold(primary, id, withoutCaller(part))
+        const changed =
+          id === null ? applyDecided(primary, part, isTxn) : finishHold(primary, id, endingOf(part, holding))
         const result = await changed.catch(() => null)
         // The result of a retry may have been forgotten.
         if (result?.ok === true || (isRepeated && result?.code === 'IDEMPOTENCY_KEY_EXPIRED')) return result
@@ -110,9 +115,10 @@ export class MixedCommands {
 
   /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. */
   async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command> {
-    const { clock, random, replicator } = this.#deps
+    const { clock, machine, random, replicator } = this.#deps
     const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
     if (replicator.channel.commandVersion < LEASE_VERSION || operations.every(isRead)) return part
+    holding.timeMs ??= Math.max(clock.nowMs(), machine.reader.timeMs)
     const id = Buffer.from(random.bytes(IDEMPOTENCY_KEY_BYTES))
     id.writeUIntBE(Math.floor(clock.nowMs()), 0, TIME_BYTES)
     const { command, receipt } = withReceipt(part, id)
@@ -120,8 +126,8 @@ export class MixedCommands {
     const hold = holdPayload.encode({
       keys: keys.map((key) => Buffer.from(key, 'latin1')),
       receipt,
-      ifTrue: encodeCommand(withoutCaller(endings.ifTrue)),
-      ifFalse: encodeCommand(withoutCaller(endings.ifFalse)),
+      ifTrue: encodeCommand(endingOf(endings.ifTrue, holding)),
+      ifFalse: encodeCommand(endingOf(endings.ifFalse, holding)),
     })
     holding.id = id
     await applyDecided(primary, { type: 'hold.begin', timeMs: 0, id, hold }, true).catch(() => {
@@ -191,8 +197,8 @@ export class MixedCommands {
 }
 
 /** The log has checked the caller's key. If it is deleted afterward, the write is still finished. */
-function withoutCaller(command: Command): Command {
-  return command.type === 'key.act' ? command.command : command
+function endingOf(command: Command, { timeMs }: Holding): Command {
+  return { ...(command.type === 'key.act' ? command.command : command), timeMs: must(timeMs, 'a hold has a time') }
 }
 
 /** Makes the replicated state remember the result of a command. Without an idempotency key of the client, it uses `id`. */

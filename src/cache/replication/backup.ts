@@ -36,7 +36,7 @@ export class CacheBackup {
   runId: number
   /** The newest term of a primary that this node has obeyed. */
   #seenTerm = 0
-  /** What has been applied. Null without a complete copy. */
+  /** What has been applied. Null without a copy. */
   #point: CachePoint | null = null
   /** All in-sync copies have everything up to here. */
   #commonIndex = 0
@@ -84,7 +84,7 @@ export class CacheBackup {
     return this.#isInstalling ? this.#clock.monotonicMs() : this.#receivedMs
   }
 
-  /** Whether the primary is sending a complete copy. */
+  /** Whether the primary is sending a whole copy. */
   get isReceiving(): boolean {
     return this.#copy !== null
   }
@@ -275,8 +275,10 @@ export class CacheBackup {
   /** Continues with what the state machine has. `batches` are those that led there. */
   startFrom(batches: readonly CacheBatch[]): void {
     this.#forget()
-    for (const batch of batches) this.#remember(batch)
-    this.#setPoint({ index: this.#machine.appliedIndex, term: this.#machine.appliedTerm })
+    const point = { index: this.#machine.appliedIndex, term: this.#machine.appliedTerm }
+    // After a gap, a member that catches up from them would silently lack entries.
+    if (isSame(batches.at(-1)?.through ?? point, point)) for (const batch of batches) this.#remember(batch)
+    this.#setPoint(point)
   }
 
   /** Continues with the copy that another process of this node has stored. */

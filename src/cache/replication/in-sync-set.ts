@@ -1,5 +1,9 @@
-// The copies of the cache on the other members. The replicated state records the in-sync set, and the primary acknowledges a write
-// only when all of them have it. So a new primary always knows where everything is.
+// The primary's view of the backups: sends them the changes, and decides which of them are in the in-sync set. The replicated state records
+// that set, and a write is acknowledged only when every copy in it has the write. So a new primary always knows where everything is.
+//
+//   joining ── has the same content ── recorded: in sync ── delays writes ── no new lease ── lease has ended ── removed from the record
+//
+// While the record changes, or if it is unknown whether it has changed, writes wait for the copies of both the old and the new set.
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -13,11 +17,11 @@ import { sendCopy } from './whole-copy.ts'
 
 interface Member {
   readonly address: string
-  /** Identifies its process. Null before the first answer. */
+  /** Identifies its copy, which it loses in a crash. Null before the first answer. */
   runId: number | null
   /** What it has. Null while it does not have the same content as the primary. */
   point: CachePoint | null
-  /** The first changes that it needs after a complete copy, while that is being sent. */
+  /** The first changes that it needs after a whole copy, while that is being sent. */
   copiedFromIndex: number | null
   /** How much of the cache all in-sync copies have, as far as it knows. */
   announcedIndex: number
@@ -42,9 +46,9 @@ export interface InSyncDeps extends CacheParts<'clock'> {
   readonly machine: CacheMachine
   readonly term: number
   readonly leases: GrantedLeases
-  /** Identifies this node's copy, which is complete. */
+  /** Identifies this node's copy, which has every acknowledged write. */
   readonly runId: number
-  /** The complete copies according to the replicated state. Null if it still has the entries itself, and keeps them until others have them. */
+  /** The in-sync set according to the replicated state. Null if it still has the entries itself, and keeps them until others have them. */
   readonly recorded: readonly number[] | null
   /** Records the in-sync set. Resolves with false if that may have failed. */
   readonly record: (runIds: readonly number[]) => Promise<boolean>
@@ -64,10 +68,10 @@ const IDLE_MS_MAX = 1_000
 const LAG_MS_MAX = 300
 /** A copy that delays writes for longer gets no new lease, so that its last one ends before it is left out. */
 const LEASE_LAG_MS_MAX = 100
-/** For how long it does not. Doubles each time, until the member has kept up for this long. */
+/** How long a slow copy stays out of the set. It doubles each time, until the copy has kept up for SLOW_MS_MAX. */
 const SLOW_MS_MIN = 1_000
 const SLOW_MS_MAX = 60_000
-/** The same if only a minority has a complete copy then. */
+/** Takes the place of LAG_MS_MAX if the set would be a minority without that copy. */
 const ABSENCE_MS_MAX = 4_000
 /** Larger batches are sent in several messages. */
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024
@@ -85,19 +89,23 @@ export class InSyncSet {
   #last: CachePoint
   /** The changes that not all in-sync copies have yet. */
   #pending: CacheBatch[] = []
+  /** All in-sync copies have everything up to here. Kafka calls this the high watermark. */
   #commonIndex = 0
   /** Everything up to here may have been acknowledged by earlier primaries. */
   readonly #firstIndex: number
   /** Copies that may be in the recorded set. */
   #recorded: ReadonlySet<number>
+  /** The set that is on its way through the log. */
   #proposed: ReadonlySet<number> = new Set()
   /** Copies that are certainly in the recorded set. */
   #certain: ReadonlySet<number>
+  /** It is unknown whether the last change of the record was applied. */
   #hasFailed = false
   #isRecording = false
   #isAnnouncing = false
   /** What the others should know of `#commonIndex`, even if nothing else changes. */
   #announcedIndex = 0
+  /** The others have been absent for so long that writes are acknowledged with a minority of the copies. */
   #isAlone = false
   #waiting: Waiting[] = []
   readonly #timer: Timer
@@ -122,7 +130,7 @@ export class InSyncSet {
     return this.#batches
   }
 
-  /** Whether a majority of the voters has a complete copy. They reject earlier primaries. */
+  /** Whether a majority of the voters is in sync. They reject earlier primaries. */
   get hasMajority(): boolean {
     const { addresses, count, isSelfVoter } = this.#deps.channel.voters
     const others = addresses.filter((address) => this.#isRequired(this.#members.get(address)))
@@ -143,7 +151,7 @@ export class InSyncSet {
     for (const { wake } of this.#members.values()) wake()
   }
 
-  /** Resolves when this copy is in the recorded set, and all other complete ones have the same. Never resolves after end(). */
+  /** Resolves when this copy is in the recorded set, and all others in the set have the same. Never resolves after end(). */
   settled(): Promise<void> {
     if (this.isSettled) return Promise.resolve()
     return new Promise((resolve) => {
@@ -153,13 +161,15 @@ export class InSyncSet {
   }
 
   get isSettled(): boolean {
-    return this.#commonIndex === this.#last.index && this.#isSpread
+    return this.#commonIndex === this.#last.index && this.#hasEnoughCopies
   }
 
   /** Whether no change of these store keys can still be lost. */
   isSettledFor(storeKeys: readonly string[]): boolean {
     return (
-      this.#commonIndex >= this.#firstIndex && this.#isSpread && !this.#pending.some((one) => touches(one, storeKeys))
+      this.#commonIndex >= this.#firstIndex &&
+      this.#hasEnoughCopies &&
+      !this.#pending.some((one) => touches(one, storeKeys))
     )
   }
 
@@ -177,7 +187,7 @@ export class InSyncSet {
   }
 
   /** Whether this copy is in the recorded set, and a majority of all, unless the others did not get one in time. */
-  get #isSpread(): boolean {
+  get #hasEnoughCopies(): boolean {
     const hasMajority = this.#certain.size > this.#deps.channel.voters.count / 2
     if (hasMajority) this.#isAlone = false
     return this.#certain.has(this.#deps.runId) && (hasMajority || this.#isAlone)
@@ -200,7 +210,7 @@ export class InSyncSet {
   /** Resolves what all in-sync copies have. */
   #advance(): void {
     if (this.#isEnded) return
-    if (!this.#isWhole) void this.#updateRecord()
+    if (!this.#areAllInSync) void this.#updateRecord()
     const common = this.#findCommon()
     if (common > this.#commonIndex) {
       this.#commonIndex = common
@@ -211,14 +221,14 @@ export class InSyncSet {
     }
     const [first] = this.#waiting
     if (first !== undefined && this.#deps.clock.monotonicMs() - first.sinceMs > ABSENCE_MS_MAX) this.#isAlone = true
-    if (!this.#isSpread) return
+    if (!this.#hasEnoughCopies) return
     const open = this.#waiting.findIndex(({ index }) => index > this.#commonIndex)
     for (const { resolve } of this.#waiting.splice(0, open === -1 ? this.#waiting.length : open)) resolve()
     this.#forget()
   }
 
   /** Whether all members have a copy that is in the recorded set. Then, the record only changes if one becomes slow. */
-  get #isWhole(): boolean {
+  get #areAllInSync(): boolean {
     if (this.#hasFailed || this.#recorded !== this.#certain || this.#certain.size !== this.#members.size + 1)
       return false
     for (const { point, runId } of this.#members.values()) {
@@ -260,14 +270,14 @@ export class InSyncSet {
    */
   async #updateRecord(): Promise<void> {
     if (this.#isRecording || this.#isEnded) return
-    const next = new Set(this.#inSyncIds())
+    const next = new Set(this.#nextSet())
     // A copy with a lease answers reads, so it must get every write.
     for (const runId of this.#recorded) if (!next.has(runId) && this.#hasLease(runId)) next.add(runId)
     const isFirst = this.#deps.recorded === null && this.#certain.size === 0
     if (isFirst && !this.#hasJoined && next.size <= this.#deps.channel.voters.count / 2) return
     const isSame = next.size === this.#recorded.size && [...next].every((runId) => this.#recorded.has(runId))
     if (isSame && !this.#hasFailed) return
-    for (const member of this.#members.values()) this.#judge(member, next)
+    for (const member of this.#members.values()) this.#noteRemoval(member, next)
     this.#isRecording = true
     this.#proposed = next
     const isDone = await this.#deps.record([...next])
@@ -295,7 +305,7 @@ export class InSyncSet {
   }
 
   /** A slow member must not delay writes again and again. */
-  #judge(member: Member, next: ReadonlySet<number>): void {
+  #noteRemoval(member: Member, next: ReadonlySet<number>): void {
     const { runId, slowMs, slowUntilMs } = member
     if (runId === null || next.has(runId) || !this.#recorded.has(runId)) return
     const nowMs = this.#deps.clock.monotonicMs()
@@ -304,7 +314,7 @@ export class InSyncSet {
   }
 
   /** Copies that were slow earlier are better than none. Fewer than a majority only count if the others do not come back in time. */
-  #inSyncIds(): ReadonlySet<number> {
+  #nextSet(): ReadonlySet<number> {
     const nowMs = this.#deps.clock.monotonicMs()
     for (const slowBeforeMs of [nowMs, Number.POSITIVE_INFINITY]) {
       const soon = this.#copiesAfter(LAG_MS_MAX, nowMs, slowBeforeMs)
@@ -313,7 +323,7 @@ export class InSyncSet {
     return this.#copiesAfter(ABSENCE_MS_MAX, nowMs)
   }
 
-  /** The complete copies, without those that have delayed writes for `delayMs`, or do not count yet at `slowBeforeMs`. */
+  /** The copies that have every acknowledged write, without those that have delayed writes for `delayMs`, or do not count yet at `slowBeforeMs`. */
   #copiesAfter(delayMs: number, nowMs: number, slowBeforeMs = nowMs): ReadonlySet<number> {
     const members = [...this.#members.values()]
     const [first] = this.#waiting

@@ -6,6 +6,7 @@ import { insiError } from '../../contract/errors.ts'
 import type { CacheBatch } from '../../peers/service-messages.ts'
 import type { TriedTxn } from '../../state/apply/transactions.ts'
 import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
+import { cacheEntriesUsedBy } from '../../state/commands/command-needs.ts'
 import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
@@ -30,11 +31,13 @@ interface Proposal {
   readonly reject: (error: unknown) => void
 }
 
+type TimedTrial = TriedTxn & { readonly timeMs: number }
+
 /** A txn that only shows what it would do. */
 interface Trial {
   readonly txn: TxnCommand
   readonly sinceMs: number
-  readonly resolve: (tried: TriedTxn) => void
+  readonly resolve: (tried: TimedTrial) => void
   readonly reject: (error: unknown) => void
 }
 
@@ -51,10 +54,7 @@ const RETAINED_SHARE_MAX = 0.25
 const RESULTS_SHARE_MAX = 0.25
 
 export interface CachePrimaryDeps
-  extends
-    Omit<CacheState, 'useOrder' | 'place' | 'gate' | 'storedCache'>,
-    CacheParts<'log'>,
-    Omit<InSyncDeps, 'retainedBytesMax'> {
+  extends Omit<CacheState, 'place' | 'gate' | 'storedCache'>, CacheParts<'log'>, Omit<InSyncDeps, 'retainedBytesMax'> {
   readonly evicts: boolean
   /** Runs one change of this node's copy at a time. */
   readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>
@@ -177,6 +177,7 @@ export class CachePrimary {
     this.isEnded = true
     this.#timer.cancel()
     this.#inSync.end()
+    this.#deps.useOrder.heldAtMs.clear()
     for (const { reject } of this.#queue.splice(0)) reject(noPrimary())
     this.#held.drop(Number.POSITIVE_INFINITY)
     for (const { isRead, settle } of this.#waiting) settle(isRead ? noPrimary() : unconfirmedWrite())
@@ -192,12 +193,14 @@ export class CachePrimary {
       if (this.isEnded) throw noPrimary()
       return await work()
     } finally {
+      // The next primary on this node may hold the same keys.
+      if (!this.isEnded) for (const key of keys) this.#deps.useOrder.heldAtMs.delete(key)
       this.#held.release(keys)
     }
   }
 
-  /** What a txn would do, after everything that was proposed before. */
-  try(txn: TxnCommand): Promise<TriedTxn> {
+  /** What a txn would do, after everything that was proposed before. Its entries must be held, and are not evicted or swept from then on. */
+  try(txn: TxnCommand): Promise<TimedTrial> {
     if (this.isEnded) return Promise.reject(noPrimary())
     const sinceMs = this.#deps.clock.monotonicMs()
     return new Promise((resolve, reject) => this.#enqueue({ txn, sinceMs, resolve, reject }))
@@ -238,7 +241,12 @@ export class CachePrimary {
     if (first === undefined || this.isEnded) return
     if (!('txn' in first)) return this.#applyNext()
     this.#queue.shift()
-    await this.#deps.machine.try(first.txn, this.#deps.clock.nowMs(), this.#isFull).then(first.resolve, first.reject)
+    const { clock, machine, useOrder } = this.#deps
+    const timeMs = Math.max(clock.nowMs(), machine.reader.timeMs)
+    for (const key of cacheEntriesUsedBy(first.txn)) useOrder.heldAtMs.set(key, timeMs)
+    await machine
+      .try(first.txn, timeMs, this.#isFull)
+      .then((tried) => first.resolve({ ...tried, timeMs }), first.reject)
   }
 
   async #applyNext(): Promise<void> {

@@ -1,5 +1,5 @@
-// Lets this node lead the cache while it leads the cluster: finds a complete copy, waits until the others have the same, and removes what
-// is no longer needed.
+// Makes this node the primary while it leads the cluster: finds a copy from the in-sync set, waits until the backups have the same, finishes
+// the holds of earlier primaries, and then removes what is no longer needed.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
@@ -12,11 +12,11 @@ import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
 import type { CacheBackup } from './backup.ts'
+import { CopySearch } from './copy-search.ts'
 import { CachePrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
 
 const POLL_MS = 50
-const ASK_MS = 1_000
 const UPGRADE_POLL_MS = 2_000
 /** Members with this version of commands support the cache in memory. */
 export const CACHE_VERSION = 3
@@ -24,16 +24,8 @@ export const CACHE_VERSION = 3
 const REPORT_MS = 2_000
 const CLEAN_MS = 250
 const CLEANED_COUNT = 1_000
-/** How long a new primary looks for a complete copy before it begins with an empty cache. */
-const PATIENCE_MS = 4_000
-/** The same if a member is still loading the copy that it has stored before a restart. */
-const LOADING_MS_MAX = 60_000
 /** How long the replicated state keeps the cache after it has refused the in-sync set. */
 const REFUSED_MS = 600_000
-const FETCH_MS_MAX = 3_600_000
-const FETCH_PAUSE_MS_MAX = 3_000
-/** How often a primary tries to get a copy. */
-const FETCH_COUNT_MAX = 10
 /** Revisions continue here after the cache was lost. They stay greater than all earlier ones with up to 64,000 writes per second. */
 const REVISIONS_PER_MS = 64
 
@@ -59,13 +51,10 @@ export class CacheSuccession {
   /** It becomes the primary when the other copies are ready. */
   #candidate: CachePrimary | null = null
   #epoch = -1
+  /** Of the primaries that have contacted this node. Its Raft may not know that term yet. */
+  #newestTerm = 0
   /** Before, this node does not know what it has. */
   #isStarted = false
-  /** When this node last had a reason to expect a copy. */
-  #hopefulAtMs = 0
-  /** The term in which this node has received a complete copy, because it leads. */
-  #fetchedTerm = 0
-  #fetchCount = 0
   /** The replicated state must keep the cache for now. */
   #isHeldBack = false
   /** What this node is waiting for while it leads the cluster, but not the cache. */
@@ -109,7 +98,6 @@ export class CacheSuccession {
 
   start(): void {
     this.#isStarted = true
-    this.#hopefulAtMs = this.#deps.clock.monotonicMs()
     this.poll()
   }
 
@@ -125,7 +113,6 @@ export class CacheSuccession {
     if (channel.leadershipEpoch === this.#epoch && isSupported) return
     this.#epoch = channel.leadershipEpoch
     this.#isHeldBack = false
-    this.#fetchCount = 0
     this.#yield()
     if (channel.leadsSinceMs === null) return
     const report = (): void => {
@@ -137,6 +124,7 @@ export class CacheSuccession {
 
   /** Ends this node's leadership if there is a later primary. */
   yieldTo(term: number): void {
+    this.#newestTerm = Math.max(this.#newestTerm, term)
     if (term > (this.#primary ?? this.#candidate ?? { term }).term) this.#yield()
   }
 
@@ -153,7 +141,9 @@ export class CacheSuccession {
 
   async #lead(epoch: number): Promise<void> {
     const { clock, evicts, log, storedCache, replicator, sizeBytesMax } = this.#deps
-    const isCurrent = (): boolean => this.#isStarted && replicator.channel.leadershipEpoch === epoch
+    const isCurrent = (): boolean =>
+      this.#isStarted && replicator.channel.leadershipEpoch === epoch && replicator.term >= this.#newestTerm
+    const search = new CopySearch(clock, replicator.channel, this.#backup)
     while (isCurrent()) {
       let waitMs = POLL_MS
       try {
@@ -172,7 +162,7 @@ export class CacheSuccession {
         await replicator.readBarrier()
         if (this.#candidate === null || this.#candidate.isEnded) {
           this.#awaited = 'a complete copy on this node'
-          const candidate = await this.#prepare(replicator.term, isCurrent)
+          const candidate = await this.#prepare(replicator.term, search, isCurrent)
           if (candidate === null) continue
           if (!isCurrent()) return candidate.end()
           this.#candidate = candidate
@@ -219,9 +209,9 @@ export class CacheSuccession {
   }
 
   /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */
-  async #prepare(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
+  async #prepare(term: number, search: CopySearch, isCurrent: () => boolean): Promise<CachePrimary | null> {
     if (!this.#backup.obeys(term)) return null
-    if (!(await this.#deps.storedCache.hasUnmoved())) return this.#takeOver(term, isCurrent)
+    if (!(await this.#deps.storedCache.hasUnmoved())) return this.#takeOver(term, search, isCurrent)
     await this.#leasesEnded()
     return this.#import(term, isCurrent)
   }
@@ -247,16 +237,17 @@ export class CacheSuccession {
   }
 
   /** Continues with a copy that has everything. Resolves with null if this has to be tried again. */
-  async #takeOver(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
+  async #takeOver(term: number, search: CopySearch, isCurrent: () => boolean): Promise<CachePrimary | null> {
     const { clock, log, machine, reader, storedCache, replicator } = this.#deps
     const backup = this.#backup
     const recorded = storedCache.inSyncIds ?? []
-    const isComplete = backup.hasCopy && (this.#fetchedTerm === term || backup.isOneOf(recorded))
-    if (!isComplete && recorded.length > 0 && (await this.#mayFetch(term, recorded))) return null
-    if (!isComplete) await this.#leasesEnded()
+    // In this term, only a member of the in-sync set sends a copy here.
+    const isInSync = backup.isOneOf(recorded) || (backup.hasCopy && backup.joinedTerm === term)
+    if (!isInSync && recorded.length > 0 && (await search.attempt(term, recorded))) return null
+    if (!isInSync) await this.#leasesEnded()
     return backup.exclusivelyIn(term, async () => {
       if (!isCurrent()) return null
-      if (isComplete) {
+      if (isInSync) {
         await backup.releaseAll()
         await machine.reload()
         if (!isCurrent()) return null
@@ -277,48 +268,6 @@ export class CacheSuccession {
       if (!isCurrent()) return null
       return this.#createPrimary(term, [])
     })
-  }
-
-  /** Gets a complete copy from another member. Resolves with false if there is none. */
-  async #mayFetch(term: number, recorded: readonly number[]): Promise<boolean> {
-    const { clock, replicator } = this.#deps
-    const { channel } = replicator
-    const answers = await Promise.all(
-      channel.otherAddresses().map(async (address) => {
-        return { address, answer: await channel.ask(address, { type: 'cache-join', term }, ASK_MS) }
-      }),
-    )
-    const isComplete = ({ answer }: (typeof answers)[number]): boolean =>
-      answer !== null && answer.points.length > 0 && recorded.includes(answer.runId)
-    for (const { address } of answers.filter(isComplete)) {
-      const answer = await this.#fetchFrom(address, term)
-      this.#fetchCount += 1
-      // Otherwise, the cache would wait forever for a copy that never arrives.
-      if (this.#fetchCount <= FETCH_COUNT_MAX) this.#hopefulAtMs = clock.monotonicMs()
-      if (answer?.isDone !== true) continue
-      this.#fetchedTerm = term
-      return true
-    }
-    if (answers.length === 0) return false
-    const isLoading = answers.some(({ answer }) => answer?.isLoading === true)
-    const sinceMs = Math.max(this.#hopefulAtMs, channel.leadsSinceMs ?? 0)
-    return clock.monotonicMs() - sinceMs < (isLoading ? LOADING_MS_MAX : PATIENCE_MS)
-  }
-
-  /** Asks a member to send its copy. Resolves with null if that has stopped. */
-  #fetchFrom(address: string, term: number): Promise<{ readonly isDone: boolean } | null> {
-    const { clock, replicator } = this.#deps
-    const sinceMs = clock.monotonicMs()
-    const fetched = replicator.channel.ask(address, { type: 'cache-fetch', term }, FETCH_MS_MAX)
-    const progress = { isOver: false }
-    void fetched.then(() => (progress.isOver = true))
-    const stopped = async (): Promise<null> => {
-      const isActive = (): boolean =>
-        clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < FETCH_PAUSE_MS_MAX
-      while (!progress.isOver && isActive()) await delay(clock, POLL_MS)
-      return null
-    }
-    return Promise.race([fetched, stopped()])
   }
 
   #createPrimary(term: number, recorded: readonly number[] | null): CachePrimary {
@@ -394,7 +343,7 @@ export class CacheSuccession {
       const unfinished: Command[] = []
       for (const command of open) {
         const result = await primary.propose(encodeCommand(command))
-        if (result.ok && result.done === false) unfinished.push(command)
+        if (result.ok && result.done === false && result.removedCount !== 0) unfinished.push(command)
       }
       open = unfinished
     }

@@ -6,7 +6,7 @@ import type { InstallingSnapshot } from '../../state/snapshots/installing-snapsh
 import type { CacheMachine } from '../cache-machine.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-const CHUNK_TIMEOUT_MS = 5_000
+export const CHUNK_TIMEOUT_MS = 20_000
 /** At the end, the member reads the whole copy. That takes about 10 s per million entries. */
 const END_TIMEOUT_MS = 600_000
 

@@ -176,13 +176,13 @@ class ScriptReads {
 
   read(caller: Caller): Promise<Reads> {
     const { services } = this.#deps
-    return services.transactions.read(caller, [...this.#names.values()], () => {
+    return services.transactions.read(caller, [...this.#names.values()], (_read, entries) => {
       const nowMs = services.clock.nowMs()
       const compare: Compare[] = []
       let sizeBytes = 0
       const records = Array.from(this.#names.values(), ({ key: bytes, space }): KnownRecord => {
         const key = bufferOf(bytes)
-        const stored = this.#deps.reader.get(space, caller.entityId, key, nowMs)
+        const stored = entries.get(space, caller.entityId, key, nowMs)
         if (stored === undefined) {
           compare.push({ type: 'missing', space, key })
           return { space, key, record: null }

@@ -65,9 +65,9 @@ function expandedBytes(command: Command): number {
   return command.change.type === 'splice' ? command.change.offset : command.change.type === 'add' ? SUM_CHARS_MAX : 0
 }
 
-/** Removes expired records of an entity, starting with those that expired first. Returns their number. */
+/** Removes expired records of an entity, starting with those that expired first. Stops at one that a mixed write still needs. Returns their number. */
 export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
-  const { expiry } = tx.tables
+  const { expiry, useOrder } = tx.tables
   let removed = 0
   while (expiry.isDue(entityId, tx.timeMs)) {
     const key = expiry.least(entityId)
@@ -78,6 +78,7 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
     }
     if (removed >= countMax || tx.writes.isEntryFull) break
     const { expiresAtMs, storeKey } = parseExpiryKey(key)
+    if ((useOrder?.heldAtMs.get(storeKey.toString('latin1')) ?? expiresAtMs) < expiresAtMs) break
     const cell = cellAt(tx, storeKey)
     if (cell.stored?.expiresAtMs !== expiresAtMs) {
       throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')

@@ -3,7 +3,7 @@ import { holdKey } from '../../storage/keyspace.ts'
 import { encodeRecord } from '../../storage/record.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult } from '../commands/commands.ts'
-import type { EntryContext } from './entry-context.ts'
+import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 
 export function applyHoldBegin(tx: EntryContext, { hold, id }: CommandOf<'hold.begin'>): CommandResult {
   const key = holdKey(id)
@@ -11,16 +11,19 @@ export function applyHoldBegin(tx: EntryContext, { hold, id }: CommandOf<'hold.b
   return accepted(tx.index)
 }
 
-/** Rejected with KEY_NOT_FOUND if the hold has already ended. */
+/** The ending runs at its own, earlier time, so that no entry has expired since. Rejected with KEY_NOT_FOUND if the hold has ended. */
 export async function applyHoldEnd(
-  tx: EntryContext,
+  tx: MutableEntryContext,
   { ending, id }: CommandOf<'hold.end'>,
   apply: (data: Uint8Array) => CommandResult | Promise<CommandResult>,
 ): Promise<CommandResult> {
   const key = holdKey(id)
   const record = tx.writes.get(key)
   if (record === undefined) return rejected('KEY_NOT_FOUND')
+  const { timeMs } = tx
+  tx.timeMs = 0
   const result = ending.length === 0 ? accepted(tx.index) : await apply(ending)
+  tx.timeMs = timeMs
   if (result.ok) tx.writes.delete(key, record)
   return result
 }

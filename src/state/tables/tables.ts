@@ -16,6 +16,8 @@ import { UsageTable } from './usage.ts'
 
 /** Decides which cache entries are evicted first. The keys are store keys with one character per byte. See cache/use-order.ts. */
 export interface EvictionOrder {
+  /** The time at which a mixed write has looked at each of its entries. It must find them unchanged when it ends. */
+  readonly heldAtMs: ReadonlyMap<string, number>
   touch(storeKey: string): void
   note(entityId: EntityId, storeKey: string): void
   putBack(entityId: EntityId, storeKey: string): void

@@ -51,12 +51,17 @@ const usageRow = struct({
 const usagePayload = payloadOf('the usage of an entity', usageRow)
 
 /** The usage of an entity whose values and cache entries are in different stores. Either record can be missing. */
-export function combinedUsage(key: Buffer, values: Buffer | undefined, cache: Buffer | undefined): Buffer {
+export function combinedUsage(
+  key: Buffer,
+  values: Buffer | undefined,
+  cache: Buffer | undefined,
+  omittedBytes: number,
+): Buffer {
   const rowOf = (record: Buffer | undefined): ValueOf<typeof usageRow> | undefined =>
     record && usagePayload.decode(decodeRecord(key, record).payload)
   const { diskBytes = 0, blobRecordBytes = 0 } = rowOf(values) ?? {}
   const { memoryBytes = 0, evictableCount = 0, evictions = 0 } = rowOf(cache) ?? {}
-  const row = { diskBytes, memoryBytes, blobRecordBytes, evictableCount, evictions }
+  const row = { diskBytes, memoryBytes: memoryBytes - omittedBytes, blobRecordBytes, evictableCount, evictions }
   return encodeRecord(key, 0, 0, usagePayload.encode(row))
 }
 

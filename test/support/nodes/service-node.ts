@@ -71,6 +71,6 @@ export function sharedDeps({
   state: { reader },
 }: ServiceNode): CommonParts {
   const proposer = new Proposer({ cacheGroup, clock, replicator })
-  const readGate = new ReadGate({ cacheGroup, reader, replicator })
+  const readGate = new ReadGate({ cacheGroup, clock, reader, replicator })
   return { clock, random: systemRandom, log: silentLog, reader, readGate, replicator, proposer }
 }

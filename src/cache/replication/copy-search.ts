@@ -1,0 +1,73 @@
+// A new primary that is not in the in-sync set asks the other members for a copy that is. This decides how long it tries, because the cache
+// serves nobody in the meantime, and is empty if the search fails.
+import { delay } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { CacheBackup } from './backup.ts'
+import { CHUNK_TIMEOUT_MS } from './whole-copy.ts'
+
+const POLL_MS = 50
+const ASK_MS = 1_000
+/** How long it waits while a member that may have such a copy is silent, is still loading it, or fails to send it. */
+const PATIENCE_MS = 60_000
+/** The same after most members have lost their memory, because the silent ones have probably lost theirs as well. */
+const CRASH_PATIENCE_MS = 4_000
+const FETCH_MS_MAX = 3_600_000
+/** A transfer starts again after this long without a message. The sender has given up by then, so that two never disturb each other. */
+const STALL_MS = CHUNK_TIMEOUT_MS + ASK_MS
+
+export class CopySearch {
+  readonly #clock: Clock
+  readonly #channel: PeerChannel
+  readonly #backup: CacheBackup
+  #waitedMs = 0
+
+  /** Use one search for each leadership. */
+  constructor(clock: Clock, channel: PeerChannel, backup: CacheBackup) {
+    this.#clock = clock
+    this.#channel = channel
+    this.#backup = backup
+  }
+
+  /** Tries once to get one of the copies `inSyncIds`. Resolves with false if there is no point in another attempt. */
+  async attempt(term: number, inSyncIds: readonly number[]): Promise<boolean> {
+    const channel = this.#channel
+    const addresses = channel.otherAddresses()
+    const ask = (address: string) => channel.ask(address, { type: 'cache-join', term }, ASK_MS)
+    const answers = await this.#counted(ASK_MS, Promise.all(addresses.map(ask)))
+    const holders = addresses.filter((_, at) => {
+      const answer = answers[at]
+      return answer?.points[0] !== undefined && inSyncIds.includes(answer.runId)
+    })
+    for (const address of holders) {
+      if (await this.#counted(STALL_MS, this.#fetch(address, term))) return true
+    }
+    const isComing = holders.length > 0 || answers.some((one) => one?.isLoading === true)
+    if (!isComing && !answers.includes(null)) return false
+    const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#backup.hasCopy ? 0 : 1)
+    const hasCrashed = !isComing && emptyCount > channel.memberCount / 2
+    await this.#counted(POLL_MS, delay(this.#clock, POLL_MS))
+    return this.#waitedMs < (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS)
+  }
+
+  /** Counts at most `durationMsMax`. The rest was progress, or a pause of this process, which says nothing about the others. */
+  async #counted<Result>(durationMsMax: number, work: Promise<Result>): Promise<Result> {
+    const startMs = this.#clock.monotonicMs()
+    const result = await work
+    this.#waitedMs += Math.min(durationMsMax, this.#clock.monotonicMs() - startMs)
+    return result
+  }
+
+  /** Asks a member to send its copy. Resolves with whether it has arrived. */
+  async #fetch(address: string, term: number): Promise<boolean> {
+    const clock = this.#clock
+    const sinceMs = clock.monotonicMs()
+    const progress = { isOver: false }
+    const fetched = this.#channel.ask(address, { type: 'cache-fetch', term }, FETCH_MS_MAX)
+    const ended = fetched.then(() => (progress.isOver = true))
+    while (!progress.isOver && clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < STALL_MS) {
+      await Promise.race([ended, delay(clock, POLL_MS)])
+    }
+    return this.#backup.joinedTerm === term
+  }
+}

@@ -1,0 +1,63 @@
+// A node without a copy of the cache answers reads as the others do, because the primary reads for it.
+import path from 'node:path'
+import { Redis } from 'ioredis'
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { ROOT } from '../support/programs.ts'
+
+const [FIRST, SECOND, BARE] = ['node0', 'node1', 'node2'] as const
+let cluster: ProcessCluster
+let token: string
+const ask = async (nodeId: string, route: string, body?: unknown): Promise<[number, string]> => {
+  const { status, text } = await cluster.call(nodeId, `/db/api/v1/${route}`, { body, token })
+  return [status, text]
+}
+
+beforeAll(async () => {
+  const preload = path.join(ROOT, 'test/support/no-cache-copy-preload.ts')
+  cluster = await ProcessCluster.running(3, { hasRedis: true, preload })
+  await cluster.kill(BARE)
+  await cluster.ready([FIRST, SECOND])
+  token = await cluster.createKey()
+  for (const key of ['a:1', 'a:2', 'b:1']) {
+    expect(await ask(FIRST, 'cache/set', { key, value: `é ${key}` })).toEqual([200, expect.any(String)])
+  }
+  await ask(FIRST, 'set', { key: 'a:1', value: 'durable' })
+  cluster.nodeProgram = path.join(ROOT, 'src/bin/insid.ts')
+  cluster.start(BARE, { TEST_REFUSES_CACHE: 'true' })
+  await eventually('the node has the values', async () => {
+    const [status] = await ask(BARE, 'get?key=a:1').catch(() => [0])
+    return status === 200 ? true : undefined
+  })
+}, 120_000)
+afterAll(() => cluster.destroy())
+
+test('the node has no copy', async () => {
+  expect((await ask(BARE, 'cache/get?key=a:1&consistency=local'))[0]).toBe(404)
+})
+
+test.each([
+  'get?key=a:1',
+  'iterate/prefix?prefix=a:',
+  'iterate/prefix?prefix=a:&offset=1&limit=1',
+  'iterate/entries?prefix=a:&reverse=true&limit=1',
+  'iterate/entries?prefix=a&after=a:1',
+  'count?prefix=a:',
+  'iterate/groups',
+])('cache/%s', async (route) => {
+  const expected = await ask(FIRST, `cache/${route}`)
+  expect(expected[0]).toBe(200)
+  expect(await ask(BARE, `cache/${route}`)).toEqual(expected)
+})
+
+test('a batch reads values and cache entries', async () => {
+  const operations = ['value', 'cache'].map((space) => ({ op: 'get', key: 'a:1', space }))
+  expect(await ask(BARE, 'batch', { operations })).toEqual([200, expect.stringMatching(/durable.*é a:1/)])
+})
+
+test('Redis clients read what was written elsewhere', async () => {
+  const client = new Redis({ host: '127.0.0.1', port: cluster.node(BARE).redisPort, password: token, db: 1 })
+  await ask(FIRST, 'cache/set', { key: 'b:1', value: 'new' })
+  const replies = Promise.all([client.mget('b:1', 'none'), client.dbsize(), client.keys('a*')])
+  expect(await replies.finally(() => client.disconnect())).toEqual([['new', null], 3, ['a:1', 'a:2']])
+})
