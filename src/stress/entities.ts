@@ -17,6 +17,8 @@ export interface RunContext {
 
 export type StoreName = 'values' | 'cache'
 export const STORE_NAMES: readonly StoreName[] = ['values', 'cache']
+/** Longer than any run. Otherwise, the cluster's default TTL applies, which may be short. */
+export const CACHE_TTL_MS = 30 * 24 * 3_600_000
 
 /** What the parts of a tenant share. */
 export interface TenantContext {

@@ -10,6 +10,7 @@ export const MEASURED_KINDS = [
   'bump',
   'cache-get',
   'cache-set',
+  'txn',
   'publish',
   'upload',
   'download',

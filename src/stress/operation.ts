@@ -18,6 +18,7 @@ export interface RecordedOperation {
 export const PROMISES = {
   writes: 'No acknowledged write is lost',
   reads: 'Reads are linearizable',
+  transactions: 'Transactions are atomic',
   counters: 'Counters are exact',
   files: 'Files stay intact',
   events: 'Events arrive once, in order',

@@ -28,10 +28,8 @@ const COUNT_MAX = 100_000
 export function screenOf(run: StressRun): string[] {
   const rows = run.measurements.rows()
   const isRunning = rows.length > 0
-  return joined([
-    [...headOf(run), ...(isRunning ? [nodesOf(run), ...tableOf(rows), chartOf(run)] : [])],
-    [...promisesOf(run), footOf(run)],
-  ])
+  const load = isRunning ? [nodesOf(run), ...tableOf(rows), chartOf(run)] : ['']
+  return [...headOf(run), ...load, ...promisesOf(run), footOf(run)]
 }
 
 function footOf({ phase, scorecard }: StressRun): string {

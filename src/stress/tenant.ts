@@ -4,21 +4,20 @@ import type { AdminClient } from '../client/admin-client.ts'
 import type { Reply } from '../client/redis-client.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { CounterHistory } from './counter-history.ts'
-import { STORE_NAMES } from './entities.ts'
+import { CACHE_TTL_MS, STORE_NAMES } from './entities.ts'
 import type { StoreName, TenantContext } from './entities.ts'
 import { Files } from './files.ts'
 import { KeyHistory } from './key-history.ts'
 import type { ReadResult, KeyCall } from './key-history.ts'
 import { violation } from './operation.ts'
 import type { RecordedOperation, PromiseName, Violation } from './operation.ts'
+import { Pair } from './pair.ts'
 import type { Due } from './sender.ts'
 import { Topic } from './topic.ts'
 
 const INCREMENT_MAX = 9
 /** One in this many operations on keys and counters uses the Redis protocol, if the cluster supports it. */
 const REDIS_SHARE = 4
-/** Longer than any run. Otherwise, the cluster's default TTL applies, which may be short. */
-const CACHE_TTL_MS = 30 * 24 * 3_600_000
 
 // For the final check.
 const PAGE_ENTRIES = 1_000
@@ -54,6 +53,7 @@ export class Tenant {
   readonly context: TenantContext
   readonly topic: Topic
   readonly #files: Files
+  readonly #pair: Pair
   readonly #keys: Readonly<Record<StoreName, Map<string, KeyHistory>>> = { values: new Map(), cache: new Map() }
   readonly #counters = new Map<string, CounterHistory>()
   /** Histories with a violation are no longer checked, because further violations would only be consequences. */
@@ -63,6 +63,7 @@ export class Tenant {
     this.context = context
     this.topic = new Topic(context)
     this.#files = new Files(context)
+    this.#pair = new Pair(context)
   }
 
   async run(keyNumber: number, due: Due): Promise<void> {
@@ -80,6 +81,8 @@ export class Tenant {
         return this.#write('cache', key, 'set', due)
       case 'bump':
         return this.#bump(`counter-${keyNumber}`, due)
+      case 'txn':
+        return this.#pair.run(due)
       case 'publish':
         return this.topic.publish(due)
       case 'upload':
@@ -98,6 +101,7 @@ export class Tenant {
     const endMs = sender.clock.monotonicMs() + EVENTS_WAIT_MS
     while (!this.topic.isComplete && sender.clock.monotonicMs() < endMs) await delay(sender.clock, EVENTS_POLL_MS)
     this.topic.finish()
+    await this.#pair.finalCheck()
     for (let attempt = 1; ; attempt++) {
       const operations: RecordedOperation[] = []
       const stored = { values: 0, cache: 0 }

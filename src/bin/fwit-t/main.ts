@@ -23,7 +23,7 @@ const DURATION_MS_DEFAULT = 60_000
 const DURATION_MS_MAX = 500 * 3_600_000
 const VALUE_BYTES_DEFAULT = 256
 const REDIS_URL = /^rediss?:\/\/[^/?#@]+$/
-const MIX_DEFAULT = 'get=35,set=20,cas=5,delete=3,bump=7,cache-get=12,cache-set=8,publish=10,upload=1,download=2'
+const MIX_DEFAULT = 'get=35,set=20,cas=5,delete=3,bump=7,cache-get=12,cache-set=8,txn=3,publish=10,upload=1,download=2'
 
 interface Flags {
   readonly clusterSize?: number
