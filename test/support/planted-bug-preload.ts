@@ -1,0 +1,58 @@
+// Preloaded into a node that runs from source: plants the bug that the query of this module's URL names. fwit-t passes it on to its nodes:
+//
+//   node --import "$PWD/test/support/planted-bug-preload.ts?no-lease" src/bin/fwit-t.ts --chaos
+import { must } from '../../src/base/assert.ts'
+import { CacheGroup } from '../../src/cache/cache-group.ts'
+import { CacheMachine } from '../../src/cache/cache-machine.ts'
+import { ReadLease } from '../../src/cache/replication/leases.ts'
+import type { Caller } from '../../src/services/caller.ts'
+import { ReadGate } from '../../src/services/read-gate.ts'
+import { TransactionService } from '../../src/services/transactions.ts'
+import { replaceMethod } from '../sim/replace-method.ts'
+
+const BUGS: Readonly<Record<string, () => void>> = {
+  'no-checks': () => answerRedisFromCopy(() => true),
+  'no-lease': () =>
+    answerRedisFromCopy((group, { entityId }, keys) => {
+      const restore = replaceMethod(ReadLease.prototype, 'isHeld', () => () => true)
+      const isCurrent = group.isCurrent(entityId, keys)
+      restore()
+      return isCurrent
+    }),
+  'no-holds': () => {
+    replaceMethod(CacheMachine.prototype, 'isHeld', () => () => false)
+    replaceMethod(CacheMachine.prototype, 'holdsOn', () => () => [])
+  },
+}
+
+/** Followers answer Redis reads of the cache from their copy at once if `mayAnswer` says so. HTTP is not affected. */
+function answerRedisFromCopy(
+  mayAnswer: (group: CacheGroup, caller: Caller, keys: readonly Uint8Array[]) => boolean,
+): void {
+  const groups: CacheGroup[] = []
+  const redisCallers = new WeakSet<Caller>()
+  replaceMethod(CacheGroup.prototype, 'start', (original) => {
+    return function start(this: CacheGroup) {
+      groups.push(this)
+      original.call(this)
+    }
+  })
+  // Only the Redis protocol uses this method.
+  replaceMethod(TransactionService.prototype, 'read', (original) => {
+    return function read(this: TransactionService, caller, operations, work) {
+      const marked = { ...caller }
+      redisCallers.add(marked)
+      return original.bind(this)(marked, operations, work)
+    }
+  })
+  replaceMethod(ReadGate.prototype, 'read', (original) => {
+    return async function read(this: ReadGate, caller, consistency, spaces, work, keys) {
+      const [group] = groups
+      const isAffected = redisCallers.has(caller) && !spaces.includes('value') && group?.isLeading === false
+      if (isAffected && mayAnswer(group, caller, keys ?? [])) return work()
+      return original.bind(this)(caller, consistency, spaces, work, keys)
+    }
+  })
+}
+
+must(BUGS[new URL(import.meta.url).search.slice(1)], 'the name of a bug')()
