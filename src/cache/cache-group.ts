@@ -117,7 +117,7 @@ export class CacheGroup {
       return { type: 'cache-lease', isGranted: primary?.term === term && primary.grantLease(address, runId) }
     })
     channel.respond('cache-used', ({ keys }) => {
-      for (const key of keys) deps.useOrder.touch(Buffer.from(key).toString('latin1'))
+      for (const key of keys) deps.useOrder.touch(Buffer.from(key))
       return { type: 'cache-used' }
     })
     channel.respond('cache-read', async () => {
@@ -254,9 +254,11 @@ export class CacheGroup {
    * awaited between this call and the read.
    */
   isCurrent(entityId: EntityId, keys: readonly Uint8Array[]): boolean {
-    const { reader, replicator } = this.#deps
-    const storeKeys = storeKeysOf(entityId, keys)
+    const { machine, reader, replicator } = this.#deps
     const { isInUse, primary } = this.#succession
+    // Most of the time, the keys do not matter.
+    const isBusy = machine.holds.size > 0 || (primary ?? this.#backup).hasPending
+    const storeKeys = isBusy ? storeKeysOf(entityId, keys) : []
     const isCurrent = isInUse
       ? primary?.isCurrent(storeKeys) === true
       : this.#backup.isCurrent(replicator.term, storeKeys)

@@ -2,7 +2,7 @@
 // each node has its own, and only the one that applies commands evicts.
 import type { EntityId } from '../state/commands/commands.ts'
 import type { EvictionOrder } from '../state/tables/tables.ts'
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
@@ -54,11 +54,11 @@ export class UseOrder implements EvictionOrder {
   }
 
   /** Call this when an entry is read. */
-  touch(storeKey: string): void {
-    const entityId = entityIdOfKey(Buffer.from(storeKey.slice(0, DATA_KEY_OFFSET), 'latin1'))
-    const keys = this.#keys.get(entityId)
-    if (keys === undefined || !(keys.rest.has(storeKey) || keys.first.has(storeKey))) return
-    this.note(entityId, storeKey)
+  touch(bytes: Buffer): void {
+    const storeKey = bytes.toString('latin1')
+    const keys = this.#keys.get(entityIdOfKey(bytes))
+    if (keys === undefined || !takeOut(keys, storeKey)) return
+    keys.rest.add(storeKey)
     if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
   }
 
@@ -112,10 +112,11 @@ export class UseOrder implements EvictionOrder {
   }
 }
 
-function takeOut(keys: Keys, storeKey: string): void {
-  keys.first.delete(storeKey)
-  keys.rest.delete(storeKey)
+/** Returns whether the key was there. */
+function takeOut(keys: Keys, storeKey: string): boolean {
+  const [wasFirst, wasRest] = [keys.first.delete(storeKey), keys.rest.delete(storeKey)]
   keys.changeCount += 1
   // A set that changes moves to a new table from time to time. An iterator keeps all earlier tables in memory until it is used again.
   if (keys.changeCount > keys.rest.size * CHANGED_SHARE_MAX) keys.position = null
+  return wasFirst || wasRest
 }

@@ -1,4 +1,5 @@
 // Reads the arguments of commands: keys, numbers, times and options.
+import { must } from '../base/assert.ts'
 import { isUtf8 } from 'node:buffer'
 import { parseInt64 } from '../base/int64.ts'
 import { insiError } from '../contract/errors.ts'
@@ -12,11 +13,28 @@ const EXPIRES_AT_MS_MAX = Date.UTC(10_000, 0) - 1
 
 const INTEGER = /^-?(0|[1-9]\d{0,18})$/
 const MS_PER_SECOND = 1_000
+const WORD_BYTES_MAX = 64
 
 export type Expiry = Update['expiry']
 
+/** Recent words as they were sent and in upper case, by a hash. A string that is used again is much faster to look up. */
+const recentWords = Array.from({ length: 256 }, () => ({ sent: '', upper: '' }))
+
 /** The name of a command or an option, in upper case. */
-export const word = (bytes: Buffer | undefined): string => bytes?.toString('latin1', 0, 64).toUpperCase() ?? ''
+export function word(bytes: Buffer | undefined): string {
+  if (bytes === undefined) return ''
+  const length = Math.min(bytes.length, WORD_BYTES_MAX)
+  let hash = 0
+  for (let at = 0; at < length; at += 1) hash = (31 * hash + (bytes[at] ?? 0)) % recentWords.length
+  const recent = must(recentWords[hash], 'the hash is in range')
+  let isSame = recent.sent.length === length
+  for (let at = 0; isSame && at < length; at += 1) isSame = recent.sent.charCodeAt(at) === bytes[at]
+  if (!isSame) {
+    recent.sent = bytes.toString('latin1', 0, length)
+    recent.upper = recent.sent.toUpperCase()
+  }
+  return recent.upper
+}
 
 /** Keys are the same as over HTTP, so they must be text. */
 export function keyOf(bytes: Buffer | undefined): Buffer {

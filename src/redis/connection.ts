@@ -254,11 +254,11 @@ export class RedisConnection {
   }
 
   /** Checks the key again, because it may have been deleted since the last command. */
-  async authenticated(): Promise<Caller> {
+  authenticated(): Caller | Promise<Caller> {
     if (this.#token === null) throw new RedisError(NO_AUTH)
     const caller = this.deps.services.authenticator.authenticate(this.#token)
-    this.#caller = caller instanceof Promise ? await caller : caller
-    return this.#caller
+    const keep = (checked: Caller): Caller => (this.#caller = checked)
+    return caller instanceof Promise ? caller.then(keep) : keep(caller)
   }
 
   get context(): PlanContext {
@@ -320,7 +320,7 @@ export class RedisConnection {
       this.#isBusy = false
       if (this.#socket.destroyed) this.memory.release()
       if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
-      this.#socket.resume()
+      if (this.#socket.isPaused()) this.#socket.resume()
     }
   }
 
@@ -372,15 +372,15 @@ export class RedisConnection {
     return this.#refusal === null ? 'read' : 'discard'
   }
 
-  async #answer(request: ReceivedCommand): Promise<void> {
+  #answer(request: ReceivedCommand): Promise<void> {
     const name = word(request?.[0])
+    const isData = request !== null && this.transaction === null && Object.hasOwn(DATA_COMMANDS, name)
+    return isData && this.#canRun(name) ? this.#runData(request) : this.#runOther(name, request)
+  }
+
+  async #runOther(name: string, request: ReceivedCommand): Promise<void> {
     if (HTTP_WORDS.has(name)) {
       this.quit()
-      return
-    }
-    const isData = request !== null && this.transaction === null && Object.hasOwn(DATA_COMMANDS, name)
-    if (isData && this.#canRun(name)) {
-      await this.#runData(request)
       return
     }
     try {
@@ -425,7 +425,7 @@ export class RedisConnection {
     const commands = all.map((args) => this.#prepare(args, context))
     try {
       const caller = this.authenticated()
-      await this.runner.run(await caller, commands)
+      await this.runner.run(caller instanceof Promise ? await caller : caller, commands)
     } catch (error) {
       for (const _command of commands) this.out.error(errorReplyText(error))
       if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true

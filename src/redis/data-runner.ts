@@ -12,6 +12,7 @@ import {
 import type { Route } from '../contract/route.ts'
 import type { RateClass } from '../peers/service-messages.ts'
 import type { Caller } from '../services/caller.ts'
+import type { StoreOperation } from '../services/operation-commands.ts'
 import type { RateVerdict } from '../services/rates/limiter.ts'
 import { hasLostAccess } from '../services/streams/stream-access.ts'
 import type { CommandResult, Compare } from '../state/commands/commands.ts'
@@ -114,7 +115,8 @@ export class DataRunner {
     let partMax = count
     for (let left = count; left > 0;) {
       const part = Math.min(left, partMax)
-      const denial = await this.#deps.services.admission.limitKey(caller, rateClass, part)
+      const verdict = this.#deps.services.admission.limitKey(caller, rateClass, part)
+      const denial = verdict instanceof Promise ? await verdict : verdict
       if (denial === null) left -= part
       else if (part > denial.burst && denial.burst >= 1) partMax = Math.floor(denial.burst)
       else await this.#wait(caller, denial)
@@ -131,8 +133,10 @@ export class DataRunner {
   async #runGroup(caller: Caller, commands: readonly Prepared[]): Promise<void> {
     const startedMs = this.#deps.clock.monotonicMs()
     const ready = commands.map((command) => this.#checked(caller, command))
-    const plans = ready.flatMap(({ plan }) => (plan instanceof Error ? [] : plan))
-    const operations = plans.flatMap((plan) => plan.operations)
+    // Not with flatMap(), which takes a twentieth of the time of a GET.
+    const plans = ready.map(({ plan }) => plan).filter((plan): plan is CommandPlan => !(plan instanceof Error))
+    const operations: StoreOperation[] = []
+    for (const plan of plans) for (const operation of plan.operations) operations.push(operation)
     if (operations.length === 0) {
       this.#reply(caller, ready, [], startedMs)
       return

@@ -68,7 +68,7 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
       const kind = RULES.get(route)?.load ?? null
       if (kind === null) return
       load.count(kind, request.durationMs, isError)
-      if (kind !== 'other') slowRequests.note({ ...request, route: route.name })
+      if (kind !== 'other') slowRequests.note(route.name, request)
     },
   }
 }

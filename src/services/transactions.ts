@@ -50,6 +50,7 @@ interface Place {
 }
 type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
 
+const SPACES: readonly Space[] = ['value', 'cache']
 /** More reads than this wait for the entity's turn. */
 const BRIEF_READS_MAX = 64
 /** The first attempt may have no lease yet. */
@@ -192,7 +193,7 @@ export class TransactionService {
     return readGate.read(
       caller,
       'linearizable',
-      [...new Set(operations.map(({ space }) => space))],
+      SPACES.filter((one) => operations.some(({ space }) => space === one)),
       (entries) => {
         const nowMs = clock.nowMs()
         let readBytes = 0
@@ -203,7 +204,8 @@ export class TransactionService {
             if (record === undefined) return accepted(revision, { succeeded: true })
             const { expiresAtMs, value } = record
             readBytes += value.length
-            const found = { sizeBytes: value.length, expiresAtMs, ...(withValue ? { value } : {}) }
+            const sizeBytes = value.length
+            const found = withValue ? { sizeBytes, expiresAtMs, value } : { sizeBytes, expiresAtMs }
             return accepted(revision, { succeeded: true, record: found })
           } catch (error) {
             if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')

@@ -177,7 +177,7 @@ export class StateReader {
     const storeKey = dataKey(prefixOf(space), entityId, key)
     const bytes = store.get(storeKey)
     if (bytes === undefined) return undefined
-    this.#current().tables.useOrder?.touch(storeKey.toString('latin1'))
+    this.#current().tables.useOrder?.touch(storeKey)
     const { payload, revision, expiresAtMs, isLost } = decodeRecord(storeKey, bytes)
     // Records that commands have treated as expired remain expired, even if this node's clock is behind.
     if (isExpired(expiresAtMs, Math.max(nowMs, applied.timeMs))) return undefined

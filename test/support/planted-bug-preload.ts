@@ -49,7 +49,7 @@ function answerRedisFromCopy(
     return async function read(this: ReadGate, caller, consistency, spaces, work, keys) {
       const [group] = groups
       const isAffected = redisCallers.has(caller) && !spaces.includes('value') && group?.isLeading === false
-      if (isAffected && mayAnswer(group, caller, keys ?? [])) return work()
+      if (isAffected && mayAnswer(group, caller, keys ?? [])) return work(group.reader)
       return original.bind(this)(caller, consistency, spaces, work, keys)
     }
   })

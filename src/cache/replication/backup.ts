@@ -79,6 +79,10 @@ export class CacheBackup {
     return this.#point !== null
   }
 
+  get hasPending(): boolean {
+    return this.#pending.length + this.#applying.length > 0
+  }
+
   /** When this node was last busy with a new copy. */
   get receivingMs(): number {
     return this.#isInstalling ? this.#clock.monotonicMs() : this.#receivedMs

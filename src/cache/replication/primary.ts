@@ -91,6 +91,10 @@ export class CachePrimary {
     return this.#inSync.recent
   }
 
+  get hasPending(): boolean {
+    return !this.#inSync.isSettled
+  }
+
   /** Whether no write of these store keys is pending or held. Only counts with a lease, or after a read barrier. */
   isCurrent(storeKeys: readonly string[]): boolean {
     if (this.isEnded || this.#writing !== null) return false

@@ -105,8 +105,9 @@ export class SlowRequests {
     this.#reader = deps.reader
   }
 
-  note({ caller, durationMs, trace, ...request }: DoneRequest): void {
-    if (durationMs < SLOW_REQUEST_MS_MIN) return
+  note(route: string, done: Omit<DoneRequest, 'route'>): void {
+    if (done.durationMs < SLOW_REQUEST_MS_MIN) return
+    const { caller, durationMs, trace, ...request } = { ...done, route }
     const noted = {
       ...request,
       time: new Date(this.#clock.nowMs() - durationMs).toISOString(),

@@ -18,7 +18,7 @@ import { UsageTable } from './usage.ts'
 export interface EvictionOrder {
   /** The time at which a mixed write has looked at each of its entries. It must find them unchanged when it ends. */
   readonly heldAtMs: ReadonlyMap<string, number>
-  touch(storeKey: string): void
+  touch(storeKey: Buffer): void
   note(entityId: EntityId, storeKey: string): void
   putBack(entityId: EntityId, storeKey: string): void
   remove(entityId: EntityId, storeKey: string): void

@@ -8,7 +8,7 @@ function noted() {
   const clock = new VirtualClock()
   const slow = new SlowRequests({ clock, reader: { entity: () => undefined } })
   const note = (durationMs: number): void =>
-    slow.note({ route: 'value.get', status: 200, requestId: 'a', durationMs, caller: null, trace: null })
+    slow.note('value.get', { status: 200, requestId: 'a', durationMs, caller: null, trace: null })
   return { clock, note, durations: () => slow.slowest.map(({ durationMs }) => durationMs) }
 }
 
