@@ -149,8 +149,17 @@ export class CacheGroup {
   get isBehind(): boolean {
     const { channel, term } = this.#deps.replicator
     if (channel.leaderAddress === null || (channel.leaderCommandVersion ?? 0) < LEASE_VERSION) return false
-    const backup = this.#backup
-    return !backup.hasCopy || backup.isReceiving || backup.joinedTerm !== term || this.#isLeaseRefused
+    const { hasCopy, isReceiving, joinedTerm } = this.#backup
+    // This also asks for a lease again.
+    return (
+      !hasCopy || isReceiving || joinedTerm !== term || (this.#isLeaseRefused && !this.#lease.isHeld(this.#leaseScope))
+    )
+  }
+
+  /** This node's copy, with the newest change that it has received. Null if it has none. */
+  get copy(): { readonly runId: number; readonly index: number } | null {
+    const { hasCopy, receivedIndex, runId } = this.#backup
+    return hasCopy ? { runId, index: receivedIndex } : null
   }
 
   get isLeading(): boolean {
@@ -204,7 +213,7 @@ export class CacheGroup {
     })
   }
 
-  /** Resolves with null if the command belongs into the log. */
+  /** Resolves with null if the command belongs in the log. */
   propose(command: Uint8Array): Promise<CommandResult | null> {
     return this.#untilLed(() => this.#propose(command))
   }
@@ -214,9 +223,11 @@ export class CacheGroup {
    * Resolves with false if the cache is in the replicated state.
    */
   async readBarrier(read?: CacheRead): Promise<boolean> {
-    const { clock, machine } = this.#deps
+    const { clock, machine, replicator } = this.#deps
     let isInMemory = await this.#untilLed(() => this.#confirm())
-    if (machine.holds.size === 0) return isInMemory
+    // A leader of an earlier release never ends a hold.
+    if (machine.holds.size === 0 || (replicator.channel.leaderCommandVersion ?? LEASE_VERSION) < LEASE_VERSION)
+      return isInMemory
     const ids = this.#holdsOn(read)
     const endMs = clock.monotonicMs() + LEADER_WAIT_MS
     for (let waitMs = 1; isInMemory && ids.some((id) => machine.holds.has(id)); waitMs *= 2) {
@@ -235,18 +246,21 @@ export class CacheGroup {
   }
 
   /**
-   * Call this before the barriers of a read of values and these entries, and the returned function right before the read. It returns false
-   * if the read could see half of a mixed write.
+   * Runs a read of values and these entries, with its barriers. Right before it reads, `isOneState` says whether the entries have been the
+   * same all the time. If not, the values on this node may be older or newer than they are.
    */
-  watchMixedWrites(entityId: EntityId, keys: readonly Uint8Array[]): () => boolean {
-    const { machine, reader, replicator } = this.#deps
-    const storeKeys = storeKeysOf(entityId, keys)
-    const endedCount = machine.endedHoldCount(storeKeys)
-    return () => {
-      const hasHolds = reader.isCacheInMemory && replicator.channel.commandVersion >= LEASE_VERSION
-      // The log on this node may not have the other part of a hold that has ended since.
-      return !hasHolds || (this.isCurrent(entityId, keys) && machine.endedHoldCount(storeKeys) === endedCount)
-    }
+  readWithValues<Result>(
+    entityId: EntityId,
+    keys: readonly Uint8Array[],
+    work: (isOneState: () => boolean) => Promise<Result>,
+  ): Promise<Result> {
+    const { machine, place, replicator } = this.#deps
+    return machine.observing(storeKeysOf(entityId, keys), (isChanged) =>
+      work(() => {
+        const hasLeases = place.isInMemory && replicator.channel.commandVersion >= LEASE_VERSION
+        return !hasLeases || (this.isCurrent(entityId, keys) && !isChanged())
+      }),
+    )
   }
 
   /**
@@ -349,7 +363,7 @@ export class CacheGroup {
       : this.#succession.mixed.run(this.#succession.primary, mixed, command)
   }
 
-  /** Null if the primary does not support the cache in memory. */
+  /** Null if the leader does not support the cache in memory. */
   async #addressOfPrimary(): Promise<string | null> {
     const { leaderAddress, leaderCommandVersion } = this.#deps.replicator.channel
     if (leaderAddress === null || leaderCommandVersion === null) throw noPrimary()

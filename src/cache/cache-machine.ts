@@ -1,5 +1,4 @@
 // The state machine of a copy of the cache. The primary applies commands to it, and the other members write what the primary has written.
-import { crc32 } from 'node:zlib'
 import { must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
 import type { Entry } from '../raft/types.ts'
@@ -22,16 +21,13 @@ import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
+import type { RecordContent } from '../storage/record.ts'
 import { holdIn } from './mixed/hold.ts'
 import type { Hold } from './mixed/hold.ts'
 import type { UseOrder } from './use-order.ts'
 
 /** How much an entity's remembered results can take up in memory. */
 const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
-
-/** Keys share this many counters of ended holds. */
-const END_MARK_COUNT = 1024
-const markOf = (storeKey: string): number => crc32(storeKey) % END_MARK_COUNT
 
 /** Replaces records that a state in memory does not store. */
 interface MemoryParts {
@@ -44,7 +40,8 @@ export class CacheMachine extends StateMachine {
   readonly holds = new Map<string, Hold>()
   /** The ID of the hold for each held store key. */
   readonly #holdIds = new Map<string, string>()
-  readonly #endCounts = new Float64Array(END_MARK_COUNT)
+  /** The reads that want to know whether an entry changes, by its store key. */
+  readonly #observers = new Map<string, Set<{ isChanged: boolean }>>()
   #loadCount = 0
   readonly #collections = new Set<Set<string>>()
   readonly #parts: MemoryParts
@@ -68,7 +65,7 @@ export class CacheMachine extends StateMachine {
   override async apply(entries: readonly Entry[], isFull = false): Promise<readonly (CommandResult | undefined)[]> {
     if (entries.length === 0) return []
     const results = await this.exclusively(() => this.applyBatch(entries, isFull))
-    this.#noteHolds(this.#memory.lastOps)
+    this.#note(this.#memory.lastOps)
     return results
   }
 
@@ -82,9 +79,34 @@ export class CacheMachine extends StateMachine {
     return storeKeys.flatMap((key) => this.#holdIds.get(key) ?? [])
   }
 
-  /** Grows whenever a hold on one of these store keys ends, and sometimes without that. */
-  endedHoldCount(storeKeys: readonly string[]): number {
-    return storeKeys.reduce((sum, key) => sum + (this.#endCounts[markOf(key)] ?? 0), this.#loadCount)
+  /** Runs `work`, which can ask whether any of these entries has changed in this copy since it began. */
+  async observing<Result>(
+    storeKeys: readonly string[],
+    work: (isChanged: () => boolean) => Promise<Result>,
+  ): Promise<Result> {
+    const [observer, loadCount] = [{ isChanged: false }, this.#loadCount]
+    for (const key of storeKeys) this.#observers.set(key, (this.#observers.get(key) ?? new Set()).add(observer))
+    try {
+      return await work(() => observer.isChanged || this.#loadCount !== loadCount)
+    } finally {
+      for (const key of storeKeys) {
+        const observers = this.#observers.get(key)
+        if (observers?.delete(observer) === true && observers.size === 0) this.#observers.delete(key)
+      }
+    }
+  }
+
+  /** Whether one of these entries expires after `sinceMs`, and at `untilMs` at the latest. */
+  expiresBetween(storeKeys: readonly string[], sinceMs: number, untilMs: number): boolean {
+    return storeKeys.some((key) => {
+      const expiresAtMs = this.#recordOf(Buffer.from(key, 'latin1'))?.expiresAtMs ?? 0
+      return expiresAtMs > sinceMs && expiresAtMs <= untilMs
+    })
+  }
+
+  #recordOf(key: Buffer): RecordContent | undefined {
+    const record = this.loaded.store.get(key)
+    return record && decodeRecord(key, record)
   }
 
   /** Resolves with the store keys that were held at any time during `work`. Null if this copy was replaced, and may have missed some. */
@@ -97,23 +119,19 @@ export class CacheMachine extends StateMachine {
 
   /** Whether an entry was written although it was held. A primary of a release without holds does that. */
   isOverwritten(id: Uint8Array, { keys }: Hold): boolean {
-    const revisionOf = (key: Uint8Array): number => {
-      const record = this.loaded.store.get(Buffer.from(key))
-      return record === undefined ? 0 : decodeRecord(Buffer.from(key), record).revision
-    }
+    const revisionOf = (key: Uint8Array): number => this.#recordOf(Buffer.from(key))?.revision ?? 0
     const heldSince = revisionOf(holdKey(id))
     return keys.some((key) => revisionOf(key) > heldSince)
   }
 
-  #noteHolds(ops: readonly WriteOp[]): void {
+  /** Keeps the holds and the observers up to date. */
+  #note(ops: readonly WriteOp[]): void {
     for (const op of ops) {
+      if (this.#observers.size > 0) for (const one of this.#observers.get(latin1Of(op.key)) ?? []) one.isChanged = true
       if (op.key[0] !== PREFIXES.hold) continue
       const id = latin1Of(op.key.subarray(1))
       if (op.type === 'del') {
-        for (const key of this.holds.get(id)?.keys.map(latin1Of) ?? []) {
-          this.#holdIds.delete(key)
-          this.#endCounts[markOf(key)] = (this.#endCounts[markOf(key)] ?? 0) + 1
-        }
+        for (const key of this.holds.get(id)?.keys.map(latin1Of) ?? []) this.#holdIds.delete(key)
         this.holds.delete(id)
       } else {
         const hold = holdIn(op.key, op.value)
@@ -155,7 +173,7 @@ export class CacheMachine extends StateMachine {
       const written = store.batch(ops, { sync: false })
       // Readers see the new content from here on.
       this.loaded.applied = decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a batch says how far it goes'))
-      this.#noteHolds(ops)
+      this.#note(ops)
       await written
       const changed: WriteChange[] = []
       for (const op of ops) {
@@ -213,7 +231,7 @@ export class CacheMachine extends StateMachine {
     this.holds.clear()
     this.#holdIds.clear()
     this.#loadCount += 1
-    this.#noteHolds(holds)
+    this.#note(holds)
     return loadCache(store, this.#parts)
   }
 

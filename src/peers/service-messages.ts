@@ -99,7 +99,7 @@ export const SERVICE_REQUESTS = {
   'cache-join': struct({ term: uint }),
   /** The leader of `term` replaces the member's copy of the cache. `data` is a part of a snapshot, and is empty after the last one. */
   'cache-copy': struct({ term: uint, part: uint, data: bytes }),
-  /** The new leader of `term` asks a member to send it a complete copy. */
+  /** The new leader of `term` asks a member to send it its whole copy. */
   'cache-fetch': struct({ term: uint }),
   /** Tells the leader which entries were read on a member, so that others are evicted first. */
   'cache-used': struct({ keys: list(bytes) }),
@@ -141,7 +141,7 @@ export const SERVICE_RESPONSES = {
   problems: struct({ json: string }),
   redis: struct({ json: string }),
   uploads: struct({ uploads: list(unfinishedUpload) }),
-  /** `result` is only present if the command was `applied`. `log`: it belongs into the log. `errorCode` is empty unless it has failed. */
+  /** `result` is only present if the command was `applied`. `log`: it belongs in the log. `errorCode` is empty unless it has failed. */
   'cache-write': struct({ outcome: choice(['applied', 'failed', 'log']), result: nullable(bytes), errorCode: string }),
   /** `point` is null if the node is not the leader, or if the cache is not in memory. */
   'cache-read': struct({ point: nullable(cachePoint), isInMemory: boolean }),

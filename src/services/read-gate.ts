@@ -17,6 +17,9 @@ export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
 
 /** For each entity. Their answers share the connection to the leader with the log. */
 const FORWARDED_READS_MAX = 16
+/** How many more can wait for their turn, and for how long. */
+const FORWARDED_WAITING_MAX = 10_000
+const FORWARDED_WAIT_MS_MAX = 4_000
 
 interface ReadGateDeps {
   readonly reader: StateReader
@@ -29,7 +32,7 @@ export class ReadGate {
   readonly #deps: ReadGateDeps
   readonly #forwarded: ForwardedReads
   readonly #pace: ReadPace
-  readonly #forwardings = new Turns({ runningMax: FORWARDED_READS_MAX, waitingMax: Number.POSITIVE_INFINITY })
+  readonly #forwardings = new Turns({ runningMax: FORWARDED_READS_MAX, waitingMax: FORWARDED_WAITING_MAX })
   #endOfTurn: Promise<void> | null = null
 
   constructor(deps: ReadGateDeps) {
@@ -53,17 +56,18 @@ export class ReadGate {
     const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
     if (mayUseLease) await this.#turnEnded()
     for (;;) {
-      let entries: Entries | null = null
       // Also after a pause, because the cache can then have changes that may still be lost.
       if (mayUseLease && this.#isCurrent(caller, keys)) this.requireAccess(caller)
       else {
-        if (mayUseLease && cacheGroup.isBehind) {
-          entries = await this.#forward(caller, () => this.#forwarded.entries(caller.entityId, keys))
-        }
-        if (entries === null) await this.enter(caller, consistency, spaces, keys)
+        const isForwarded = mayUseLease && cacheGroup.isBehind
+        const entries = isForwarded
+          ? await this.#forward(caller, () => this.#forwarded.entries(caller.entityId, keys))
+          : null
+        if (entries !== null) return work(entries)
+        await this.enter(caller, consistency, spaces, keys)
       }
       const pause = this.#pace.pause(caller.entityId)
-      if (pause === undefined) return work(entries ?? reader)
+      if (pause === undefined) return work(reader)
       await pause
     }
   }
@@ -84,11 +88,17 @@ export class ReadGate {
     return work(reader)
   }
 
-  async #forward<Result>(caller: Caller, ask: () => Promise<Result>): Promise<Result> {
-    const result = await this.#forwardings.run(caller.entityId, ask)
-    // Afterward, because the entity may have been deleted or restored before the primary read its entries.
-    await this.enter(caller, 'linearizable')
-    return result
+  /** Taking turns also limits how many answers are in memory. */
+  #forward<Result>(caller: Caller, ask: () => Promise<Result>): Promise<Result> {
+    const { clock } = this.#deps
+    const endMs = clock.monotonicMs() + FORWARDED_WAIT_MS_MAX
+    return this.#forwardings.run(caller.entityId, async () => {
+      if (clock.monotonicMs() > endMs) throw insiError('READ_TIMEOUT')
+      const result = await ask()
+      // Afterward, because the entity may have been deleted or restored before the primary read its entries.
+      await this.enter(caller, 'linearizable')
+      return result
+    })
   }
 
   count({ entityId }: Caller, sizeBytes: number): void {

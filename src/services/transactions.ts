@@ -15,7 +15,7 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
-import { ROOT_ENTITY_ID, accepted, rejected } from '../state/commands/commands.ts'
+import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
   CommandResult,
@@ -42,7 +42,7 @@ export interface TxnResult {
 }
 
 type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'readGate' | 'replicator'> & {
-  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'watchMixedWrites'>
+  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readWithValues'>
 }
 interface Place {
   readonly space: Space
@@ -55,7 +55,7 @@ const SPACES: readonly Space[] = ['value', 'cache']
 const BRIEF_READS_MAX = 64
 /** The first attempt may have no lease yet. */
 const MIXED_READ_ATTEMPTS_MAX = 2
-/** For all entities together. Their results must fit into the connection to the leader. */
+/** For each entity. Their results share the connection to the leader with the log. */
 const LEADER_READS_MAX = 2
 type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
@@ -104,11 +104,12 @@ export class TransactionService {
       if (cached.length === 0 || cached.length === gets.length)
         return this.#read(caller, gets, (read) => readEach(gets, read))
       for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
-        const isWhole = this.#deps.cacheGroup.watchMixedWrites(caller.entityId, cached)
-        const results = await this.#read(caller, gets, (read) => (isWhole() ? readEach(gets, read) : null))
+        const results = await this.#deps.cacheGroup.readWithValues(caller.entityId, cached, (isOneState) =>
+          this.#read(caller, gets, (read) => (isOneState() ? readEach(gets, read) : null)),
+        )
         if (results !== null) return results
       }
-      return this.#leaderReads.run(ROOT_ENTITY_ID, () => this.#readOnLeader(caller, gets))
+      return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
     }
     return this.#readTurns.run(caller.entityId, readAll, gets.length)
   }

@@ -1,5 +1,6 @@
 // Situations in which the cache in memory could lose or resurrect entries.
 import { openWholeSnapshot } from '../../src/cache/cache-state.ts'
+import { MixedCommands } from '../../src/cache/mixed/mixed-commands.ts'
 import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
 import { directOf } from '../../src/state/commands/commands.ts'
@@ -9,6 +10,7 @@ import { ReplaceableMemoryStore } from '../../src/storage/memory-store.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 import { at, scenario, set } from './cache-scenario.ts'
 import type { CacheNode } from './cache-world.ts'
+import { replaceMethod } from './replace-method.ts'
 
 type Scenario = ReturnType<typeof scenario>
 
@@ -468,6 +470,23 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     expect([await read(c, 'x'), await world.valueOf('v')]).toEqual(['old', undefined])
   })
 
+  test('holds up no reads, and undoes no deletion, if the next leader has no holds', async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', 'old'))
+    await pass(1_000)
+    void world.submit(a, request(world.clock.nowMs())).catch(() => null)
+    await untilValue('v')
+    world.kill(a)
+    b.commandVersion = LEASE_VERSION - 1
+    const restore = replaceMethod(MixedCommands.prototype, 'resumeAll', () => async () => {})
+    world.elect(b)
+    await submit(b, remove('x')).finally(restore)
+    expect(await read(c, 'x')).toBeUndefined()
+    world.elect(c)
+    expect(await read(c, 'x')).toBeUndefined()
+  })
+
   test('is not in a backup by half', async () => {
     await startAll()
     world.elect(a)
@@ -561,6 +580,13 @@ describe('a txn that waits for the log finds the counter that it has compared', 
     expect(await read(b, 'n')).toBeUndefined()
   })
 
+  test('unless a reader can have seen it expire', async () => {
+    await begin(300)
+    world.delayOf = (_to, { type }) => (type === 'cache-changes' ? 90 : 0)
+    await pass(250)
+    expect(await submit(a, txn)).toMatchObject({ succeeded: false })
+  })
+
   test('if the cache fills up in the meantime', async () => {
     world.sizeBytesMax = 20_000
     await begin(0)
@@ -569,6 +595,34 @@ describe('a txn that waits for the log finds the counter that it has compared', 
     expect(await read(a, 'other0')).toBeUndefined()
     expect(await world.run(result)).toMatchObject(counted)
   })
+})
+
+test('a lock that a txn compares stays until the log has decided, even after a timeout', async () => {
+  await startAll()
+  world.elect(a)
+  await submit(a, set('lock', 'first'))
+  await pass(1_000)
+  const compare = [{ type: 'exists', space: 'cache', key: Buffer.from('lock') }]
+  const txn = { type: 'txn', ...at(''), compare, then: [set('v', 'first', 'value')], else: [] } as Command
+  ;[world.logDelayMs, world.logTimeoutMs] = [1_000, 100]
+  await expect(world.run(world.submit(a, txn))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  world.logTimeoutMs = null
+  await submit(a, remove('lock'))
+  expect(await world.valueOf('v')).toBe('first')
+})
+
+test('a read of values and an entry notices that the entry has changed during its barriers', async () => {
+  await startAll()
+  world.elect(a)
+  await submit(a, set('x', 'old'))
+  const isOneStateAfter = (command: Command): Promise<boolean> | undefined =>
+    b.process?.group.readWithValues(0, [Buffer.from('x')], async (isOneState) => {
+      await submit(a, command)
+      await untilLocal(b, 'x')
+      return isOneState()
+    })
+  await untilLocal(b, 'x')
+  expect([await isOneStateAfter(set('y', 'new')), await isOneStateAfter(remove('x'))]).toEqual([true, false])
 })
 
 describe('leases', () => {

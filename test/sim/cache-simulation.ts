@@ -1,5 +1,6 @@
 // Runs the cache in memory under random faults, and checks the invariants of docs/architecture/cache.md.
 import type { InsiError } from '../../src/base/errors.ts'
+import { StoredCacheReader } from '../../src/cache/stored-cache-reader.ts'
 import type { Entries } from '../../src/state/state-reader.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
@@ -64,8 +65,25 @@ export async function simulateCache(seed: number) {
     if (change.type !== 'write' || one === undefined) return
     const value = change.value === null ? '' : Buffer.from(change.value).toString()
     heard.get(node)?.set(change.key.toString(), value)
+    shownRevision = Math.max(shownRevision, change.revision)
     // Others must not see anything older from now on.
     one.seenNumber = Math.max(one.seenNumber, Number(value))
+  }
+
+  const values = await world.values
+  const storedCache = new StoredCacheReader(() => values.loaded)
+  /** Of the newest change that was acknowledged or heard. */
+  let shownRevision = 0
+  world.onStep = () => {
+    for (const node of world.nodes) {
+      const copy = node.process?.group.copy ?? null
+      if (copy === null) continue
+      const isInSync = storedCache.inSyncIds?.includes(copy.runId) === true
+      if (isInSync && copy.index < shownRevision)
+        throw new Error(`a write is lost in the in-sync copy of ${node.address}`)
+      if (!isInSync && world.isLocal(node, 'unused'))
+        throw new Error(`${node.address} has a lease outside the in-sync set`)
+    }
   }
 
   const startAll = async (): Promise<void> => {
@@ -103,6 +121,7 @@ export async function simulateCache(seed: number) {
     writing.delete(key)
     if (result?.ok !== true) return
     done.writes += 1
+    shownRevision = Math.max(shownRevision, result.revision)
     one.seenNumber = Math.max(one.seenNumber, number)
     one.mayBeLost = isRisky()
   }

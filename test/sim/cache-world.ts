@@ -80,10 +80,13 @@ export class CacheWorld {
   delayOf: (to: CacheNode, request: ServiceRequest) => number = () => 0
   /** How much longer a command takes that changes the replicated state. */
   logDelayMs = 0
+  /** After this time, the outcome of such a command is unknown. */
+  logTimeoutMs: number | null = null
   /** Says why the replicated state rejects a command, for example because the disks are full. */
   refuse: (data: Uint8Array, machine: StateMachine) => CommandResult | undefined = () => undefined
   /** Called with what watchers on a node hear. */
   onHeard: (node: CacheNode, change: Change) => void = () => {}
+  onStep: () => void = () => {}
   #applying: Promise<unknown> = Promise.resolve()
 
   constructor(random: SeededRandom) {
@@ -327,6 +330,7 @@ export class CacheWorld {
   async step(): Promise<void> {
     this.clock.step()
     await new Promise((resolve) => setImmediate(resolve))
+    this.onStep()
   }
 
   async propose(node: CacheNode, command: Command): Promise<CommandResult | null> {
@@ -377,7 +381,12 @@ export class CacheWorld {
         if (followers.length < 2) throw new Error('no majority')
         await this.#applying
       },
-      propose: (command, isWanted) => this.#changeValues(node, command, isWanted),
+      propose: (command, isWanted) =>
+        new Promise((resolve, reject) => {
+          this.#changeValues(node, command, isWanted).then(resolve, reject)
+          if (this.logTimeoutMs !== null)
+            this.clock.after(this.logTimeoutMs, () => reject(new InsiError('OUTCOME_UNKNOWN', 'too slow')))
+        }),
     } as Partial<Replicator> as Replicator
   }
 

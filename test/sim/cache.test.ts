@@ -48,7 +48,7 @@ test.each(Object.entries(CACHE_BUGS))(
     const search = async (): Promise<void> => {
       for (let seed = 1; seed <= PLANTED_SEEDS_MAX; seed += 1) await simulateCache(seed)
     }
-    await expect(search().finally(remove)).rejects.toThrow(/again, after|is lost/)
+    await expect(search().finally(remove)).rejects.toThrow(/again, after|is lost|has a lease outside/)
   },
   180_000,
 )

@@ -12,7 +12,7 @@ import {
   onceKeyOf,
 } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy, isRead } from '../../state/commands/command-needs.ts'
-import { accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
+import { SEND_AGAIN, accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
 import type { BatchCommand, Command, CommandResult, OnceCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import type { CacheParts } from '../parts.ts'
@@ -63,8 +63,9 @@ export class MixedCommands {
         (error: unknown) => (answer.reject(error), false),
       )
       // The entries stay held until it is certain what the log has decided.
-      if (holding.id !== null && !(isDecided && (await this.#drop(primary, holding.id))))
-        await this.#resume(primary, holding.id)
+      const { id } = holding
+      const isEnded = isDecided && (id === null || (await this.#drop(primary, id)))
+      if (!isEnded) await this.#resume(primary, id)
     }
     primary.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
     return answer.promise
@@ -96,8 +97,10 @@ export class MixedCommands {
         return tried
       },
       look: changeState,
-      decide: async (part, endings) =>
-        changeState(isRepeated ? part : await this.#hold(primary, part, endings, holding)),
+      decide: async (part, endings) => {
+        const logged = isRepeated ? part : await this.#hold(primary, part, endings, holding)
+        return logged === null ? rejected(SEND_AGAIN) : changeState(logged)
+      },
       changeCache: async (part) => {
         // The cache has been lost or has forgotten the result since the first attempt, so others may have changed the entries.
         if (direct.type !== 'batch' && isRepeated && !isFinished) throw unconfirmedWrite()
@@ -113,8 +116,8 @@ export class MixedCommands {
     return (isTxn ? runMixedTxn : runMixedBatch)(command, steps)
   }
 
-  /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. */
-  async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command> {
+  /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. Null if it must start again. */
+  async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command | null> {
     const { clock, machine, random, replicator } = this.#deps
     const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
     if (replicator.channel.commandVersion < LEASE_VERSION || operations.every(isRead)) return part
@@ -133,7 +136,8 @@ export class MixedCommands {
     await applyDecided(primary, { type: 'hold.begin', timeMs: 0, id, hold }, true).catch(() => {
       throw noPrimary()
     })
-    return command
+    // Readers only wait from now on. An entry that one of them has seen expire must not come back.
+    return machine.expiresBetween(keys, holding.timeMs, clock.nowMs()) ? null : command
   }
 
   /** Resolves with false if that may have failed. */
@@ -145,15 +149,17 @@ export class MixedCommands {
     )
   }
 
-  /** Resolves when the hold or the primary has ended. Never rejects. */
-  async #resume(primary: CachePrimary, id: Buffer): Promise<void> {
-    const { clock, machine, reader } = this.#deps
+  /** Resolves when the log has decided and the hold has ended, if there is one, or when the primary has ended. Never rejects. */
+  async #resume(primary: CachePrimary, id: Buffer | null): Promise<void> {
+    const { clock, machine, reader, replicator } = this.#deps
     while (!primary.isEnded) {
       try {
         await new StoredCache(this.#deps).flushLog(() => !primary.isEnded)
-        const hold = machine.holds.get(id.toString('latin1'))
-        if (hold === undefined) return
-        return await resumeHold(primary, reader, id, hold, machine.isOverwritten(id, hold))
+        const hold = id && machine.holds.get(id.toString('latin1'))
+        if (!id || !hold) return
+        // A member without holds may have led since, and what it has deleted leaves no trace.
+        const isOverwritten = replicator.channel.commandVersion < LEASE_VERSION || machine.isOverwritten(id, hold)
+        return await resumeHold(primary, reader, id, hold, isOverwritten)
       } catch {
         await delay(clock, RETRY_MS)
       }

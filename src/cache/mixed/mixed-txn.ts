@@ -39,16 +39,16 @@ export interface TxnSteps {
 }
 
 /** What a txn does whose effect on the cache is already decided. */
-const HOLDS: TriedTxn = { holds: true, then: accepted(0), else: accepted(0) }
+const DECIDED: TriedTxn = { succeeded: true, then: accepted(0), else: accepted(0) }
 
 /** The entries must be held during this. */
 export async function runMixedTxn(command: Command, steps: TxnSteps): Promise<CommandResult> {
   const txn = txnOf(directOf(command) as GuardedCommand | TxnCommand)
   const cached = partOf(txn, isCached)
-  const tried = steps.isRepeated ? HOLDS : await steps.tryCached(cached)
-  if (typeof tried.holds !== 'boolean') return tried.holds
+  const tried = steps.isRepeated ? DECIDED : await steps.tryCached(cached)
+  if (typeof tried.succeeded !== 'boolean') return tried.succeeded
   const others = partOf(txn, isOther)
-  const compare = tried.holds ? others.compare : [...others.compare, NEVER]
+  const compare = tried.succeeded ? others.compare : [...others.compare, NEVER]
   const refusalIn = (branch: 'then' | 'else'): CommandResult | null => {
     const trial = tried[branch]
     return trial.ok ? null : withPosition(trial, txn, isCached, branch)
@@ -106,15 +106,15 @@ export async function runMixedBatch(command: Command, steps: TxnSteps): Promise<
   const compare = 'compare' in direct ? direct.compare : []
   const cachedCompare = compare.filter(isCached)
   const cachedTxn: TxnCommand = { type: 'txn', timeMs, entityId, compare: cachedCompare, then: [], else: [] }
-  const holds = steps.isRepeated || cachedCompare.length === 0 || (await steps.tryCached(cachedTxn)).holds
-  if (typeof holds !== 'boolean') return holds
+  const succeeded = steps.isRepeated || cachedCompare.length === 0 || (await steps.tryCached(cachedTxn)).succeeded
+  if (typeof succeeded !== 'boolean') return succeeded
   const partOf = (left: readonly Compare[], included: readonly OperationCommand[]): Command =>
     withDirect(
       command,
       'compare' in direct ? { ...direct, compare: left, commands: included } : { ...direct, commands: included },
     )
-  const ifTrue = partOf([], holds ? commands.filter(isCached) : [])
-  const first = partOf(holds ? compare.filter(isOther) : [NEVER], commands.filter(isOther))
+  const ifTrue = partOf([], succeeded ? commands.filter(isCached) : [])
+  const first = partOf(succeeded ? compare.filter(isOther) : [NEVER], commands.filter(isOther))
   const changed = await steps.decide(first, { ifTrue, ifFalse: partOf([], []) })
   if (!changed.ok || changed.succeeded === false || isComplete(commands, changed)) return changed
   return together(commands, changed, await steps.changeCache(ifTrue))

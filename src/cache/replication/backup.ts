@@ -79,6 +79,10 @@ export class CacheBackup {
     return this.#point !== null
   }
 
+  get receivedIndex(): number {
+    return (this.#pending.at(-1) ?? this.#applying.at(-1))?.through.index ?? this.#machine.appliedIndex
+  }
+
   get hasPending(): boolean {
     return this.#pending.length + this.#applying.length > 0
   }

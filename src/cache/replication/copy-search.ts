@@ -6,7 +6,8 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import type { CacheBackup } from './backup.ts'
 import { CHUNK_TIMEOUT_MS } from './whole-copy.ts'
 
-const POLL_MS = 50
+/** The pause between attempts. */
+export const POLL_MS = 50
 const ASK_MS = 1_000
 /** How long it waits while a member that may have such a copy is silent, is still loading it, or fails to send it. */
 const PATIENCE_MS = 60_000
@@ -15,12 +16,15 @@ const CRASH_PATIENCE_MS = 4_000
 const FETCH_MS_MAX = 3_600_000
 /** A transfer starts again after this long without a message. The sender has given up by then, so that two never disturb each other. */
 const STALL_MS = CHUNK_TIMEOUT_MS + ASK_MS
+/** The same if another member has a copy as well. */
+const NEXT_HOLDER_MS = 3_000
 
 export class CopySearch {
   readonly #clock: Clock
   readonly #channel: PeerChannel
   readonly #backup: CacheBackup
   #waitedMs = 0
+  #hasFoundHolder = false
 
   /** Use one search for each leadership. */
   constructor(clock: Clock, channel: PeerChannel, backup: CacheBackup) {
@@ -39,14 +43,17 @@ export class CopySearch {
       const answer = answers[at]
       return answer?.points[0] !== undefined && inSyncIds.includes(answer.runId)
     })
+    // The transfer gets its own time.
+    if (holders.length > 0 && !this.#hasFoundHolder) [this.#hasFoundHolder, this.#waitedMs] = [true, 0]
     for (const address of holders) {
-      if (await this.#counted(STALL_MS, this.#fetch(address, term))) return true
+      const stallMs = address === holders.at(-1) ? STALL_MS : NEXT_HOLDER_MS
+      if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true
     }
     const isComing = holders.length > 0 || answers.some((one) => one?.isLoading === true)
     if (!isComing && !answers.includes(null)) return false
     const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#backup.hasCopy ? 0 : 1)
     const hasCrashed = !isComing && emptyCount > channel.memberCount / 2
-    await this.#counted(POLL_MS, delay(this.#clock, POLL_MS))
+    this.#waitedMs += POLL_MS
     return this.#waitedMs < (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS)
   }
 
@@ -59,13 +66,13 @@ export class CopySearch {
   }
 
   /** Asks a member to send its copy. Resolves with whether it has arrived. */
-  async #fetch(address: string, term: number): Promise<boolean> {
+  async #fetch(address: string, term: number, stallMs: number): Promise<boolean> {
     const clock = this.#clock
     const sinceMs = clock.monotonicMs()
     const progress = { isOver: false }
     const fetched = this.#channel.ask(address, { type: 'cache-fetch', term }, FETCH_MS_MAX)
     const ended = fetched.then(() => (progress.isOver = true))
-    while (!progress.isOver && clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < STALL_MS) {
+    while (!progress.isOver && clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < stallMs) {
       await Promise.race([ended, delay(clock, POLL_MS)])
     }
     return this.#backup.joinedTerm === term

@@ -12,11 +12,10 @@ import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
 import type { CacheBackup } from './backup.ts'
-import { CopySearch } from './copy-search.ts'
+import { CopySearch, POLL_MS } from './copy-search.ts'
 import { CachePrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
 
-const POLL_MS = 50
 const UPGRADE_POLL_MS = 2_000
 /** Members with this version of commands support the cache in memory. */
 export const CACHE_VERSION = 3
@@ -161,7 +160,7 @@ export class CacheSuccession {
         // Everything that was already on its way into the log.
         await replicator.readBarrier()
         if (this.#candidate === null || this.#candidate.isEnded) {
-          this.#awaited = 'a complete copy on this node'
+          this.#awaited = 'an up-to-date copy on this node'
           const candidate = await this.#prepare(replicator.term, search, isCurrent)
           if (candidate === null) continue
           if (!isCurrent()) return candidate.end()
@@ -255,7 +254,7 @@ export class CacheSuccession {
       }
       // A lone node always loses it in a crash.
       const level = replicator.channel.memberCount > 1 ? 'warn' : 'info'
-      if (recorded.length > 0) log[level]({}, 'the cache is empty, because no complete copy is left')
+      if (recorded.length > 0) log[level]({}, 'the cache is empty, because no up-to-date copy is left')
       backup.disown()
       const timeMs = clock.nowMs()
       await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {

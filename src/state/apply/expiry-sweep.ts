@@ -41,7 +41,8 @@ export async function applyExpirySweep(
 export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes: number): EntityId | undefined {
   const direct = directOf(command)
   if (!('entityId' in direct) || !tx.tables.expiry.isDue(direct.entityId, tx.timeMs)) return undefined
-  if (!mayStore(direct)) return undefined
+  // Waiting for the mixed write would hold up all other writes of the entity.
+  if (!mayStore(direct) || isHeld(tx, tx.tables.expiry.least(direct.entityId))) return undefined
   const { entityId } = direct
   const limits = tx.tables.entities.activeEntity(entityId)?.limits
   const usage = tx.tables.usage.get(entityId)
@@ -50,6 +51,13 @@ export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes:
     limit !== null && usedBytes + addedBytes > limit
   const isShort = mayExceed(usage.diskBytes, limits?.diskBytes) || mayExceed(usage.memoryBytes, limits?.memoryBytes)
   return isShort ? entityId : undefined
+}
+
+/** Whether a key of the expiry index names an entry that a mixed write has seen before it expired. */
+function isHeld({ tables: { useOrder } }: EntryContext, key: Buffer | undefined): boolean {
+  if (key === undefined || useOrder === null || useOrder.heldAtMs.size === 0) return false
+  const { expiresAtMs, storeKey } = parseExpiryKey(key)
+  return (useOrder.heldAtMs.get(storeKey.toString('latin1')) ?? expiresAtMs) < expiresAtMs
 }
 
 function mayStore(command: Command): boolean {
@@ -67,7 +75,7 @@ function expandedBytes(command: Command): number {
 
 /** Removes expired records of an entity, starting with those that expired first. Stops at one that a mixed write still needs. Returns their number. */
 export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
-  const { expiry, useOrder } = tx.tables
+  const { expiry } = tx.tables
   let removed = 0
   while (expiry.isDue(entityId, tx.timeMs)) {
     const key = expiry.least(entityId)
@@ -76,9 +84,8 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
       await expiry.refill(entityId, tx.writes)
       continue
     }
-    if (removed >= countMax || tx.writes.isEntryFull) break
+    if (removed >= countMax || tx.writes.isEntryFull || isHeld(tx, key)) break
     const { expiresAtMs, storeKey } = parseExpiryKey(key)
-    if ((useOrder?.heldAtMs.get(storeKey.toString('latin1')) ?? expiresAtMs) < expiresAtMs) break
     const cell = cellAt(tx, storeKey)
     if (cell.stored?.expiresAtMs !== expiresAtMs) {
       throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')

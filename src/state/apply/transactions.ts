@@ -30,7 +30,7 @@ export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<C
 
 /** What a txn would do. `results` has one result for each branch. */
 export interface TriedTxn {
-  readonly holds: boolean | CommandResult
+  readonly succeeded: boolean | CommandResult
   readonly then: CommandResult
   readonly else: CommandResult
 }
@@ -42,7 +42,7 @@ export async function tryTxn(tx: EntryContext, command: TxnCommand): Promise<Tri
   const branch = (operations: readonly OperationCommand[]): Promise<CommandResult> =>
     runTogether(tx, entityId, used, operations, true, true)
   return {
-    holds: await compareAll(tx, entityId, compare),
+    succeeded: await compareAll(tx, entityId, compare),
     then: await branch(command.then),
     else: await branch(command.else),
   }

@@ -69,8 +69,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   guarded: 2,
   'cache.trim': 3,
   'entity.declare': 4,
-  'hold.begin': 4,
-  'hold.end': 4,
+  'hold.begin': 5,
+  'hold.end': 5,
 }
 
 /** The newest version that this release supports. */

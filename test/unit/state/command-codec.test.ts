@@ -479,8 +479,8 @@ describe('the command codec', () => {
       ['audit.sweep', 1, 40],
       ['cache.trim', 3, 41],
       ['entity.declare', 4, 42],
-      ['hold.begin', 4, 43],
-      ['hold.end', 4, 44],
+      ['hold.begin', 5, 43],
+      ['hold.end', 5, 44],
     ])
   })
 
