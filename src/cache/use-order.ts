@@ -13,12 +13,17 @@ const GROUP_COUNT = 1_024
 const PAUSE_COUNT = 1_000
 /** A search continues where the last one ended, unless this share of the entries has changed since then. */
 const CHANGED_SHARE_MAX = 1 / 16
+/** With more entries than this, the order within the newest share of them is not exact. */
+const EXACT_COUNT_MAX = 1_000
+const NEWEST_SHARE = 1 / 64
 
 /** Store keys with one character per byte, those used least recently first. */
 interface Keys {
   /** They come before all others, because their removal was undone. */
   readonly first: Set<string>
   readonly rest: Set<string>
+  /** The last keys of `rest`. They keep their places when they are used. */
+  readonly newest: Set<string>
   /** How far `rest` has been searched. */
   position: SetIterator<string> | null
   /** Changes since the last search. */
@@ -57,8 +62,8 @@ export class UseOrder implements EvictionOrder {
   touch(bytes: Buffer): void {
     const storeKey = bytes.toString('latin1')
     const keys = this.#keys.get(entityIdOfKey(bytes))
-    if (keys === undefined || !takeOut(keys, storeKey)) return
-    keys.rest.add(storeKey)
+    if (keys === undefined || !(keys.rest.has(storeKey) || keys.first.has(storeKey))) return
+    moveToEnd(keys, storeKey)
     if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
   }
 
@@ -71,9 +76,7 @@ export class UseOrder implements EvictionOrder {
 
   /** Call this when an entry is written. */
   note(entityId: EntityId, storeKey: string): void {
-    const keys = this.#keysOf(entityId)
-    takeOut(keys, storeKey)
-    keys.rest.add(storeKey)
+    moveToEnd(this.#keysOf(entityId), storeKey)
   }
 
   /** Undoes remove(), roughly. */
@@ -106,17 +109,33 @@ export class UseOrder implements EvictionOrder {
   }
 
   #keysOf(entityId: EntityId): Keys {
-    const keys = this.#keys.get(entityId) ?? { first: new Set(), rest: new Set(), position: null, changeCount: 0 }
+    const keys = this.#keys.get(entityId) ?? {
+      first: new Set(),
+      rest: new Set(),
+      newest: new Set(),
+      position: null,
+      changeCount: 0,
+    }
     this.#keys.set(entityId, keys)
     return keys
   }
 }
 
-/** Returns whether the key was there. */
-function takeOut(keys: Keys, storeKey: string): boolean {
-  const [wasFirst, wasRest] = [keys.first.delete(storeKey), keys.rest.delete(storeKey)]
+/** A Set keeps a trace of each deletion until it is rebuilt, so moving one key of a large set again and again gets slower every time. */
+function moveToEnd(keys: Keys, storeKey: string): void {
+  const { newest, rest } = keys
+  if (newest.has(storeKey)) return
+  takeOut(keys, storeKey)
+  rest.add(storeKey)
+  if (newest.size > rest.size * NEWEST_SHARE) newest.clear()
+  if (rest.size > EXACT_COUNT_MAX) newest.add(storeKey)
+}
+
+function takeOut(keys: Keys, storeKey: string): void {
+  keys.first.delete(storeKey)
+  keys.rest.delete(storeKey)
+  keys.newest.delete(storeKey)
   keys.changeCount += 1
   // A set that changes moves to a new table from time to time. An iterator keeps all earlier tables in memory until it is used again.
   if (keys.changeCount > keys.rest.size * CHANGED_SHARE_MAX) keys.position = null
-  return wasFirst || wasRest
 }

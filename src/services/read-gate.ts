@@ -20,6 +20,8 @@ const FORWARDED_READS_MAX = 16
 /** How many more can wait for their turn, and for how long. */
 const FORWARDED_WAITING_MAX = 10_000
 const FORWARDED_WAIT_MS_MAX = 4_000
+/** After a turn with only one read, this many do not wait for the end of theirs. */
+const DIRECT_READS = 15
 
 interface ReadGateDeps {
   readonly reader: StateReader
@@ -34,6 +36,8 @@ export class ReadGate {
   readonly #pace: ReadPace
   readonly #forwardings = new Turns({ runningMax: FORWARDED_READS_MAX, waitingMax: FORWARDED_WAITING_MAX })
   #endOfTurn: Promise<void> | null = null
+  #turnReadCount = 0
+  #directCount = 0
 
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
@@ -54,7 +58,8 @@ export class ReadGate {
   ): Promise<Result> {
     const { cacheGroup, reader } = this.#deps
     const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
-    if (mayUseLease) await this.#turnEnded()
+    if (mayUseLease && this.#directCount > 0) this.#directCount -= 1
+    else if (mayUseLease) await this.#turnEnded()
     for (;;) {
       // Also after a pause, because the cache can then have changes that may still be lost.
       if (mayUseLease && this.#isCurrent(caller, keys)) this.requireAccess(caller)
@@ -139,8 +144,11 @@ export class ReadGate {
 
   /** Answering all reads of a turn together wakes their clients less often, which costs about half as much. */
   #turnEnded(): Promise<void> {
+    this.#turnReadCount += 1
     return (this.#endOfTurn ??= new Promise((resolve) => {
       this.#deps.replicator.channel.schedule(() => {
+        if (this.#turnReadCount === 1) this.#directCount = DIRECT_READS
+        this.#turnReadCount = 0
         this.#endOfTurn = null
         resolve()
       })

@@ -98,6 +98,7 @@ export class Authenticator {
   }
 
   isRootKey(token: string): boolean {
+    if (token.length !== this.#rootKey.length) return false
     const bytes = Buffer.from(token, 'utf8')
     return bytes.length === this.#rootKey.length && timingSafeEqual(bytes, this.#rootKey)
   }

@@ -179,11 +179,12 @@ export class EntityTraffic {
 
   count(entityId: EntityId): void {
     const nowMs = this.#clock.monotonicMs()
-    const traffic = this.#entities.get(entityId) ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
+    const known = this.#entities.get(entityId)
+    const traffic = known ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
     traffic.requests += 1
     traffic.weight = weightOf(traffic, nowMs) + 1
     traffic.weighedMs = nowMs
-    this.#entities.set(entityId, traffic)
+    if (known === undefined) this.#entities.set(entityId, traffic)
   }
 
   /** Must be called after count() for the same request. */
