@@ -15,6 +15,7 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { placesUsedBy } from '../state/commands/command-needs.ts'
 import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
@@ -61,9 +62,10 @@ type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
 export class TransactionService {
   readonly #deps: TransactionServiceDeps
-  readonly #turns: Turns
+  /** Whatever uses the cache has its own turns, so that a pause of the cache does not hold up values. */
+  readonly #turns: Readonly<Record<Space, Turns>>
   /** Reads do not wait for writes to be stored. */
-  readonly #readTurns: Turns
+  readonly #readTurns: Readonly<Record<Space, Turns>>
   readonly #leaderReads: Turns
 
   constructor(deps: TransactionServiceDeps) {
@@ -73,8 +75,8 @@ export class TransactionService {
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
       patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX },
     }
-    this.#turns = new Turns(limits)
-    this.#readTurns = new Turns(limits)
+    this.#turns = { value: new Turns(limits), cache: new Turns(limits) }
+    this.#readTurns = { value: new Turns(limits), cache: new Turns(limits) }
     this.#leaderReads = new Turns({ ...limits, runningMax: LEADER_READS_MAX })
   }
 
@@ -111,7 +113,7 @@ export class TransactionService {
       }
       return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
     }
-    return this.#readTurns.run(caller.entityId, readAll, gets.length)
+    return this.#readTurns[laneOf(gets)].run(caller.entityId, readAll, gets.length)
   }
 
   /** The leader can make writes of the entries wait, so this also works if there is always one in progress. */
@@ -182,7 +184,7 @@ export class TransactionService {
       await new Promise<void>((resolve) => channel.schedule(resolve))
       return this.#read(caller, operations, work)
     }
-    return this.#readTurns.run(caller.entityId, unhurried, count)
+    return this.#readTurns[laneOf(operations)].run(caller.entityId, unhurried, count)
   }
 
   #read<Result>(
@@ -262,13 +264,15 @@ export class TransactionService {
       signal?.throwIfAborted()
       return this.#deps.proposer.submitFor(caller, command)
     }
-    return this.#turns.run(caller.entityId, submit, operationCount)
+    return this.#turns[placesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
   }
 
   #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {
     return operations.map((operation) => this.#deps.commandOf(caller, operation))
   }
 }
+
+const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
 
 function readEach(gets: readonly Get[], read: ReadRecord): CommandResult[] {
   let readBytes = 0

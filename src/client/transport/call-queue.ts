@@ -34,9 +34,9 @@ const OPERATIONS = new Map<Route, { readonly op: string; readonly space?: 'cache
 
 /** Values, the cache and events have their own batches, so that none waits for another. Reads need no idempotency key. */
 const READS: Route = { ...TRANSACTIONS.batch, kind: 'node' }
-const CACHE_READS: Route = { ...READS }
+const CACHE_READS: Route = { ...READS, space: 'cache' }
 const WRITES: Route = TRANSACTIONS.batch
-const CACHE_WRITES: Route = { ...WRITES }
+const CACHE_WRITES: Route = { ...WRITES, space: 'cache' }
 const EVENT_WRITES: Route = { ...WRITES }
 const isRead = (batchRoute: Route | undefined): boolean => batchRoute?.kind === 'node'
 

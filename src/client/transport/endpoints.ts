@@ -23,6 +23,8 @@ export class EndpointList {
   readonly #slots = new Slots(REQUESTS_MAX)
   /** Uploads can take a long time, so they do not take up the connections of other requests. */
   readonly #uploadSlots = new Slots(UPLOADS_MAX)
+  /** A pause of the cache does not hold up values and locks. */
+  readonly #cacheSlots = new Slots(REQUESTS_MAX)
   readonly #renewalSlots = new Slots(REQUESTS_MAX)
   readonly #endpoints: readonly ParsedEndpoint[]
   readonly #clock: Clock
@@ -39,6 +41,7 @@ export class EndpointList {
 
   slotsFor(route: Route): Slots {
     if (route === LOCK_RENEWAL) return this.#renewalSlots
+    if (route.space === 'cache' || route.path.includes('/cache/')) return this.#cacheSlots
     return route.upload === true ? this.#uploadSlots : this.#slots
   }
 
