@@ -239,7 +239,7 @@ groups:
           runbook: docs/runbooks/InsiClockSkew.md
       - alert: InsiCacheNoLeader
         expr: max(insi_cache_leader_waiting{namespace="insi",pod!=""}) > 0
-        for: 1m
+        for: 15s
         labels:
           severity: critical
           namespace: insi

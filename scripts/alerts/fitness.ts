@@ -295,7 +295,8 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
   {
     name: 'InsiCacheNoLeader',
     severity: 'critical',
-    for: '1m',
+    // After a minute, the leader gives up and empties the cache.
+    for: '15s',
     expression: `max(${ours('insi_cache_leader_waiting')}) > 0`,
     summary: 'The cache has no leader, so requests to it fail.',
     advice: "Values still work. The leader's log says what it is waiting for. Restarting nodes can empty the cache.",

@@ -193,7 +193,7 @@ test('no increment is lost if txns, batches and single commands use the same ent
         timeMs: 1,
         entityId: 0,
         commands: [set('o', '1', 'value'), set('o', '1')],
-      } as Command)
+      })
       return
     }
     const compare = [{ type: 'value', space: 'cache', key: Buffer.from(key), value: oldValue }]
@@ -221,8 +221,7 @@ test('a range of entries is deleted although txns keep using some of them', asyn
   const client = async (number: number): Promise<void> => {
     await new Promise<void>((resolve) => void world.clock.after(number * 7, resolve))
     const then = [set(`v${number}`, '1', 'value'), set(`p:${number}`, '1')]
-    while (!progress.isOver)
-      await world.submit(a, { type: 'txn', timeMs: 1, entityId: 0, compare: [], then, else: [] } as Command)
+    while (!progress.isOver) await world.submit(a, { type: 'txn', timeMs: 1, entityId: 0, compare: [], then, else: [] })
   }
   const clients = [1, 2, 3, 4].map(client)
   await pass(200)
@@ -234,7 +233,7 @@ test('a range of entries is deleted although txns keep using some of them', asyn
 
 test('an entry that was deleted after an upgrade does not come back with a rollback', async () => {
   const commands = Array.from({ length: 1_000 }, (_, number) => set(`k${number}`, 'old'))
-  await world.changeState({ type: 'batch', timeMs: 1, entityId: 0, commands } as Command)
+  await world.changeState({ type: 'batch', timeMs: 1, entityId: 0, commands })
   await world.changeState(set('x', 'old'))
   await startAll()
   world.elect(a)
@@ -274,7 +273,7 @@ test('a txn that needs more memory than its entity may use changes nothing', asy
   await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100_000 } })
   await startAll()
   world.elect(a)
-  const evicting = (key: string, value: string): Command => ({ ...set(key, value), evict: true }) as Command
+  const evicting = (key: string, value: string): Command => ({ ...set(key, value), evict: true })
   for (let number = 0; number < 10; number += 1) {
     const commands = Array.from({ length: 1_000 }, (_, at) => evicting(`${number}-${at}`, 'old'))
     await submit(a, { type: 'batch', timeMs: 1, entityId: 0, commands } as Command)
@@ -409,7 +408,7 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     const commands = [set('v', 'new', 'value'), set('x', 'new')]
     const whole = { timeMs: world.clock.nowMs(), entityId: 0 }
     const command = { type, ...whole, commands, compare: [], then: commands, else: [] }
-    return { type: 'once', ...whole, idempotencyKey, fingerprint: Buffer.alloc(16), command } as Command
+    return { type: 'once', ...whole, idempotencyKey, fingerprint: Buffer.alloc(16), command }
   }
 
   test('changes nothing if its idempotency key is from before the cache was lost', async () => {

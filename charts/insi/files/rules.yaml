@@ -225,7 +225,7 @@ groups:
           runbook: docs/runbooks/InsiClockSkew.md
       - alert: InsiCacheNoLeader
         expr: max(insi_cache_leader_waiting{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0
-        for: 1m
+        for: 15s
         labels:
           severity: critical
         annotations:

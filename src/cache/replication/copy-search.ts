@@ -25,6 +25,8 @@ export class CopySearch {
   readonly #backup: CacheBackup
   #waitedMs = 0
   #hasFoundHolder = false
+  /** For the log: the Raft addresses that did not answer the last attempt, and when the search ends without progress. */
+  status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number } = {}
 
   /** Use one search for each leadership. */
   constructor(clock: Clock, channel: PeerChannel, backup: CacheBackup) {
@@ -43,6 +45,7 @@ export class CopySearch {
       const answer = answers[at]
       return answer?.points[0] !== undefined && inSyncIds.includes(answer.runId)
     })
+    if (holders.length > 0) this.status = {}
     // The transfer gets its own time.
     if (holders.length > 0 && !this.#hasFoundHolder) [this.#hasFoundHolder, this.#waitedMs] = [true, 0]
     for (const address of holders) {
@@ -54,7 +57,10 @@ export class CopySearch {
     const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#backup.hasCopy ? 0 : 1)
     const hasCrashed = !isComing && emptyCount > channel.memberCount / 2
     this.#waitedMs += POLL_MS
-    return this.#waitedMs < (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS)
+    const leftMs = (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS) - this.#waitedMs
+    const silentNodes = addresses.filter((_, at) => answers[at] === null)
+    this.status = { silentNodes, emptyInSeconds: Math.ceil(leftMs / 1_000) }
+    return leftMs > 0
   }
 
   /** Counts at most `durationMsMax`. The rest was progress, or a pause of this process, which says nothing about the others. */

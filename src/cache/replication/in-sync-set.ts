@@ -41,7 +41,7 @@ interface Waiting {
   readonly resolve: () => void
 }
 
-export interface InSyncDeps extends CacheParts<'clock'> {
+export interface InSyncDeps extends CacheParts<'clock' | 'log'> {
   readonly channel: PeerChannel
   readonly machine: CacheMachine
   readonly term: number
@@ -311,6 +311,8 @@ export class InSyncSet {
     const nowMs = this.#deps.clock.monotonicMs()
     member.slowMs = nowMs - slowUntilMs > SLOW_MS_MAX ? SLOW_MS_MIN : Math.min(2 * slowMs, SLOW_MS_MAX)
     member.slowUntilMs = nowMs + member.slowMs
+    const details = { raftAddress: member.address, durationMs: member.slowMs }
+    this.#deps.log.warn(details, 'a node has delayed writes to the cache, so they no longer wait for it')
   }
 
   /** Copies that were slow earlier are better than none. Fewer than a majority only count if the others do not come back in time. */

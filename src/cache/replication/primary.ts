@@ -10,7 +10,6 @@ import { cacheEntriesUsedBy } from '../../state/commands/command-needs.ts'
 import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
-import type { CacheParts } from '../parts.ts'
 import { InSyncSet } from './in-sync-set.ts'
 import type { InSyncDeps } from './in-sync-set.ts'
 
@@ -54,7 +53,7 @@ const RETAINED_SHARE_MAX = 0.25
 const RESULTS_SHARE_MAX = 0.25
 
 export interface CachePrimaryDeps
-  extends Omit<CacheState, 'place' | 'gate' | 'storedCache'>, CacheParts<'log'>, Omit<InSyncDeps, 'retainedBytesMax'> {
+  extends Omit<CacheState, 'place' | 'gate' | 'storedCache'>, Omit<InSyncDeps, 'retainedBytesMax'> {
   readonly evicts: boolean
   /** Runs one change of this node's copy at a time. */
   readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>

@@ -114,11 +114,13 @@ export class CacheSuccession {
     this.#isHeldBack = false
     this.#yield()
     if (channel.leadsSinceMs === null) return
+    const search = new CopySearch(this.#deps.clock, channel, this.#backup)
     const report = (): void => {
-      if (this.isWaiting) this.#deps.log.warn({ waitingFor: this.#awaited }, 'the cache has no leader yet')
+      const details = this.isInUse ? {} : search.status
+      if (this.isWaiting) this.#deps.log.warn({ waitingFor: this.#awaited, ...details }, 'the cache has no leader yet')
     }
     const reports = this.#deps.clock.every(REPORT_MS, report, { unref: true })
-    void this.#lead(this.#epoch).finally(() => reports.cancel())
+    void this.#lead(this.#epoch, search).finally(() => reports.cancel())
   }
 
   /** Ends this node's leadership if there is a later primary. */
@@ -138,11 +140,10 @@ export class CacheSuccession {
     this.#primary = null
   }
 
-  async #lead(epoch: number): Promise<void> {
+  async #lead(epoch: number, search: CopySearch): Promise<void> {
     const { clock, evicts, log, storedCache, replicator, sizeBytesMax } = this.#deps
     const isCurrent = (): boolean =>
       this.#isStarted && replicator.channel.leadershipEpoch === epoch && replicator.term >= this.#newestTerm
-    const search = new CopySearch(clock, replicator.channel, this.#backup)
     while (isCurrent()) {
       let waitMs = POLL_MS
       try {
