@@ -1,16 +1,16 @@
 // Situations in which the cache in memory could lose or resurrect entries.
-import { openWholeSnapshot } from '../../src/cache/cache-state.ts'
-import { MixedCommands } from '../../src/cache/mixed/mixed-commands.ts'
-import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
-import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
-import { directOf } from '../../src/state/commands/commands.ts'
-import type { Command } from '../../src/state/commands/commands.ts'
-import { StateMachine } from '../../src/state/state-machine.ts'
-import { ReplaceableMemoryStore } from '../../src/storage/memory-store.ts'
-import { SeededRandom } from '../support/seeded-random.ts'
+import { openWholeSnapshot } from '../../../src/cache/cache-state.ts'
+import { MixedCommands } from '../../../src/cache/mixed/mixed-commands.ts'
+import { LEASE_VERSION } from '../../../src/cache/replication/leases.ts'
+import { IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
+import { directOf } from '../../../src/state/commands/commands.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
+import { StateMachine } from '../../../src/state/state-machine.ts'
+import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
+import { SeededRandom } from '../../support/seeded-random.ts'
 import { at, scenario, set } from './cache-scenario.ts'
 import type { CacheNode } from './cache-world.ts'
-import { replaceMethod } from './replace-method.ts'
+import { replaceMethod } from '../replace-method.ts'
 
 type Scenario = ReturnType<typeof scenario>
 

@@ -1,6 +1,6 @@
 // Three nodes with a cache, for tests that arrange each fault themselves.
-import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
-import { SeededRandom } from '../support/seeded-random.ts'
+import type { Command, CommandResult } from '../../../src/state/commands/commands.ts'
+import { SeededRandom } from '../../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'
 

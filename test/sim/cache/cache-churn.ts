@@ -1,7 +1,7 @@
 // Runs the cache as on a badly overloaded machine: leaders change all the time, and pauses and delays take many seconds, but no process
 // ends. So every acknowledged entry must be on every node afterward.
-import type { Command } from '../../src/state/commands/commands.ts'
-import { SeededRandom } from '../support/seeded-random.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
+import { SeededRandom } from '../../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 
 const STEP_COUNT = 120

@@ -1,8 +1,8 @@
 // Runs the cache in memory under random faults, and checks the invariants of docs/architecture/cache.md.
-import type { InsiError } from '../../src/base/errors.ts'
-import { StoredCacheReader } from '../../src/cache/stored-cache-reader.ts'
-import type { Entries } from '../../src/state/state-reader.ts'
-import { SeededRandom } from '../support/seeded-random.ts'
+import type { InsiError } from '../../../src/base/errors.ts'
+import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
+import type { Entries } from '../../../src/state/state-reader.ts'
+import { SeededRandom } from '../../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'
 

@@ -1,9 +1,9 @@
 // Bugs in the cache that its simulation must find. Each function plants one, and returns a function that removes it.
-import { dropHold } from '../../src/cache/mixed/finish-hold.ts'
-import { MixedCommands } from '../../src/cache/mixed/mixed-commands.ts'
-import { CacheMachine } from '../../src/cache/cache-machine.ts'
-import { GrantedLeases, ReadLease } from '../../src/cache/replication/leases.ts'
-import { replaceMethod } from './replace-method.ts'
+import { dropHold } from '../../../src/cache/mixed/finish-hold.ts'
+import { MixedCommands } from '../../../src/cache/mixed/mixed-commands.ts'
+import { CacheMachine } from '../../../src/cache/cache-machine.ts'
+import { GrantedLeases, ReadLease } from '../../../src/cache/replication/leases.ts'
+import { replaceMethod } from '../replace-method.ts'
 
 export const CACHE_BUGS: Readonly<Record<string, () => () => void>> = {
   'a read after the lease has ended': () => {

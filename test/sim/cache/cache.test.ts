@@ -1,5 +1,5 @@
 // The cache in memory under faults: no read is outdated, no transaction is half done, and nothing is lost unless most nodes restart.
-import { LEASE_VERSION } from '../../src/cache/replication/leases.ts'
+import { LEASE_VERSION } from '../../../src/cache/replication/leases.ts'
 import { simulateChurn } from './cache-churn.ts'
 import { CACHE_BUGS } from './cache-planted-bugs.ts'
 import { simulateCache } from './cache-simulation.ts'
