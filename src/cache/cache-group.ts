@@ -21,6 +21,8 @@ import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
 import { loadCopy, saveCopy, sendCopy } from './replication/whole-copy.ts'
 import type { SavedCache } from './replication/whole-copy.ts'
+import { TrackedWrites } from './tracked-writes.ts'
+import type { TrackedWrite, WriteOutcome } from './tracked-writes.ts'
 
 /** Commands that can use both the cache and the replicated state. */
 const MIXABLE: ReadonlySet<number> = new Set([TYPE_CODES.batch, TYPE_CODES.guarded, TYPE_CODES.txn])
@@ -48,6 +50,9 @@ export class CacheGroup {
   readonly #backup: CacheBackup
   readonly #succession: CacheSuccession
   readonly #lease: ReadLease
+  readonly #writes: TrackedWrites
+  /** All in-sync copies have at least this much. */
+  #commonIndex = 0
   #timers: readonly Timer[] = []
   /** Changes that other in-sync copies may not have yet. If a new primary does not have them, it sends its whole copy. */
   #unsure: { readonly index: number; readonly changes: readonly Change[] }[] = []
@@ -65,7 +70,7 @@ export class CacheGroup {
       isInTheWay: () =>
         deps.stores.sizeBytes + deps.stores.replacementBytes > deps.sizeBytesMax &&
         !backup.isOneOf(deps.storedCache.inSyncIds ?? []),
-      onCommon: (index) => this.#tell(index),
+      onCommon: (index) => this.#onCommon(index),
       onMoved: (isInMemory) => {
         deps.place.isInMemory = isInMemory
         this.#listener?.onMoved()
@@ -74,9 +79,13 @@ export class CacheGroup {
       termOf: () => replicator.term,
     })
     this.#backup = backup
-    const succession = new CacheSuccession(deps, backup, (index) => this.#tell(index))
+    const succession = new CacheSuccession(deps, backup, (index) => this.#onCommon(index))
     this.#succession = succession
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
+    this.#writes = new TrackedWrites(deps, {
+      runHere: (write) => this.#runTracked(write),
+      commonIndex: () => this.#commonIndex,
+    })
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
     const { channel } = replicator
     channel.respond('cache-join', async (request) => {
@@ -175,6 +184,7 @@ export class CacheGroup {
     this.#startedAtMs = clock.monotonicMs()
     this.#timers = [
       clock.every(POLL_MS, () => this.#succession.poll(), { unref: true }),
+      clock.every(POLL_MS, () => this.#writes.poll(), { unref: true }),
       clock.every(USES_MS, () => this.#reportUses(), { unref: true }),
     ]
     this.#succession.start()
@@ -215,6 +225,11 @@ export class CacheGroup {
 
   /** Resolves with null if the command belongs in the log. */
   propose(command: Uint8Array): Promise<CommandResult | null> {
+    const { channel } = this.#deps.replicator
+    // The leader may be a member that this node has never heard from.
+    const isTracked = (): boolean =>
+      Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION
+    if (channel.memberCount > 1 && isTracked()) return this.#writes.run(command, isTracked)
     return this.#untilLed(() => this.#propose(command))
   }
 
@@ -348,8 +363,27 @@ export class CacheGroup {
     return found[1] as CommandResult
   }
 
-  /** Runs a command if this node leads the cache. */
+  async #runTracked(write: TrackedWrite): Promise<WriteOutcome> {
+    const { command, isRepeated, term } = write
+    if (term !== this.#deps.replicator.term) throw noPrimary()
+    const route = this.#routeOf(command)
+    if (route === null) return null
+    const { mixed, primary } = route
+    if (primary.term !== term) throw noPrimary()
+    if (mixed === null) return primary.proposeOnce(write)
+    // Only the log knows whether it has been applied, and only by its idempotency key.
+    return isRepeated ? 'forgotten' : this.#succession.mixed.run(primary, mixed, command)
+  }
+
   async #proposeHere(command: Uint8Array): Promise<CommandResult | null> {
+    const route = this.#routeOf(command)
+    if (route === null) return null
+    const { mixed, primary } = route
+    return mixed === null ? primary.propose(command) : this.#succession.mixed.run(primary, mixed, command)
+  }
+
+  /** Null if the command belongs in the log. Throws unless this node is the primary. */
+  #routeOf(command: Uint8Array): { readonly primary: CachePrimary; readonly mixed: Command | null } | null {
     if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
     if (!this.#succession.isSupported) return null
@@ -358,9 +392,7 @@ export class CacheGroup {
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     if ((command[0] ?? 0) > COMMAND_VERSION) throw insiError('UPGRADE_PENDING')
     if (this.#succession.primary === null || !this.#succession.isWritable) throw noPrimary()
-    return mixed === null
-      ? this.#succession.primary.propose(command)
-      : this.#succession.mixed.run(this.#succession.primary, mixed, command)
+    return { primary: this.#succession.primary, mixed }
   }
 
   /** Null if the leader does not support the cache in memory. */
@@ -419,6 +451,11 @@ export class CacheGroup {
     if (isReplaced) this.#unsure = []
     this.#unsure.push({ index, changes })
     if (isReplaced) this.#tell(index)
+  }
+
+  #onCommon(index: number): void {
+    this.#commonIndex = Math.max(this.#commonIndex, index)
+    this.#tell(index)
   }
 
   #tell(commonIndex: number): void {

@@ -120,6 +120,18 @@ export const SERVICE_REQUESTS = {
     sizeBytesMax: uint,
     groupsBytesMax: uint,
   }),
+  /**
+   * Like `cache-write`, but only for the leader of `term`, and it can be sent again with `isRepeated`. No attempt was applied up to
+   * `afterIndex`.
+   */
+  'cache-propose': struct({
+    senderId: uint,
+    sequence: uint,
+    term: uint,
+    isRepeated: boolean,
+    afterIndex: uint,
+    command: bytes,
+  }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -161,6 +173,12 @@ export const SERVICE_RESPONSES = {
   'cache-lease': struct({ isGranted: boolean }),
   /** Null if the node cannot answer. */
   'cache-query': struct({ result: nullable(bytes) }),
+  'cache-propose': struct({
+    outcome: choice(['applied', 'failed', 'log', 'forgotten']),
+    result: nullable(bytes),
+    errorCode: string,
+    commonIndex: uint,
+  }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -106,11 +106,12 @@ export class Raft {
 
   /**
    * Appends one entry per command if this node is the leader, or rejects all commands. `index` is the last entry's. The log takes ownership
-   * of the arrays. An accepted command is not committed yet. If the leader changes, it may be lost or still be committed later.
+   * of the arrays. An accepted command is not committed yet. If the leader changes, it may be lost or still be committed later. A `note` is
+   * appended before them, as the data of a no-op.
    */
-  propose(commands: readonly Uint8Array[]): ProposeResult {
-    assert(commands.length > 0, 'a proposal holds at least one command')
-    return proposeCommands(this.#core, commands)
+  propose(commands: readonly Uint8Array[], note: Uint8Array | null = null): ProposeResult {
+    assert(commands.length > 0 || note !== null, 'a proposal holds at least one command or a note')
+    return proposeCommands(this.#core, commands, note)
   }
 
   /** Appends a membership change if this node is the leader. It takes effect immediately and is complete when its index is committed. */

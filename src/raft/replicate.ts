@@ -168,14 +168,15 @@ export function appendAsLeader(
  * Appends all commands or none. Rejects them during a leadership transfer, so that the target can reach the end of the log (thesis §3.10),
  * and if too much data is uncommitted, so that a leader without a quorum does not fill up its memory and disk.
  */
-export function proposeCommands(core: Core, commands: readonly Uint8Array[]): ProposeResult {
+export function proposeCommands(core: Core, commands: readonly Uint8Array[], note: Uint8Array | null): ProposeResult {
   const lead = core.leadership
   if (lead === null) return { ok: false, reason: 'not_leader' }
   if (lead.transfer !== null) return { ok: false, reason: 'transferring' }
-  let sizeBytes = 0
+  let sizeBytes = note === null ? 0 : note.length + ENTRY_OVERHEAD_BYTES
   for (const command of commands) sizeBytes += command.length + ENTRY_OVERHEAD_BYTES
   if (!lead.uncommitted.accepts(sizeBytes)) return { ok: false, reason: 'overloaded' }
-  const index = appendAsLeader(core, lead, 'command', commands)
+  let index = note === null ? 0 : appendAsLeader(core, lead, 'noop', [note])
+  if (commands.length > 0) index = appendAsLeader(core, lead, 'command', commands)
   lead.uncommitted.add(index, sizeBytes)
   return { ok: true, index, term: core.term }
 }

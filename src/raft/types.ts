@@ -31,7 +31,7 @@ export interface Entry {
   readonly index: LogIndex
   readonly term: Term
   readonly kind: EntryKind
-  /** For a command: any bytes. For a noop: empty. For a membership: the result of encodeMembership(). */
+  /** For a command: any bytes. For a noop: empty, or a note that Raft ignores. For a membership: the result of encodeMembership(). */
   readonly data: Uint8Array
 }
 

@@ -93,11 +93,16 @@ export const peerMessage = tagged({
   RemovedNotice: struct({}),
   /** Tells a member that its disk has older data than before, so its start `run` does not count. See replica/returning.ts. */
   OutdatedNotice: struct({ run: string }),
+  /**
+   * A ProposeRequest that only the leader of `term` accepts, and only in the order of the sender's request IDs. The log says where its
+   * commands come from (see proposals/origins.ts). Without commands, it only asks for such a note.
+   */
+  TrackedProposal: struct({ requestId: uint, commands: list(bytes), traced: boolean, senderId: uint, term: uint }),
 })
 
 export type PeerMessage = ValueOf<typeof peerMessage>
 export type PeerMessageOf<Type extends PeerMessage['type']> = Extract<PeerMessage, { readonly type: Type }>
-export type ProposeRequest = PeerMessageOf<'ProposeRequest'>
+export type ProposeRequest = PeerMessageOf<'ProposeRequest' | 'TrackedProposal'>
 export type ProposeResponse = PeerMessageOf<'ProposeResponse'>
 
 export type PeerRequest = ValueOf<typeof request>

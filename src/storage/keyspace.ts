@@ -47,6 +47,9 @@ export const PREFIXES = {
   audit: 0x22,
 } as const
 
+/** Reserved for keys that are never stored. See cache/replication/replies.ts. */
+export const REPLIES_PREFIX = 0x16
+
 export type RecordKind = keyof typeof PREFIXES
 
 /** Salvage, restore, purge, backups and usage each have such a table. A new kind of record does not compile until it is in all of them. */

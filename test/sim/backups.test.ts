@@ -38,7 +38,8 @@ test('a backup fails instead of leaving out a file that was deleted before the n
     while (contents.some(({ size }) => size !== fileCount)) await delay(cluster.clock, 10)
   }
   const run = async (): Promise<void> => {
-    await upload(servicesOf(0))
+    // The network loses messages.
+    await upload(servicesOf(0)).catch(() => upload(servicesOf(0)))
     await untilEach(1)
     contents[2]?.clear()
     await backUp(servicesOf(2), async () => {

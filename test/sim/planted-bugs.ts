@@ -4,6 +4,7 @@ import type { Entry, HardState, LogIndex, SnapshotMeta, Term } from '../../src/r
 import type { DurableLog } from '../../src/replication/ports.ts'
 import { noLeader, PendingProposals } from '../../src/replication/proposals/pending-proposals.ts'
 import { Fitness } from '../../src/replication/replica/fitness.ts'
+import { Forwarder } from '../../src/replication/replica/forwarding.ts'
 import { ReadBarriers } from '../../src/replication/replica/reads.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { PLANTED_SERVICE_BUGS } from './planted-service-bugs.ts'
@@ -43,6 +44,21 @@ const UNKNOWN_TRIED_AGAIN: PlantedBug = {
       return function retryInstead(this: PendingProposals, proposal, error) {
         if (proposal.state === 'sent' && error.code === 'OUTCOME_UNKNOWN') this.putBack([proposal])
         else original.call(this, proposal, error)
+      }
+    }),
+}
+
+/** A follower concludes that its writes were never logged, and sends them again. */
+const OWN_WRITES_OVERLOOKED: PlantedBug = {
+  name: 'own writes overlooked in the log',
+  seed: 1,
+  activate: () =>
+    replaceMethod(Forwarder.prototype, 'onApplied', (original) => {
+      return function withoutNotes(this: Forwarder, entries) {
+        original.call(
+          this,
+          entries.map((entry) => ({ ...entry, kind: 'command' })),
+        )
       }
     }),
 }
@@ -184,6 +200,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   READ_WITHOUT_CONFIRMATION,
   UNKNOWN_REPORTED_AS_FAILED,
   UNKNOWN_TRIED_AGAIN,
+  OWN_WRITES_OVERLOOKED,
   CUT_BEFORE_SYNC,
   KEPT_LEADERSHIP,
   ...PLANTED_SERVICE_BUGS,

@@ -272,6 +272,7 @@ function replicaOptions(nodeId: string, nodeIds: readonly string[], logEntriesMa
     ...REPLICA_DEFAULTS,
     // Keeps the cache in the replicated state. cache.test.ts simulates the cache in memory.
     commandVersion: CACHE_VERSION - 1,
+    originsVersion: CACHE_VERSION - 1,
     raftAddress: `${nodeId}:7000`,
     peers: peers.filter((peer) => peer.nodeId !== nodeId),
     mayBootstrap: nodeId === nodeIds[0],

@@ -144,6 +144,15 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     sizeBytesMax: uint,
     groupsBytesMax: uint,
   }),
+  fc.record({
+    type: type('cache-propose'),
+    senderId: uint,
+    sequence: uint,
+    term: uint,
+    isRepeated: fc.boolean(),
+    afterIndex: uint,
+    command: bytes,
+  }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -215,6 +224,13 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('declarations'), fingerprints: fc.array(fc.string(), { maxLength: 3 }) }),
   fc.record({ type: type('cache-lease'), isGranted: fc.boolean() }),
   fc.record({ type: type('cache-query'), result: fc.option(fewBytes, { nil: null }) }),
+  fc.record({
+    type: type('cache-propose'),
+    outcome: fc.constantFrom('applied' as const, 'failed' as const, 'log' as const, 'forgotten' as const),
+    result: fc.option(fewBytes, { nil: null }),
+    errorCode: text,
+    commonIndex: uint,
+  }),
 )
 
 /** Any message that one node may send to another. */
@@ -227,6 +243,14 @@ export const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
     requestId: uint,
     commands: fc.array(bytes, { maxLength: 8 }),
     traced: fc.boolean(),
+  }),
+  fc.record({
+    type: type('TrackedProposal'),
+    requestId: uint,
+    commands: fc.array(bytes, { maxLength: 8 }),
+    traced: fc.boolean(),
+    senderId: uint,
+    term: uint,
   }),
   fc.record({
     type: type('ProposeResponse'),

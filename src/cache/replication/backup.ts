@@ -285,7 +285,10 @@ export class CacheBackup {
     this.#forget()
     const point = { index: this.#machine.appliedIndex, term: this.#machine.appliedTerm }
     // After a gap, a member that catches up from them would silently lack entries.
-    if (isSame(batches.at(-1)?.through ?? point, point)) for (const batch of batches) this.#remember(batch)
+    const last = batches.at(-1)
+    // An empty batch says where they begin.
+    for (const batch of last && isSame(last.through, point) ? batches : [{ through: point, records: [] }])
+      this.#remember(batch)
     this.#setPoint(point)
   }
 

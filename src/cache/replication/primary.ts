@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import type { Timer } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { CacheBatch } from '../../peers/service-messages.ts'
 import type { TriedTxn } from '../../state/apply/transactions.ts'
@@ -12,6 +13,8 @@ import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
 import { InSyncSet } from './in-sync-set.ts'
 import type { InSyncDeps } from './in-sync-set.ts'
+import { findReply, recordOfReplies, textOf } from './replies.ts'
+import type { WriteName } from './replies.ts'
 
 /** Waits for the other copies. */
 interface Waiting {
@@ -23,6 +26,8 @@ interface Waiting {
 interface Proposal {
   readonly command: Uint8Array
   readonly isTrim?: boolean
+  /** Absent if it is never sent again. */
+  readonly name?: WriteName | undefined
   /** It was decided before that it fits into the cache. */
   readonly isDecided: boolean
   readonly sinceMs: number
@@ -40,6 +45,15 @@ interface Trial {
   readonly reject: (error: unknown) => void
 }
 
+interface ProposeOptions {
+  /** The command holds its entries. */
+  readonly isHolder?: boolean
+  /** It also fits into the cache, as was decided before. */
+  readonly isDecided?: boolean
+  readonly name?: WriteName
+}
+
+const REPEATED_COUNT_MAX = 100_000
 const ENTRIES_PER_BATCH_MAX = 1024
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
 const BATCH_BYTES_MAX = 1024 * 1024
@@ -73,6 +87,9 @@ export class CachePrimary {
   #writing: Promise<void> | null = null
   readonly #held = new HeldEntries()
   readonly #waiting = new Set<Waiting>()
+  /** The named writes that have no result yet, and those that have been sent again. */
+  readonly #open = new Map<string, Promise<CommandResult>>()
+  readonly #repeated = new RecentMap<string, true>(REPEATED_COUNT_MAX)
   readonly #timer: Timer
   isEnded = false
 
@@ -105,8 +122,33 @@ export class CachePrimary {
     return this.#inSync.grantLease(address, runId)
   }
 
-  /** `isHolder`: the command holds its entries. `isDecided`: it also fits into the cache, as was decided before. */
-  async propose(command: Uint8Array, { isHolder = false, isDecided = false } = {}): Promise<CommandResult> {
+  /** Applies a write unless an earlier attempt has. `forgotten` if that is no longer known. */
+  async proposeOnce(
+    write: WriteName & { readonly command: Uint8Array; readonly isRepeated: boolean; readonly afterIndex: number },
+  ): Promise<CommandResult | 'forgotten'> {
+    const text = textOf(write)
+    // The first attempt can arrive last. Nobody waits for it anymore.
+    if (!write.isRepeated && this.#repeated.size > 0 && this.#repeated.get(text) === true) throw unconfirmedWrite()
+    if (write.isRepeated) {
+      this.#repeated.set(text, true)
+      const open = this.#open.get(text)
+      if (open !== undefined) return open
+      const known = findReply(this.#inSync.recent, write, write.afterIndex)
+      if (known !== undefined) return this.#acknowledged().then(() => known)
+    }
+    const result = this.propose(write.command, { name: write })
+    this.#open.set(text, result)
+    try {
+      return await result
+    } finally {
+      this.#open.delete(text)
+    }
+  }
+
+  async propose(
+    command: Uint8Array,
+    { isHolder = false, isDecided = false, name }: ProposeOptions = {},
+  ): Promise<CommandResult> {
     if (this.isEnded) throw noPrimary()
     // The commands that fill the queue may be waiting for this holder.
     if (this.#openBytes > OPEN_BYTES_MAX && !isHolder) throw insiError('OVERLOADED')
@@ -114,7 +156,7 @@ export class CachePrimary {
     try {
       return await new Promise((resolve, reject) => {
         const sinceMs = this.#deps.clock.monotonicMs()
-        const start = (): void => this.#enqueue({ command, isDecided, sinceMs, resolve, reject })
+        const start = (): void => this.#enqueue({ command, name, isDecided, sinceMs, resolve, reject })
         const waits = isHolder || this.#held.isEmpty ? undefined : decodeCommand(command)
         if (waits === undefined) start()
         else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noPrimary()) })
@@ -275,7 +317,11 @@ export class CachePrimary {
     if (this.isEnded) for (const { reject } of taken) reject(noPrimary())
     else this.#queue.unshift(...taken)
     this.#makeRoom(applied[0]?.isTrim === true ? results[0] : undefined)
-    this.#inSync.add({ through: { index: machine.appliedIndex, term }, records: stores.lastOps.map(recordOf) })
+    const records = stores.lastOps.map(recordOf)
+    const replies: [WriteName, CommandResult][] = []
+    applied.forEach(({ name }, at) => name && replies.push([name, must(results[at], 'a command has a result')]))
+    if (replies.length > 0) records.push(recordOfReplies(replies))
+    this.#inSync.add({ through: { index: machine.appliedIndex, term }, records })
     this.#writing = null
     end()
     this.#acknowledged().then(

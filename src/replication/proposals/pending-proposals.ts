@@ -1,7 +1,7 @@
 // All proposals that are waiting for their outcome on this node, including those forwarded by other nodes.
 //
 //   submit --> queued --taken by a leader's turn--> logged --applied with the same term--> settled (result)
-//                ^  \--taken by the forwarder-----> sent   --answered by the leader------> settled
+//                ^  \--taken by the forwarder-----> sent   --answered by the leader------> settled, or found in the log --> logged
 //                |                                    |
 //                +--- certainly not applied ----------+     any of them, too old --------> settled (error)
 //
@@ -78,6 +78,7 @@ export class PendingProposals {
   #returned: Proposal[] = []
   #queue: Proposal[] = []
   #queueHead = 0
+  #appliedTerm: Term = 0
   /** The leader is not accepting more proposals at the moment. If a proposal times out, the reason is overload and not a missing leader. */
   isHeldBack = false
 
@@ -158,7 +159,10 @@ export class PendingProposals {
   logged(batch: readonly Proposal[], firstIndex: LogIndex, term: Term): void {
     for (let offset = 0; offset < batch.length; offset++) {
       const proposal = batch[offset]
-      assert(proposal !== undefined && proposal.state === 'queued', 'only queued proposals are logged')
+      assert(
+        proposal !== undefined && (proposal.state === 'queued' || proposal.state === 'sent'),
+        'a proposal is logged once',
+      )
       const index = firstIndex + offset
       proposal.state = 'logged'
       proposal.index = index
@@ -185,6 +189,17 @@ export class PendingProposals {
         if (proposal.state !== 'logged') continue
         if (proposal.term === entry.term) this.resolve(proposal, results[offset])
         else this.#retryOverwritten(proposal, nowMs)
+      }
+    }
+    const term = entries.at(-1)?.term ?? 0
+    if (term === this.#appliedTerm) return
+    this.#appliedTerm = term
+    // The log of the new leader may never reach their indexes.
+    for (const [index, first] of this.#logged) {
+      if (first.term >= term) continue
+      this.#logged.delete(index)
+      for (let proposal: Proposal | undefined = first; proposal !== undefined; proposal = proposal.next) {
+        if (proposal.state === 'logged') this.#retryOverwritten(proposal, nowMs)
       }
     }
   }

@@ -1,12 +1,15 @@
 // Forwards proposals from a follower to the leader. The follower sends its callers' commands in batches, and the leader responds with the
-// results.
+// results. If the response gets lost, the follower finds out the outcome from the log (see proposals/origins.ts).
 import { InsiError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { ResultReader, ResultWriter } from '../../peers/result-text.ts'
+import type { Entry, Term } from '../../raft/types.ts'
 import { FIRST_COMMAND_VERSION, versionOfCommand } from '../membership/command-versions.ts'
-import type { ProposeRequest, ProposeResponse } from '../peer-messages.ts'
+import type { PeerMessageOf, ProposeRequest, ProposeResponse } from '../peer-messages.ts'
 import { firstRequestId } from '../peer-requests.ts'
 import type { ApplyResult, PeerTransport } from '../ports.ts'
+import { originsIn } from '../proposals/origins.ts'
+import type { Origin, RequestName } from '../proposals/origins.ts'
 import { noLeader, outcomeUnknown } from '../proposals/pending-proposals.ts'
 import type { Proposal, PendingProposals, ProposalSink } from '../proposals/pending-proposals.ts'
 import { WRITE_PHASES } from '../replica-observer.ts'
@@ -16,6 +19,7 @@ import type { ReplicaOptions } from '../replica-options.ts'
 const FORWARD_BATCH_ENTRIES_MAX = 1_024
 /** Maximum number of unanswered requests to a leader. Proposals made in the meantime share the next request. */
 const REQUESTS_PER_LEADER_MAX = 16
+const SENDER_IDS = 2 ** 47
 
 /** Errors that mean that nothing has been applied, and that another leader, or the same one a little later, may accept the commands. */
 const RETRYABLE = new Set(['NO_LEADER', 'NODE_STOPPING'])
@@ -25,7 +29,17 @@ interface Request {
   readonly batch: readonly Proposal[]
   readonly sentMs: number
   readonly results: ResultReader
+  /** The only term in which its commands can be logged. Null if this node would not recognize them in the log. */
+  term: Term | null
+  /** The slots of the commands that have been found in the log. */
+  readonly found: Set<number>
+  /** No response is expected anymore. */
+  isInDoubt: boolean
 }
+
+/** The proposals whose outcome still depends on this request. */
+const openIn = ({ batch, found }: Request): Proposal[] =>
+  batch.filter(({ state }, slot) => state === 'sent' && !found.has(slot))
 
 export interface ForwarderDeps {
   readonly proposals: PendingProposals
@@ -45,17 +59,23 @@ export class Forwarder {
   /** Unanswered requests, oldest first. */
   readonly #requests = new Map<number, Request>()
   #nextRequestId: number
+  readonly #senderId: number
   #pausedUntilMs = 0
+  #askedForNoteMs = Number.NEGATIVE_INFINITY
   #leader = { raftAddress: '', sinceMs: 0 }
 
   constructor(deps: ForwarderDeps) {
     this.#deps = deps
     this.#proposals = deps.proposals
     this.#nextRequestId = firstRequestId(deps.random)
+    this.#senderId = deps.random.int(SENDER_IDS)
   }
 
-  /** Forwards queued proposals to the leader at `raftAddress`. Commands that came from other nodes are returned to them instead. */
-  forward(raftAddress: string, nowMs: number): void {
+  /**
+   * Forwards queued proposals to the leader at `raftAddress`. Commands that came from other nodes are returned to them instead. `term` is
+   * null if that leader does not note where commands come from.
+   */
+  forward(raftAddress: string, nowMs: number, term: Term | null = null): void {
     this.noteLeader(raftAddress, nowMs)
     // Unanswered requests to an earlier leader do not count.
     let unansweredCount = this.#unansweredCount(raftAddress)
@@ -67,7 +87,7 @@ export class Forwarder {
       const requestId = this.#nextRequestId++
       const commands = batch.map((proposal) => proposal.command)
       const traced = batch.some((proposal) => proposal.trace !== null)
-      if (!this.#deps.transport.send(raftAddress, { type: 'ProposeRequest', requestId, commands, traced })) {
+      if (!this.#send(raftAddress, { requestId, commands, traced }, term)) {
         this.#proposals.putBack(batch)
         this.#pause(nowMs)
         return
@@ -77,9 +97,79 @@ export class Forwarder {
         proposal.trace?.onPhase('queue', nowMs - proposal.submittedMs)
       }
       this.#deps.observer.onForwarded(batch.length)
-      this.#requests.set(requestId, { raftAddress, batch, sentMs: nowMs, results: new ResultReader() })
+      this.#requests.set(requestId, {
+        raftAddress,
+        batch,
+        sentMs: nowMs,
+        results: new ResultReader(),
+        term,
+        found: new Set(),
+        isInDoubt: false,
+      })
       unansweredCount++
     }
+  }
+
+  #send(raftAddress: string, request: Omit<PeerMessageOf<'ProposeRequest'>, 'type'>, term: Term | null): boolean {
+    const message: ProposeRequest =
+      term === null
+        ? { type: 'ProposeRequest', ...request }
+        : { type: 'TrackedProposal', ...request, senderId: this.#senderId, term }
+    return this.#deps.transport.send(raftAddress, message)
+  }
+
+  /** Makes the leader of `term` log a note after everything that it has received, if that decides a request without a response. */
+  askForNote(raftAddress: string, nowMs: number, term: Term): void {
+    const { electionTimeoutMs, heartbeatMs } = this.#deps.options
+    const isOverdue = (one: Request): boolean =>
+      one.term === term && (one.isInDoubt || nowMs - one.sentMs >= electionTimeoutMs)
+    if (nowMs - this.#askedForNoteMs < 2 * heartbeatMs || ![...this.#requests.values()].some(isOverdue)) return
+    this.#askedForNoteMs = nowMs
+    this.#send(raftAddress, { requestId: this.#nextRequestId++, commands: [], traced: false }, term)
+  }
+
+  /** Call this before PendingProposals.onApplied(). Finds forwarded commands in the log, and queues those again that will never be there. */
+  onApplied(entries: readonly Entry[]): void {
+    if (this.#requests.size === 0) return
+    let newestId = 0
+    for (const entry of entries) {
+      for (const origin of originsIn(entry)) {
+        if (origin.senderId !== this.#senderId) continue
+        newestId = origin.requestId
+        this.#noteLogged(origin, entry)
+      }
+    }
+    const appliedTerm = entries.at(-1)?.term ?? 0
+    const skipped: Proposal[] = []
+    for (const [requestId, request] of this.#requests) {
+      if (request.term === null || (request.term >= appliedTerm && requestId >= newestId)) continue
+      this.#requests.delete(requestId)
+      skipped.push(...openIn(request))
+    }
+    if (skipped.length > 0) this.#proposals.putBack(skipped)
+  }
+
+  #noteLogged({ count, offset, requestId, slot }: Origin, note: Entry): void {
+    const request = this.#requests.get(requestId)
+    if (request === undefined) return
+    for (let at = 0; at < count; at += 1) {
+      const proposal = request.batch[slot + at]
+      if (proposal?.state === 'sent') this.#proposals.logged([proposal], note.index + 1 + offset + at, note.term)
+      request.found.add(slot + at)
+    }
+  }
+
+  /** A snapshot may contain the commands. */
+  onInstalled(): void {
+    for (const [requestId, request] of this.#requests) {
+      request.term = null
+      if (request.isInDoubt) this.#giveUp(requestId, request, outcomeUnknown('a snapshot replaced the log'))
+    }
+  }
+
+  #giveUp(requestId: number, request: Request, error: InsiError): void {
+    this.#requests.delete(requestId)
+    for (const proposal of openIn(request)) this.#proposals.reject(proposal, error)
   }
 
   onResponse(response: ProposeResponse, nowMs: number): void {
@@ -96,28 +186,25 @@ export class Forwarder {
       if (request.batch.every(({ state }) => state === 'settled')) this.#requests.delete(response.requestId)
       return
     }
-    this.#requests.delete(response.requestId)
     const { code, message, outcomeUnknown: isUnknown } = response.error
+    request.isInDoubt = isUnknown
+    if (isUnknown && request.term !== null) return
     const mayRetryAll = !isUnknown && RETRYABLE.has(code)
     if (mayRetryAll) this.#pause(nowMs)
     // The leader also rejects the whole batch if a member does not support some of its commands yet.
-    const mayRetry = ({ command, state }: Proposal): boolean =>
-      state === 'sent' &&
-      (mayRetryAll || (code === 'UPGRADE_PENDING' && versionOfCommand(command) === FIRST_COMMAND_VERSION))
-    this.#proposals.putBack(request.batch.filter(mayRetry))
-    for (const proposal of request.batch) {
-      if (proposal.state === 'sent') this.#proposals.reject(proposal, new InsiError(code, message))
-    }
+    const mayRetry = ({ command }: Proposal): boolean =>
+      mayRetryAll || (code === 'UPGRADE_PENDING' && versionOfCommand(command) === FIRST_COMMAND_VERSION)
+    this.#proposals.putBack(openIn(request).filter(mayRetry))
+    this.#giveUp(response.requestId, request, new InsiError(code, message))
   }
 
   /** The connection to `raftAddress` was lost. It is unknown whether the requests have arrived. */
   onDisconnect(raftAddress: string): void {
     for (const [requestId, request] of this.#requests) {
       if (request.raftAddress !== raftAddress) continue
-      this.#requests.delete(requestId)
-      for (const proposal of request.batch) {
-        this.#proposals.reject(proposal, outcomeUnknown('the connection to the leader was lost'))
-      }
+      request.isInDoubt = true
+      if (request.term === null)
+        this.#giveUp(requestId, request, outcomeUnknown('the connection to the leader was lost'))
     }
   }
 
@@ -143,18 +230,22 @@ export class Forwarder {
    */
   expire(nowMs: number): void {
     const { electionTimeoutMs, proposalTimeoutMs } = this.#deps.options
-    for (const [requestId, { batch, raftAddress, sentMs }] of this.#requests) {
+    for (const [requestId, request] of this.#requests) {
+      const { raftAddress, sentMs, term } = request
       const isLost =
-        raftAddress !== this.#leader.raftAddress && nowMs - Math.max(sentMs, this.#leader.sinceMs) >= electionTimeoutMs
+        term === null &&
+        raftAddress !== this.#leader.raftAddress &&
+        nowMs - Math.max(sentMs, this.#leader.sinceMs) >= electionTimeoutMs
       if (!isLost && nowMs - sentMs < proposalTimeoutMs) continue
-      this.#requests.delete(requestId)
-      for (const proposal of batch) this.#proposals.reject(proposal, outcomeUnknown('the leader did not respond'))
+      this.#giveUp(requestId, request, outcomeUnknown('the leader did not respond'))
     }
   }
 }
 
 /** The leader's side of a request. Collects the results of its commands, and responds when it has all of them or enough for a message. */
 export class ForwardedBatch implements ProposalSink, TracedWrite {
+  /** Null unless the log has to say where the commands come from. */
+  readonly name: RequestName | null
   readonly #requestId: number
   readonly #respond: (response: ProposeResponse) => boolean
   readonly #results = new ResultWriter()
@@ -167,6 +258,7 @@ export class ForwardedBatch implements ProposalSink, TracedWrite {
 
   /** `respond` returns false if the response was not sent. */
   constructor(request: ProposeRequest, respond: (response: ProposeResponse) => boolean) {
+    this.name = 'senderId' in request ? { senderId: request.senderId, requestId: request.requestId } : null
     this.#requestId = request.requestId
     this.#respond = respond
     this.#openCount = request.commands.length

@@ -115,6 +115,7 @@ export class ReplicaMember {
         this.#onRaftMessage(from, message.message)
         break
       case 'ProposeRequest':
+      case 'TrackedProposal':
         this.#proposalRouter.onRequest(from, message)
         break
       case 'ProposeResponse':
@@ -237,6 +238,7 @@ export class ReplicaMember {
     const nowMs = clock.monotonicMs()
     this.appliedMembership.onApplied(entries, nowMs)
     this.#phases.applied(state.appliedIndex, nowMs)
+    this.#proposalRouter.onApplied(entries)
     proposals.onApplied(entries, results, nowMs)
     reads.onApplied(state.appliedIndex)
     this.#hashes.onApplied()
@@ -252,6 +254,7 @@ export class ReplicaMember {
       await incoming.commit(meta)
       const received = this.#receiver.installed()
       this.appliedMembership.onInstalled(meta.index, clock.monotonicMs())
+      this.#proposalRouter.onInstalled()
       proposals.onInstalled(meta, clock.monotonicMs())
       reads.onApplied(meta.index)
       this.#loop.releaseFlushes()

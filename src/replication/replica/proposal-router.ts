@@ -1,8 +1,11 @@
 // Passes proposals to the leader, which is either the Raft core of this node or another node, and accepts proposals forwarded by other
 // nodes.
+import type { Entry, Term } from '../../raft/types.ts'
 import { FIRST_COMMAND_VERSION, upgradePending, versionOfCommand } from '../membership/command-versions.ts'
 import type { ProposeRequest, ProposeResponse } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
+import { encodeOrigins } from '../proposals/origins.ts'
+import type { Origin } from '../proposals/origins.ts'
 import { noLeader, overloaded } from '../proposals/pending-proposals.ts'
 import type { Proposal } from '../proposals/pending-proposals.ts'
 import { ForwardedBatch, Forwarder, refusal, ResponseQueue } from './forwarding.ts'
@@ -26,6 +29,8 @@ export class ProposalRouter {
   readonly #deps: ProposalRouterDeps
   readonly #forwarder: Forwarder
   readonly #responses: ResponseQueue
+  /** While this node leads: the newest request of each sender, and those that ask for a note. */
+  #tracked = { term: 0, newestIds: new Map<number, number>(), notes: new Map<number, Origin>() }
 
   constructor(deps: ProposalRouterDeps) {
     this.#deps = deps
@@ -40,15 +45,34 @@ export class ProposalRouter {
   /** Submits queued proposals. Called once per turn. */
   submit(nowMs: number): void {
     const { addresses, proposals, raft } = this.#deps
-    if (!proposals.hasQueued) return
     if (raft.role === 'leader') {
       this.#proposeQueued(nowMs)
+      this.#proposeNotes()
       return
     }
+    if (!proposals.hasQueued) return
     proposals.isHeldBack = false
     const { leader } = raft
     const raftAddress = leader === null ? undefined : addresses.addressOf(leader)
-    if (raftAddress !== undefined) this.#forwarder.forward(raftAddress, nowMs)
+    if (raftAddress !== undefined) this.#forwarder.forward(raftAddress, nowMs, this.#trackedTerm)
+  }
+
+  /** Null unless the leader notes where commands come from. */
+  get #trackedTerm(): Term | null {
+    const { options, raft, versions } = this.#deps
+    const isSupported =
+      raft.leader !== null &&
+      Math.min(options.commandVersion, versions.lowestOf([raft.leader])) >= options.originsVersion
+    return isSupported ? raft.term : null
+  }
+
+  /** Call this before PendingProposals.onApplied(). */
+  onApplied(entries: readonly Entry[]): void {
+    this.#forwarder.onApplied(entries)
+  }
+
+  onInstalled(): void {
+    this.#forwarder.onInstalled()
   }
 
   /**
@@ -61,17 +85,41 @@ export class ProposalRouter {
     const respond = (response: ProposeResponse): boolean =>
       this.#responses.send(from.raftAddress, response, clock.monotonicMs())
     const sizeBytes = commands.reduce((sum, command) => sum + command.length, 0)
-    if (raft.role !== 'leader') respond(refusal(requestId, noLeader()))
+    const term = 'term' in request ? request.term : null
+    const isWanted = (): boolean => term === null || term === raft.term
+    if (raft.role !== 'leader' || !isWanted() || !this.#isInOrder(request)) respond(refusal(requestId, noLeader()))
+    else if (commands.length === 0) requestTurn()
     else if (!proposals.hasRoom(commands.length, sizeBytes)) respond(refusal(requestId, overloaded()))
     // All commands share one response. The follower then resubmits those that are supported.
     else if (commands.some((command) => !this.#isUnderstood(command))) respond(refusal(requestId, upgradePending()))
-    else if (commands.length > 0) {
+    else {
       const batch = new ForwardedBatch(request, respond)
       const nowMs = clock.monotonicMs()
       const trace = request.traced ? batch : null
-      commands.forEach((command, slot) => proposals.submit(command, batch, slot, 'peer', nowMs, { trace }))
+      commands.forEach((command, slot) => proposals.submit(command, batch, slot, 'peer', nowMs, { isWanted, trace }))
       requestTurn()
     }
+  }
+
+  /** A request that a later one has overtaken must not be logged, because its sender may have concluded that it never will be. */
+  #isInOrder(request: ProposeRequest): boolean {
+    if (request.type !== 'TrackedProposal') return true
+    const { commands, requestId, senderId, term } = request
+    if (this.#tracked.term !== term) this.#tracked = { term, newestIds: new Map(), notes: new Map() }
+    const { newestIds, notes } = this.#tracked
+    if (requestId <= (newestIds.get(senderId) ?? 0)) return false
+    newestIds.set(senderId, requestId)
+    if (commands.length === 0) notes.set(senderId, { senderId, requestId, slot: 0, offset: 0, count: 0 })
+    return true
+  }
+
+  /** Only after all commands that have arrived before. If that is not possible, the senders ask again. */
+  #proposeNotes(): void {
+    const { proposals, raft } = this.#deps
+    const { notes, term } = this.#tracked
+    if (notes.size === 0) return
+    if (term === raft.term && !proposals.hasQueued) raft.propose([], encodeOrigins([...notes.values()]))
+    notes.clear()
   }
 
   onResponse(response: ProposeResponse): void {
@@ -88,6 +136,8 @@ export class ProposalRouter {
     const { addresses, raft } = this.#deps
     const raftAddress = raft.leader === null ? undefined : addresses.addressOf(raft.leader)
     if (raftAddress !== undefined) this.#forwarder.noteLeader(raftAddress, nowMs)
+    const term = this.#trackedTerm
+    if (raftAddress !== undefined && term !== null) this.#forwarder.askForNote(raftAddress, nowMs, term)
     this.#forwarder.expire(nowMs)
     this.#responses.tick(nowMs)
   }
@@ -137,7 +187,7 @@ export class ProposalRouter {
       const batch = this.#acceptable(taken)
       if (batch.length === 0) continue
       const commands = batch.map((proposal) => proposal.command)
-      const result = this.#stamp(commands) ? raft.propose(commands) : NOT_YET
+      const result = this.#stamp(commands) ? raft.propose(commands, noteFor(batch)) : NOT_YET
       proposals.isHeldBack = !result.ok && result.reason === 'overloaded'
       if (!result.ok) {
         proposals.putBack(batch)
@@ -149,4 +199,16 @@ export class ProposalRouter {
       phases.logged(batch, result.index, nowMs)
     }
   }
+}
+
+/** Says where the forwarded commands in a batch come from. Null if no sender wants to know. */
+function noteFor(batch: readonly Proposal[]): Uint8Array | null {
+  const origins: { -readonly [Name in keyof Origin]: number }[] = []
+  batch.forEach(({ sink, slot }, offset) => {
+    if (!(sink instanceof ForwardedBatch) || sink.name === null) return
+    const [last, before] = [origins.at(-1), batch[offset - 1]]
+    if (last !== undefined && before?.sink === sink && before.slot === slot - 1) last.count += 1
+    else origins.push({ ...sink.name, slot, offset, count: 1 })
+  })
+  return origins.length === 0 ? null : encodeOrigins(origins)
 }

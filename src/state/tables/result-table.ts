@@ -145,6 +145,8 @@ const rejected: Field<Rejected> = {
   },
 }
 
+export { result as rememberedResult }
+
 const remembered = struct({ fingerprint: bytesOfSize(FINGERPRINT_BYTES), result })
 export type RememberedResult = ValueOf<typeof remembered>
 export const rememberedPayload = payloadOf('a remembered result', remembered)

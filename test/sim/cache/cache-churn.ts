@@ -1,5 +1,6 @@
 // Runs the cache as on a badly overloaded machine: leaders change all the time, and pauses and delays take many seconds, but no process
 // ends. So every acknowledged entry must be on every node afterward.
+import type { InsiError } from '../../../src/base/errors.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
@@ -44,6 +45,19 @@ export async function simulateChurn(seed: number, commandVersion?: number): Prom
     }
   }
 
+  /** The values that each counter may have. Each is incremented once, without an idempotency key. */
+  const counters = new Map<string, readonly (string | undefined)[]>()
+  const bump = async (key: string): Promise<void> => {
+    const target = { timeMs: 1, entityId: 0, space: 'cache', key: Buffer.from(key) } as const
+    const possible = await world
+      .propose(pick(nodes), { type: 'kv.bump', ...target, delta: 1n, min: null, ttlMs: 0 })
+      .then(
+        () => ['1'],
+        ({ code }: InsiError) => (code === 'OUTCOME_UNKNOWN' ? ['1', undefined] : [undefined]),
+      )
+    counters.set(key, possible)
+  }
+
   const recover = async (): Promise<void> => {
     world.heal()
     delaysMs.clear()
@@ -66,7 +80,7 @@ export async function simulateChurn(seed: number, commandVersion?: number): Prom
     else if (action < 8) world.heal()
     else if (action < 9) delaysMs.set(pick(nodes), pick(DELAYS_MS))
     else world.pause(pick(nodes), pick(PAUSES_MS))
-    writes.push(write(`${step}a`), write(`${step}b`))
+    writes.push(write(`${step}a`), write(`${step}b`), bump(`${step}n`))
     await pass(random.int(pick(STEPS_MS)))
     if (clock.monotonicMs() - recoveredMs < TROUBLE_MS_MAX) continue
     await recover()
@@ -76,9 +90,12 @@ export async function simulateChurn(seed: number, commandVersion?: number): Prom
   await world.run(Promise.all(writes))
   for (const node of nodes) {
     while ((await world.run(world.read(node, 'any').catch(() => null))) === null);
-    const isMissing = (key: string): boolean =>
-      node.process?.group.reader.get('cache', 0, Buffer.from(key), clock.nowMs()) === undefined
-    const missing = acknowledged.filter(isMissing)
+    const valueOf = (key: string): string | undefined =>
+      node.process?.group.reader.get('cache', 0, Buffer.from(key), clock.nowMs())?.value.toString()
+    for (const [key, possible] of counters) {
+      if (!possible.includes(valueOf(key))) throw new Error(`the counter ${key} is ${valueOf(key)} on ${node.address}`)
+    }
+    const missing = acknowledged.filter((key) => valueOf(key) === undefined)
     if (missing.length > 0) throw new Error(`${node.address} lacks ${missing.length} of ${acknowledged.length} entries`)
   }
   for (const node of nodes) world.kill(node)

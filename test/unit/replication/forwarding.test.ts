@@ -2,8 +2,10 @@
 import type { InsiError } from '../../../src/base/errors.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
+import type { Entry } from '../../../src/raft/types.ts'
 import type { PeerMessage, ProposeRequest, ProposeResponse } from '../../../src/replication/peer-messages.ts'
 import { noLeader, outcomeUnknown, PendingProposals } from '../../../src/replication/proposals/pending-proposals.ts'
+import { encodeOrigins } from '../../../src/replication/proposals/origins.ts'
 import { ForwardedBatch, Forwarder, refusal } from '../../../src/replication/replica/forwarding.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
 import { silentObserver } from '../../support/nodes/silent-observer.ts'
@@ -29,7 +31,7 @@ function createFollower(): {
   const sent: { to: string; request: ProposeRequest }[] = []
   const transport = { isOpen: true }
   const send = (to: string, message: PeerMessage): boolean => {
-    if (transport.isOpen && message.type === 'ProposeRequest') sent.push({ to, request: message })
+    if (transport.isOpen && 'commands' in message) sent.push({ to, request: message })
     return transport.isOpen
   }
   const forwarder = new Forwarder({
@@ -260,5 +262,71 @@ describe('the response of a leader', () => {
     expect(answersTo(2, [noLeader(), outcomeUnknown('stopped')])).toMatchObject([
       { error: { outcomeUnknown: true, message: outcomeUnknown('stopped').message } },
     ])
+  })
+})
+
+describe('a follower whose connection to the leader breaks', () => {
+  const TERM = 3
+  function prepare() {
+    const all = createFollower()
+    const { forwarder, proposals, sent, submit } = all
+    submit()
+    submit()
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onDisconnect(LEADER)
+    const noteFor = (at: number, count: number): Entry => {
+      const { requestId, senderId } = sent[at]?.request as Extract<ProposeRequest, { readonly senderId: number }>
+      const data = encodeOrigins([{ senderId, requestId, slot: 0, offset: 0, count }])
+      return { index: 10, term: TERM, kind: 'noop', data }
+    }
+    const apply = (...entries: Entry[]): void => {
+      forwarder.onApplied(entries)
+      proposals.onApplied(
+        entries,
+        entries.map(({ index }) => `result ${index}`),
+        0,
+      )
+    }
+    const sentAgain = (): number[] => {
+      const count = sent.length
+      forwarder.forward('other:7000', 0, TERM + 1)
+      return sent.slice(count).flatMap(({ request }) => request.commands.map(([first = -1]) => first))
+    }
+    return { ...all, apply, noteFor, sentAgain }
+  }
+  const entryAt = (index: number, term: number): Entry => ({ index, term, kind: 'command', data: Uint8Array.of(0) })
+
+  test('takes the results from its own log', () => {
+    const { apply, ends, noteFor, sentAgain } = prepare()
+    apply(noteFor(0, 2), entryAt(11, TERM), entryAt(12, TERM), entryAt(13, TERM + 1))
+    expect([[...ends.values()], sentAgain()]).toEqual([['result 11', 'result 12'], []])
+  })
+
+  test('sends only those commands again that the next leader does not have', () => {
+    const { apply, ends, noteFor, sentAgain } = prepare()
+    apply(noteFor(0, 2), entryAt(11, TERM), entryAt(12, TERM + 1))
+    expect([[...ends.values()], sentAgain()]).toEqual([['result 11'], [1]])
+  })
+
+  test('sends nothing again as long as the leader could still log it', () => {
+    const { apply, ends, sentAgain } = prepare()
+    apply(entryAt(10, TERM))
+    expect([ends.size, sentAgain()]).toEqual([0, []])
+    apply(entryAt(11, TERM + 1))
+    expect(sentAgain()).toEqual([0, 1])
+  })
+
+  test('asks the same leader for a note, which shows that the commands never arrived', () => {
+    const { apply, forwarder, noteFor, sentAgain } = prepare()
+    forwarder.askForNote(LEADER, 0, TERM)
+    apply(noteFor(1, 0))
+    expect(sentAgain()).toEqual([0, 1])
+  })
+
+  test('does not know the outcome after a snapshot', () => {
+    const { apply, ends, forwarder, sentAgain } = prepare()
+    forwarder.onInstalled()
+    apply(entryAt(100, TERM + 1))
+    expect([[...ends.values()], sentAgain()]).toEqual([['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN'], []])
   })
 })

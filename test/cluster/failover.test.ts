@@ -1,0 +1,73 @@
+// Clients of the other nodes notice nothing when the leader is killed. For more kills, set LEADER_KILLS.
+import { Redis } from 'ioredis'
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+
+const KILL_COUNT = Number(process.env['LEADER_KILLS'] ?? 3)
+const CLIENTS_PER_KIND = 2
+/** How many writes each client makes before the kill, and after it. */
+const WRITE_COUNT = 10
+
+let cluster: ProcessCluster
+let token: string
+beforeAll(async () => {
+  cluster = await ProcessCluster.running(3, { hasRedis: true })
+  token = await cluster.createKey()
+}, 60_000)
+afterAll(() => cluster.destroy())
+
+/** Adds one to a counter, and resolves with its new value. */
+type Increment = (key: string) => Promise<unknown>
+
+function incrementsOn(nodeId: string, clients: Redis[]): Increment[] {
+  const overRedis = [0, 1].flatMap((db): Increment[] => {
+    const connect = (): Redis => {
+      clients.push(new Redis({ host: '127.0.0.1', port: cluster.node(nodeId).redisPort, password: token, db }))
+      return clients.at(-1) as Redis
+    }
+    const [plain, transacting] = [connect(), connect()]
+    return [(key) => plain.incr(key), async (key) => (await transacting.multi().incr(key).get(key).exec())?.[1]?.[1]]
+  })
+  const overHttp: Increment = async (key) => {
+    const answer = await cluster.call(nodeId, '/db/api/v1/bump', { token, body: { key, value: '1' } })
+    return answer.status === 200 ? (answer.json() as { readonly data: string }).data : answer.text
+  }
+  return [...overRedis, overHttp]
+}
+
+test(
+  'every increment gets its true reply, and counts once',
+  async () => {
+    for (let round = 0; round < KILL_COUNT; round += 1) {
+      const leader = await cluster.leader()
+      const clients: Redis[] = []
+      const load = { isRunning: true, wrong: [] as string[] }
+      const increments = cluster.nodeIds
+        .filter((nodeId) => nodeId !== leader)
+        .flatMap((nodeId) => Array.from({ length: CLIENTS_PER_KIND }, () => incrementsOn(nodeId, clients)).flat())
+      const counts = increments.map(() => 0)
+      const running = increments.map(async (increment, at) => {
+        for (let count = 1; load.isRunning && load.wrong.length === 0; count += 1) {
+          const reply = String(await increment(`${round}:${at}`).catch(String))
+          if (reply !== String(count)) load.wrong.push(`kill ${round}, client ${at}: ${reply} instead of ${count}`)
+          counts[at] = count
+        }
+      })
+      const progress = (): Promise<true> => {
+        const goals = counts.map((count) => count + WRITE_COUNT)
+        const isReached = (): boolean => goals.every((goal, at) => (counts[at] ?? 0) >= goal)
+        return eventually('all clients go on', () => load.wrong.length > 0 || isReached() || undefined)
+      }
+      await progress()
+      await cluster.kill(leader)
+      await progress()
+      load.isRunning = false
+      await Promise.all(running)
+      for (const client of clients) client.disconnect()
+      expect(load.wrong).toEqual([])
+      cluster.start(leader)
+      await cluster.ready()
+    }
+  },
+  60_000 * KILL_COUNT,
+)
