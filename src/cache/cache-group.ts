@@ -229,8 +229,8 @@ export class CacheGroup {
     // The leader may be a member that this node has never heard from.
     const isTracked = (): boolean =>
       Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION
-    if (channel.memberCount > 1 && isTracked()) return this.#writes.run(command, isTracked)
-    return this.#untilLed(() => this.#propose(command))
+    const untracked = (): Promise<CommandResult | null> => this.#untilLed(() => this.#propose(command))
+    return channel.memberCount > 1 ? this.#writes.run(command, isTracked, untracked) : untracked()
   }
 
   /**
@@ -454,7 +454,7 @@ export class CacheGroup {
   }
 
   #onCommon(index: number): void {
-    this.#commonIndex = Math.max(this.#commonIndex, index)
+    this.#commonIndex = index
     this.#tell(index)
   }
 

@@ -2,7 +2,7 @@
 import { delay } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { insiError, isErrorCode } from '../contract/errors.ts'
-import type { ServiceRequestOf, ServiceResponseTo } from '../peers/service-messages.ts'
+import type { ServiceRequestOf } from '../peers/service-messages.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CacheParts } from './parts.ts'
 import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
@@ -15,6 +15,8 @@ export type WriteOutcome = CommandResult | 'forgotten' | null
 const SENDER_IDS = 2 ** 47
 const RETRY_MS = 20
 const ASK_MS = 5_000
+/** A write without a response is sent again after this time. */
+const REPEAT_MS = 2_000
 /** No attempt starts after this time. */
 const TRYING_MS_MAX = 5_000
 
@@ -32,8 +34,8 @@ export class TrackedWrites {
   #sequence = 0
   /** From the last response, because this node's copy can be far behind. */
   #commonIndex = 0
-  /** The requests that wait for a response, with the leadership in which they were sent. */
-  readonly #asking = new Map<(answer: null) => void, number>()
+  /** The attempts that wait for a response. */
+  readonly #waiting = new Set<{ readonly epoch: number; readonly sinceMs: number; readonly giveUp: () => void }>()
 
   constructor(deps: CacheParts<'clock' | 'random' | 'replicator'>, hooks: TrackedWritesHooks) {
     this.#deps = deps
@@ -51,34 +53,66 @@ export class TrackedWrites {
     })
   }
 
-  /** Stops waiting for earlier leaders. */
+  /** Sends those writes again that have gone to an earlier leader, or have had no response for too long. */
   poll(): void {
-    const { leadershipEpoch } = this.#deps.replicator.channel
-    for (const [giveUp, epoch] of this.#asking) if (epoch !== leadershipEpoch) giveUp(null)
+    const { clock, replicator } = this.#deps
+    for (const { epoch, giveUp, sinceMs } of this.#waiting) {
+      if (epoch !== replicator.channel.leadershipEpoch || clock.monotonicMs() - sinceMs >= REPEAT_MS) giveUp()
+    }
   }
 
-  /** Resolves with null if the command belongs in the log. `isPossible` says whether the leader still supports such writes. */
-  async run(command: Uint8Array, isPossible: () => boolean): Promise<CommandResult | null> {
+  /** Resolves with null if the command belongs in the log. Uses `untracked` unless `isPossible` says that all members support this. */
+  async run(
+    command: Uint8Array,
+    isPossible: () => boolean,
+    untracked: () => Promise<CommandResult | null>,
+  ): Promise<CommandResult | null> {
     const { clock, replicator } = this.#deps
     const endMs = clock.monotonicMs() + TRYING_MS_MAX
-    const name = { senderId: this.#senderId, sequence: (this.#sequence += 1) }
-    let [isRepeated, afterIndex] = [false, 0]
-    do {
-      if (!isRepeated) afterIndex = Math.max(this.#commonIndex, this.#hooks.commonIndex())
-      let outcome: WriteOutcome
-      try {
-        outcome = await this.#attempt({ ...name, command, term: replicator.term, isRepeated, afterIndex })
-      } catch (error) {
-        const code = error instanceof InsiError ? error.code : ''
-        if (code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN' && !isRepeated) throw error
-        isRepeated ||= code === 'OUTCOME_UNKNOWN'
-        await delay(clock, RETRY_MS)
-        continue
+    /** The attempts that may have been applied. */
+    let open: Promise<WriteOutcome>[] = []
+    let [sequence, afterIndex] = [0, 0]
+    for (;;) {
+      const isRepeated = open.length > 0
+      if (!isRepeated && !isPossible()) return untracked()
+      if (!isRepeated)
+        [sequence, afterIndex] = [(this.#sequence += 1), Math.max(this.#commonIndex, this.#hooks.commonIndex())]
+      const attempt = this.#attempt({
+        senderId: this.#senderId,
+        sequence,
+        command,
+        term: replicator.term,
+        isRepeated,
+        afterIndex,
+      })
+      const outcome = await this.#briefly(attempt).catch((error: unknown) => {
+        if (codeOf(error) === 'OUTCOME_UNKNOWN') open.push(attempt)
+        else if (codeOf(error) !== 'NO_LEADER' && !isRepeated) throw error
+      })
+      if (outcome !== undefined && outcome !== 'forgotten' && (outcome !== null || !isRepeated)) return outcome
+      const isLate = clock.monotonicMs() >= endMs
+      if (outcome !== undefined || isLate || !isPossible()) {
+        const result = await resultOf(open)
+        if (result !== undefined) return result
+        if (isLate) throw noPrimary()
+        open = []
       }
-      if (outcome === 'forgotten' || (outcome === null && isRepeated)) throw unconfirmedWrite()
-      return outcome
-    } while (clock.monotonicMs() < endMs && isPossible())
-    throw isRepeated ? unconfirmedWrite() : noPrimary()
+      await delay(clock, RETRY_MS)
+    }
+  }
+
+  /** Rejects with OUTCOME_UNKNOWN if it is time for another attempt. */
+  #briefly(attempt: Promise<WriteOutcome>): Promise<WriteOutcome> {
+    const { clock, replicator } = this.#deps
+    const { promise, reject, resolve } = Promise.withResolvers<WriteOutcome>()
+    const waiting = {
+      epoch: replicator.channel.leadershipEpoch,
+      sinceMs: clock.monotonicMs(),
+      giveUp: () => reject(unconfirmedWrite()),
+    }
+    this.#waiting.add(waiting)
+    attempt.then(resolve, reject)
+    return promise.finally(() => this.#waiting.delete(waiting))
   }
 
   async #attempt(write: TrackedWrite): Promise<WriteOutcome> {
@@ -86,11 +120,7 @@ export class TrackedWrites {
     if (channel.leadsSinceMs !== null) return this.#hooks.runHere(write)
     const { leaderAddress, leadershipEpoch } = channel
     if (leaderAddress === null) throw noPrimary()
-    const { promise, resolve } = Promise.withResolvers<ServiceResponseTo<'cache-propose'> | null>()
-    this.#asking.set(resolve, leadershipEpoch)
-    void channel.ask(leaderAddress, { type: 'cache-propose', ...write }, ASK_MS).then(resolve)
-    const answer = await promise
-    this.#asking.delete(resolve)
+    const answer = await channel.ask(leaderAddress, { type: 'cache-propose', ...write }, ASK_MS)
     if (answer === null) throw unconfirmedWrite()
     if (answer.outcome === 'forgotten') return 'forgotten'
     if (answer.outcome === 'log') {
@@ -99,7 +129,21 @@ export class TrackedWrites {
       return null
     }
     if (answer.result === null) throw isErrorCode(answer.errorCode) ? insiError(answer.errorCode) : unconfirmedWrite()
-    this.#commonIndex = Math.max(this.#commonIndex, answer.commonIndex)
+    this.#commonIndex = answer.commonIndex
     return decodeResult(answer.result)
   }
+}
+
+const codeOf = (error: unknown): string => (error instanceof InsiError ? error.code : 'OUTCOME_UNKNOWN')
+
+/** Waits for late responses. Undefined if they say that none of the attempts was applied. */
+async function resultOf(attempts: readonly Promise<WriteOutcome>[]): Promise<CommandResult | undefined> {
+  let isUnknown = false
+  for (const attempt of attempts) {
+    const outcome = await attempt.catch((error: unknown) => (codeOf(error) === 'OUTCOME_UNKNOWN' ? 'forgotten' : null))
+    if (outcome === 'forgotten') isUnknown = true
+    else if (outcome !== null) return outcome
+  }
+  if (isUnknown) throw unconfirmedWrite()
+  return undefined
 }

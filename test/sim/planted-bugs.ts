@@ -26,7 +26,7 @@ const READ_WITHOUT_CONFIRMATION: PlantedBug = {
 
 const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
   name: 'unknown outcome reported as a failure',
-  seed: 3,
+  seed: 5,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function rejectAsFailed(this: PendingProposals, proposal, error) {
@@ -38,7 +38,7 @@ const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
 /** Forwarded writes are sent again after the connection broke, although they may have arrived. */
 const UNKNOWN_TRIED_AGAIN: PlantedBug = {
   name: 'write with an unknown outcome retried',
-  seed: 3,
+  seed: 5,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function retryInstead(this: PendingProposals, proposal, error) {
@@ -51,7 +51,7 @@ const UNKNOWN_TRIED_AGAIN: PlantedBug = {
 /** A follower concludes that its writes were never logged, and sends them again. */
 const OWN_WRITES_OVERLOOKED: PlantedBug = {
   name: 'own writes overlooked in the log',
-  seed: 1,
+  seed: 6,
   activate: () =>
     replaceMethod(Forwarder.prototype, 'onApplied', (original) => {
       return function withoutNotes(this: Forwarder, entries) {
@@ -77,7 +77,7 @@ const CUT_BEFORE_SYNC: PlantedBug = {
 /** A leader with a hanging disk does not step down. */
 const KEPT_LEADERSHIP: PlantedBug = {
   name: 'leadership kept while the disk hangs',
-  seed: 20,
+  seed: 47,
   activate: () => replaceMethod(Fitness.prototype, 'tick', () => () => undefined),
 }
 
@@ -164,7 +164,7 @@ class ForgetfulLog extends PassingLog {
   }
 }
 
-const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 6, wrapLog: (log) => new ForgetfulLog(log) }
+const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 11, wrapLog: (log) => new ForgetfulLog(log) }
 
 /** Tells the client that a write was rejected because of full disks, but logs it anyway. */
 const REFUSED_BUT_LOGGED: PlantedBug = {

@@ -7,8 +7,8 @@ import type { CommandResult } from '../../state/commands/commands.ts'
 import { rememberedResult } from '../../state/tables/result-table.ts'
 import { REPLIES_PREFIX } from '../../storage/keyspace.ts'
 
-/** Larger results are not kept. The batch then only says that the write was applied. */
-const RESULT_BYTES_MAX = 64 * 1024
+/** For the results of a batch together. For those that do not fit, it only says that the write was applied. */
+const RESULTS_BYTES_MAX = 256 * 1024
 const EXPECTED_BYTES = 64
 
 /** Identifies a write. Each process of a node has its own `senderId`. */
@@ -50,9 +50,12 @@ const partsOf = (result: CommandResult): CommandResult[] => [result, ...((result
 /** The replies are the key of a deletion. No such key exists, so every release can apply the record, and passes it on. */
 export function recordOfReplies(all: readonly (readonly [WriteName, CommandResult])[]): CacheBatch['records'][number] {
   const writer = new ByteWriter(EXPECTED_BYTES * all.length).uint8(REPLIES_PREFIX)
+  let leftBytes = RESULTS_BYTES_MAX
   const replyOf = ([{ senderId, sequence }, result]: (typeof all)[number]) => {
     const encoded = encodeResult(result)
-    return { senderId, sequence, result: encoded.length > RESULT_BYTES_MAX ? null : encoded }
+    if (encoded.length > leftBytes) return { senderId, sequence, result: null }
+    leftBytes -= encoded.length
+    return { senderId, sequence, result: encoded }
   }
   replies.write(writer, all.map(replyOf))
   return { key: writer.finish(), value: null, revision: 0 }
@@ -70,6 +73,8 @@ export function findReply(
   name: WriteName,
   afterIndex: number,
 ): CommandResult | 'forgotten' | undefined {
+  // The sender means another cache, which has been lost.
+  if (afterIndex > (batches.at(-1)?.through.index ?? 0)) return 'forgotten'
   for (const batch of batches.toReversed()) {
     if (batch.through.index <= afterIndex) return undefined
     const found = repliesIn(batch).get(textOf(name))

@@ -28,7 +28,7 @@ interface Request {
   readonly raftAddress: string
   readonly batch: readonly Proposal[]
   readonly sentMs: number
-  readonly results: ResultReader
+  results: ResultReader
   /** The only term in which its commands can be logged. Null if this node would not recognize them in the log. */
   term: Term | null
   /** The slots of the commands that have been found in the log. */
@@ -187,8 +187,9 @@ export class Forwarder {
       return
     }
     const { code, message, outcomeUnknown: isUnknown } = response.error
-    request.isInDoubt = isUnknown
-    if (isUnknown && request.term !== null) return
+    // An error is about all commands without a result, and results may have been lost.
+    request.isInDoubt ||= isUnknown
+    if (request.isInDoubt && request.term !== null) return
     const mayRetryAll = !isUnknown && RETRYABLE.has(code)
     if (mayRetryAll) this.#pause(nowMs)
     // The leader also rejects the whole batch if a member does not support some of its commands yet.
@@ -203,6 +204,7 @@ export class Forwarder {
     for (const [requestId, request] of this.#requests) {
       if (request.raftAddress !== raftAddress) continue
       request.isInDoubt = true
+      request.results = new ResultReader()
       if (request.term === null)
         this.#giveUp(requestId, request, outcomeUnknown('the connection to the leader was lost'))
     }
@@ -215,7 +217,8 @@ export class Forwarder {
 
   #unansweredCount(raftAddress: string): number {
     let count = 0
-    for (const request of this.#requests.values()) if (request.raftAddress === raftAddress) count++
+    for (const request of this.#requests.values())
+      if (request.raftAddress === raftAddress && !request.isInDoubt) count++
     return count
   }
 

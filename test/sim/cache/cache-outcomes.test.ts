@@ -60,3 +60,27 @@ test('the outcome stays unknown if the cache is lost', async () => {
   expect(await world.run(result)).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(await read(b, 'n')).toBeUndefined()
 })
+
+test('a mixed write gets its late result if the primary is only slow', async () => {
+  const { c, submit, world } = await prepare()
+  world.logDelayMs = 3_000
+  const commands = [set('v', 'new', 'value'), set('x', 'new')]
+  expect(await submit(c, { type: 'batch', ...at(''), commands })).toMatchObject({
+    results: [{ ok: true }, { ok: true }],
+  })
+})
+
+test('many large results do not hold up the backups', async () => {
+  const { a, c, submit, world } = await prepare()
+  await submit(a, set('large', 'x'.repeat(60_000)))
+  const get: Command = {
+    type: 'txn',
+    ...at(''),
+    compare: [],
+    then: [{ type: 'kv.get', ...at('large'), space: 'cache' }],
+    else: [],
+  }
+  const startMs = world.clock.monotonicMs()
+  await world.run(Promise.all(Array.from({ length: 200 }, () => world.submit(c, get))))
+  expect(world.clock.monotonicMs() - startMs).toBeLessThan(300)
+})

@@ -323,6 +323,12 @@ describe('a follower whose connection to the leader breaks', () => {
     expect(sentAgain()).toEqual([0, 1])
   })
 
+  test('does not trust a refusal, because it may have missed results', () => {
+    const { ends, forwarder, sent, sentAgain } = prepare()
+    forwarder.onResponse(refusal(sent[0]?.request.requestId ?? 0, noLeader()), -1_000)
+    expect([ends.size, sentAgain()]).toEqual([0, []])
+  })
+
   test('does not know the outcome after a snapshot', () => {
     const { apply, ends, forwarder, sentAgain } = prepare()
     forwarder.onInstalled()
