@@ -277,7 +277,13 @@ export class CacheBackup {
   /** A new copy, or that of a former primary, can have changes that may still be lost. */
   #isReached({ index, term }: CachePoint): boolean {
     const { appliedIndex } = this.#machine
-    return this.joinedTerm >= term && appliedIndex >= index && appliedIndex <= this.#commonIndex
+    // Watchers hear of the changes when all of them have been applied, and must not be behind readers.
+    return (
+      this.#applying.length === 0 &&
+      this.joinedTerm >= term &&
+      appliedIndex >= index &&
+      appliedIndex <= this.#commonIndex
+    )
   }
 
   /** Continues with what the state machine has. `batches` are those that led there. */
