@@ -18,7 +18,7 @@ export interface PlanContext {
   readonly valueBytesMax: number
   /** For entries without a TTL. 0 means that they never expire. */
   readonly standardTtlMs: number
-  /** How many subscribers of this node receive an event on a topic. */
+  /** How many messages the subscribers of this node receive for an event on a topic. */
   readonly receiverCount: (topic: string) => number
 }
 

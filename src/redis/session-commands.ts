@@ -302,7 +302,9 @@ async function subscribe(
 ): Promise<void> {
   const { out, subscriptions } = connection
   const caller = await admittedTo(connection, EVENTS.subscribe)
-  const before = subscriptions.count
+  const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
+  const added = new Set(names.map(String).filter((name) => !current.has(name)))
+  let { count } = subscriptions
   try {
     await subscriptions.add(caller, kind, names)
   } catch (error) {
@@ -310,11 +312,12 @@ async function subscribe(
     // Clients subscribe again if they lose their connection after this reply, but not after an error.
     connection.quit()
   }
-  for (const [at, name] of names.entries()) {
+  for (const name of names) {
+    if (added.delete(String(name))) count += 1
     out.push(3)
     out.bytes(kind)
     out.bytes(name)
-    out.integer(Math.min(subscriptions.count || 1, before + at + 1))
+    out.integer(count)
   }
 }
 

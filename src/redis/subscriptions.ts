@@ -117,6 +117,7 @@ export class Subscriptions {
     let hasBegun = false
     const subscriber = admission.attach({
       wants: (frame) => this.#wants(frame),
+      messageCount: (topic, effort) => this.#messageCount(topic, effort),
       send: (frame, onSent) => this.#send(frame, onSent),
       close: () => {
         if (hasBegun && this.#subscriber === subscriber) this.#options.onEnd()
@@ -133,6 +134,22 @@ export class Subscriptions {
     const matching = this.#patternsFor(event.topic)
     if (matching === null) this.#options.onEnd()
     return this.channels.has(event.topic) || (matching ?? []).length > 0
+  }
+
+  /** When `effort` is used up, the connection counts once, because counting must not delay others. */
+  #messageCount(topic: string, effort: Effort): number {
+    if (this.#caller === null || !mayReceive(this.#caller, topic)) return 0
+    let count = Number(this.channels.has(topic))
+    try {
+      for (const [pattern, matches] of this.patterns) {
+        effort.left -= pattern.length
+        if (effort.left < 0) return 1
+        if (matches(topic, effort)) count += 1
+      }
+    } catch {
+      return 1
+    }
+    return count
   }
 
   #send({ event }: EventFrame, onSent: () => void): void {

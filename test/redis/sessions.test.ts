@@ -340,6 +340,23 @@ describe('messages', () => {
     expect(await subscribed).toBe(null)
   })
 
+  test('are counted once for each channel and pattern that receives them', async () => {
+    const subscriber = await node.connect(token)
+    const restricted = await node.connect(await restrictedKey({ topics: ['other'] }))
+    await restricted.line('PSUBSCRIBE *')
+    await subscriber.line('PSUBSCRIBE zzz*')
+    expect(await client.line('PUBLISH ch x')).toBe(0)
+    await subscriber.line('PSUBSCRIBE c*')
+    await subscriber.line('SUBSCRIBE ch')
+    expect(await client.line('PUBLISH ch x')).toBe(2)
+  })
+
+  test('a channel that is named twice is one subscription', async () => {
+    const first = await client.line('SUBSCRIBE a a b')
+    await eventually('all replies have arrived', () => client.others.length === 2 || undefined)
+    expect([first, ...client.others].map(String)).toEqual(['subscribe,a,1', 'subscribe,a,1', 'subscribe,b,2'])
+  })
+
   test('do not keep the place of a client that leaves while it subscribes', async () => {
     const { replicator, services } = node.http
     const countBefore = services.events.hub.count

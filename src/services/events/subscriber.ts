@@ -23,6 +23,8 @@ export const SUBSCRIBER_QUEUE_BYTES_MAX = 4 * 1024 * 1024
 export interface EventSink {
   /** Whether to send a frame that the filters match. By default, all are sent. */
   wants?(frame: EventFrame): boolean
+  /** How many messages the client receives for an event that the filters match. By default, one. Finding out uses up `effort`. */
+  messageCount?(topic: string, effort: { left: number }): number
   /**
    * Sends a frame. Calls `onSent` later, when it has been written to the network, in the order of the frames. Does not call it if the connection
    * has ended.
@@ -118,6 +120,11 @@ export class EventSubscriber {
     if (newest === null || this.#inFlight.sizeBytes > 0) return null
     this.#position = Math.max(this.#position, newest)
     return this.#position
+  }
+
+  /** See EventSink. */
+  messageCount(topic: string, effort: { left: number }): number {
+    return this.#sink.messageCount?.(topic, effort) ?? 1
   }
 
   /** Delivers a live event with a matching topic. */
