@@ -1,7 +1,7 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { must } from '../base/assert.ts'
 import { isUtf8 } from 'node:buffer'
-import { parseInt64 } from '../base/int64.ts'
+import { isInt64, parseInt64 } from '../base/int64.ts'
 import { insiError } from '../contract/errors.ts'
 import { checkedKey, checkedTopic } from '../services/names.ts'
 import type { Space } from '../state/commands/commands.ts'
@@ -11,7 +11,7 @@ import { NOT_AN_INTEGER, RedisError, SYNTAX_ERROR } from './errors.ts'
 /** Latest expiration: the end of the year 9999, which every date format can represent. */
 const EXPIRES_AT_MS_MAX = Date.UTC(10_000, 0) - 1
 
-const INTEGER = /^-?(0|[1-9]\d{0,18})$/
+const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const MS_PER_SECOND = 1_000
 const WORD_BYTES_MAX = 64
 
@@ -81,7 +81,7 @@ export type TimeOption = keyof typeof TIME_OPTIONS
 
 export const isTimeOption = (name: string): name is TimeOption => Object.hasOwn(TIME_OPTIONS, name)
 
-/** When a key expires. Only EXPIRE accepts times that are over, which deletes the key. */
+/** When a key expires. Only EXPIRE accepts times that are over, which deletes the key. Times that mean "forever" are shortened. */
 export function requestedExpiry(
   option: TimeOption,
   text: Buffer | undefined,
@@ -92,11 +92,13 @@ export function requestedExpiry(
   }: { readonly command: string; readonly mayBeOver?: boolean; readonly nowMs: number },
 ): Expiry {
   const { type, unitMs } = TIME_OPTIONS[option]
-  const ms = integerOf(text) * unitMs
-  const atMs = type === 'at' ? ms : nowMs + ms
-  if (atMs > EXPIRES_AT_MS_MAX || atMs < -EXPIRES_AT_MS_MAX || (ms <= 0 && !mayBeOver)) {
+  const exactMs = int64Of(text) * BigInt(unitMs)
+  const atMs = type === 'at' ? exactMs : exactMs + BigInt(Math.floor(nowMs))
+  const ms = Number(exactMs)
+  if (!isInt64(exactMs) || !isInt64(atMs) || (ms <= 0 && !mayBeOver)) {
     throw new RedisError(`ERR invalid expire time in '${command.toLowerCase()}' command`)
   }
+  if (atMs > EXPIRES_AT_MS_MAX) return { type: 'at', ms: EXPIRES_AT_MS_MAX }
   // Any time that is over will do.
   return ms <= 0 ? { type: 'at', ms: 1 } : { type, ms }
 }

@@ -278,9 +278,14 @@ function planSet([, key, value, ...options]: readonly Buffer[], context: PlanCon
 }
 
 function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], context: PlanContext): CommandPlan {
-  const { ms } = requestedExpiry(option, ttl, { command: word(name), nowMs: context.nowMs() })
+  const expiry = requestedExpiry(option, ttl, { command: word(name), nowMs: context.nowMs() })
+  const fields = stored(key, value, context)
   return {
-    operations: [{ op: 'set', ...stored(key, value, context), ttlMs: ms }],
+    operations: [
+      expiry.type === 'after'
+        ? { op: 'set', ...fields, ttlMs: expiry.ms }
+        : updateOf(fields.key, context, { change: { type: 'set', value: fields.value }, expiry }),
+    ],
     reply: replyOk,
   }
 }

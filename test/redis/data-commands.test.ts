@@ -125,6 +125,7 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
     ['DECRBY a 9223372036854775806', 0],
     ['DECR a', -1],
     ['INCRBY a 1.5', NO_INTEGER],
+    ['INCRBY a -0', NO_INTEGER],
     ['SET a x', 'OK'],
     ['INCR a', NO_INTEGER],
     ['DECRBY a -9223372036854775808', new Error('ERR decrement would overflow')],
@@ -215,6 +216,15 @@ test('the same commands give the same replies when they are sent at once, and in
     await client.send('FLUSHDB')
   }
 })
+
+test.each(['SET a 2 PX 9007199254740991', 'SETEX a 9007199254740991 2', 'PEXPIREAT a 9223372036854775807'])(
+  '%s expires at the end of the year 9999',
+  async (line) => {
+    await client.line('SET a 1')
+    expect(await client.line(line)).not.toBeInstanceOf(Error)
+    expect(await client.line('PEXPIRETIME a')).toBe(Date.UTC(10_000, 0) - 1)
+  },
+)
 
 test('keys and values are the same as over HTTP, including bytes that are not text', async () => {
   const token = await node.http.createKey()
