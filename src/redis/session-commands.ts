@@ -15,9 +15,7 @@ import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-l
 import { routesOf } from './plan.ts'
 import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
 import type { SubscriptionKind } from './subscriptions.ts'
-
-/** Clients choose what they send by this version. It is the newest with the commands that they expect. */
-const COMPATIBLE_VERSION = '7.4.0'
+import { COMPATIBLE_VERSION } from './version.ts'
 
 const command = (arity: number, run: SessionCommand['run']): SessionCommand => ({ arity, run })
 

@@ -54,6 +54,17 @@ test.each<readonly [string, Reply]>([
   ['#!lua flags=no-writes\nreturn 1', 1],
   ['#!lua flags=odd\nreturn 1', new Error('ERR Unexpected flag in script shebang: odd')],
   ['return os.execute', null],
+  ['print("a") return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}', ['7.2.4', 0x07_02_04]],
+  [
+    'return {bit.band(7, 14, -1), bit.lshift(1, 31), bit.rshift(-1, 28), bit.tohex(2^32 + 255, -4)}',
+    [6, -(2 ** 31), 15, '00FF'],
+  ],
+  ['return cmsgpack.pack({1, -33, "a", {b = true}}, 0.5)', Buffer.from('9401d0dfa16181a162c3ca3f000000', 'hex')],
+  ['return {cmsgpack.unpack(cmsgpack.pack({2^40, {-70000}}, "a"))}', [[2 ** 40, [-70_000]], 'a']],
+  ['return {cmsgpack.unpack_one(cmsgpack.pack(1, 2, 3), 1)}', [2, 2]],
+  ['return {pcall(cmsgpack.unpack, string.char(0xdd, 255, 255, 255, 255))}', [null, 'Missing bytes in input.']],
+  ['return struct.pack(">hs<I3", -2, "a", 258)', Buffer.from('fffe6100020100', 'hex')],
+  ['return {struct.unpack("dLc0", struct.pack("dLc0", 7, 3, "abc"))}', [7, 'abc', 20]],
   ['return string.char(0, 255)', Buffer.from([0, 255])],
   ['return type(loadstring(string.dump(function() end)))', 'nil'],
   ['return type(load(coroutine.wrap(function() coroutine.yield(string.dump(function() end)) end)))', 'nil'],
@@ -83,11 +94,28 @@ test.each<readonly [string, string]>([
   ['{[20] = 1}', 'Cannot serialise table: excessively sparse array'],
   ['{[1.5] = cjson.null}', '{"1.5":null}'],
   ['0 / 0', 'Cannot serialise number: must not be NaN or Inf'],
-  ['print', "user_script:1: Script attempted to access nonexistent global variable 'print'"],
+  ['io', "user_script:1: Script attempted to access nonexistent global variable 'io'"],
   ['type', 'Cannot serialise function: type not supported'],
 ])('cjson.encode(%s)', async (value, text) => {
   const reply = await run(`return cjson.encode(${value})`)
   expect(reply).toEqual(/^[[{]/.test(text) ? text : new Error(`ERR ${text}`))
+})
+
+test('cjson.decode takes no steps for each value', async () => {
+  const json = JSON.stringify(Array.from({ length: 33_000 }, (_, at) => ({ id: at })))
+  expect(await run('return cjson.decode(ARGV[1])[33000].id', 0, json)).toBe(32_999)
+})
+
+test.each<readonly [string, string]>([
+  ['local a = ("x"):rep(1e6) for i = 1, 10 do a = {a, a} end cjson.encode(a)', 'too much memory'],
+  ['local a = ("x"):rep(1e6) for i = 1, 10 do a = {a, a} end cmsgpack.pack(a)', 'too much memory'],
+  ['local a = {} a[1] = a cjson.encode(a)', 'excessive nesting'],
+  ['cjson.decode(("["):rep(1e5))', 'too many nested'],
+  ['cmsgpack.unpack(string.char(0x91):rep(1e5))', 'Too many nested'],
+  ['cmsgpack.unpack(("1"):rep(1e5))', 'stack overflow'],
+  ['struct.unpack(("b"):rep(1e5), ("1"):rep(1e5))', 'stack overflow'],
+])('libraries have limits: %s', async (text, reason) => {
+  expect(await run(text)).toMatchObject({ message: expect.stringContaining(reason) as string })
 })
 
 test('KEYS and ARGV', async () => {

@@ -3,6 +3,23 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { BIT } from './libraries/bit.ts'
+import { CJSON } from './libraries/cjson.ts'
+import { CMSGPACK } from './libraries/cmsgpack.ts'
+import { STRUCT } from './libraries/struct.ts'
+import {
+  BOOLEAN,
+  LuaError,
+  LuaStack,
+  MEMORY_BYTES_MAX,
+  MEMORY_ERROR,
+  MIB,
+  NUMBER,
+  STRING,
+  ScriptEnd,
+  TABLE,
+} from './lua-stack.ts'
+import type { LuaFunction } from './lua-stack.ts'
 import { PRELUDE } from './prelude.ts'
 import type { ScriptValue } from './script-messages.ts'
 
@@ -12,7 +29,8 @@ type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
 /** Fields of the tables for replies and errors. */
 type FieldName = 'ok' | 'err' | 'where'
 
-const [BOOLEAN, NUMBER, STRING, TABLE] = [1, 3, 4, 5]
+const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT }
+
 const GLOBALS = -10_002
 const COUNT_HOOK = 8
 const OUT_OF_MEMORY = 4
@@ -29,16 +47,10 @@ const PRELUDE_LINE = /^prelude:\d+: /
 /** How compiled code begins. */
 const COMPILED = 0x1b
 const NUMBER_BYTES = 8
-const MIB = 1024 * 1024
-const MEMORY_BYTES_MAX = 32 * MIB
 const REPLY_BYTES_MAX = 2 * MIB
 
-const MEMORY_ERROR = `ERR the script needs too much memory. The limit is ${MEMORY_BYTES_MAX / MIB} MiB`
 const REPLY_ERROR = `ERR the reply of the script is too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`
 const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_MAX}`
-
-/** Ends a script. The script cannot catch it, because it is not an error of Lua. */
-export class ScriptEnd extends Error {}
 
 /** Lua leaves functions with longjmp(), for which emscripten throws something. */
 const JUMP = new Error('longjmp')
@@ -57,6 +69,11 @@ export class Lua {
   readonly #names: Readonly<Record<FieldName, number>>
   /** The memory before a script runs, without the unused stack. */
   readonly #initial: { readonly data: Uint8Array; readonly heap: Uint8Array; readonly heapStart: number }
+  readonly #stack = new LuaStack({
+    call: (name, first = 0, second = 0) => this.#api[name]?.(this.#state, first, second) ?? 0,
+    bytesAt: (at) => this.#bytesAt(at),
+    pushBytes: (bytes) => this.#pushBytes(bytes),
+  })
   #run: RunCommand = () => null
   #steps = 0
   #returnedBytes = 0
@@ -87,6 +104,7 @@ export class Lua {
       this.#pushBytes(Buffer.from(createHash('sha1').update(text).digest('hex')))
       return 1
     })
+    for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
     const hook = this.#tableEntry(2, 0, () => {
       this.#steps += STEPS_PER_COUNT
       if (this.#steps > STEPS_MAX) throw new ScriptEnd(STEPS_ERROR)
@@ -279,8 +297,30 @@ export class Lua {
     return this.#copied(Buffer.from(text))
   }
 
-  /** Adds a global function. Lua passes its own state, because coroutines have another one. */
-  #addFunction(name: string, run: () => number): void {
+  #addLibrary(name: string, functions: Readonly<Record<string, LuaFunction>>): void {
+    const stack = this.#stack
+    stack.pushTable()
+    for (const [field, run] of Object.entries(functions)) {
+      const resultCount = (): number => {
+        const { top } = stack
+        try {
+          run(stack)
+          return stack.top - top
+        } catch (error) {
+          if (!(error instanceof LuaError)) throw error
+          // The stack may be full.
+          this.#call('lua_settop', this.#state, 0)
+          stack.push(error.message)
+          return this.#call('lua_error', this.#state)
+        }
+      }
+      this.#addFunction(field, resultCount, -2)
+    }
+    this.#call('lua_setfield', this.#state, GLOBALS, this.#textAt(name))
+  }
+
+  /** Adds a function to the table at a position. Lua passes its own state, because coroutines have another one. */
+  #addFunction(name: string, run: () => number, tableAt = GLOBALS): void {
     const entry = this.#tableEntry(1, 1, (state) => {
       const outer = this.#state
       this.#state = state
@@ -291,7 +331,7 @@ export class Lua {
       }
     })
     this.#call('lua_pushcclosure', this.#state, entry, 0)
-    this.#call('lua_setfield', this.#state, GLOBALS, this.#textAt(name))
+    this.#call('lua_setfield', this.#state, tableAt, this.#textAt(name))
   }
 
   /** Makes a function callable from WebAssembly. That takes a module that imports and exports it. */
