@@ -46,7 +46,22 @@ test.each<readonly [string, Reply]>([
   ['return redis.pcall("INCR", "u", "b").err', 'ERR Wrong number of args calling command from script'],
   ['return redis.call("MULTI")', new Error("ERR scripts cannot call the command 'MULTI' (user_script:1)")],
   ['return redis.call({})', new Error('ERR Command arguments must be strings or integers (user_script:1)')],
-  ['error(select(2, pcall(redis.call, "MULTI")))', new Error("ERR scripts cannot call the command 'MULTI'")],
+  ['error(select(2, pcall(redis.call, "MULTI")), 0)', new Error("ERR ERR scripts cannot call the command 'MULTI'")],
+  ['return string.format("%.14d", -2^40)', '-01099511627776'],
+  ['error(redis.pcall("MULTI"))', new Error("ERR scripts cannot call the command 'MULTI'")],
+  [
+    'local ok, reason = pcall(redis.call, "INCRBY", "a", "b") return "failed: " .. reason',
+    'failed: ERR value is not an integer or out of range',
+  ],
+  ['return {select(2, pcall(error, {code = 5})).code, select("#", pcall(unpack, {1}, 1, 3))}', [5, 4]],
+  [
+    'return {tonumber("ffffffffff", 16), tonumber(" 0x10 ", 16), tonumber("zzzzzzzz", 36), tonumber("2", 2)}',
+    [2 ** 40 - 1, 16, 36 ** 8 - 1],
+  ],
+  [
+    'return {redis.call("ECHO", 2^62), redis.call("ECHO", -1/0), redis.call("ECHO", 1.25e-5)}',
+    ['4611686018427387904', '-inf', '1.25e-5'],
+  ],
   ['error("boom")', new Error('ERR user_script:1: boom')],
   ['x = 1', new Error('ERR user_script:1: Attempt to modify a readonly table')],
   ['return x', new Error("ERR user_script:1: Script attempted to access nonexistent global variable 'x'")],
@@ -116,6 +131,20 @@ test.each<readonly [string, string]>([
   ['struct.unpack(("b"):rep(1e5), ("1"):rep(1e5))', 'stack overflow'],
 ])('libraries have limits: %s', async (text, reason) => {
   expect(await run(text)).toMatchObject({ message: expect.stringContaining(reason) as string })
+})
+
+test('random numbers differ each time, and can be part of a key', async () => {
+  const text = 'local key = "random:" .. math.random(1e9) redis.call("INCR", key) return key'
+  const keys = [await run(text), ...(await Promise.all([run(text), run(text)]))]
+  expect(new Set(keys).size).toBe(3)
+  expect(await client.send('MGET', ...keys.map(String))).toEqual(['1', '1', '1'])
+})
+
+test('SCRIPT LOAD compiles a script, but does not run it', async () => {
+  expect(await client.send('SCRIPT', 'LOAD', 'return (')).toEqual(
+    new Error("ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'"),
+  )
+  expect(await client.send('SCRIPT', 'LOAD', '#!lua\nerror("boom")')).toMatch(/^[\da-f]{40}$/)
 })
 
 test('KEYS and ARGV', async () => {
@@ -232,7 +261,7 @@ test('a script that takes few steps but too long is ended', async () => {
       grants: [],
     } as const
     const limits = { valueBytesMax: 1, standardTtlMs: { value: 0, cache: 0 } }
-    return threads.run(1, { scripts: [script], records: [], nowMs: 0, ...limits })
+    return threads.run(1, { scripts: [script], seeds: [], records: [], nowMs: 0, ...limits })
   }
   const slow = run('return ("a"):rep(100):find(("a*"):rep(30) .. "b")')
   await expect(slow).rejects.toThrow('ERR the script takes too long. The limit is 200 ms')

@@ -7,6 +7,7 @@ import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
 import { STRUCT } from './libraries/struct.ts'
+import { WIDE_NUMBERS, numberText } from './libraries/wide-numbers.ts'
 import {
   BOOLEAN,
   LuaError,
@@ -29,9 +30,9 @@ type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
 /** Fields of the tables for replies and errors. */
 type FieldName = 'ok' | 'err' | 'where'
 
-const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT }
+const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT, wide: WIDE_NUMBERS }
 
-const GLOBALS = -10_002
+const [REGISTRY, GLOBALS] = [-10_000, -10_002]
 const COUNT_HOOK = 8
 const OUT_OF_MEMORY = 4
 const STEPS_MAX = 5_000_000
@@ -67,6 +68,8 @@ export class Lua {
   /** Where Lua stores the length of a string. */
   readonly #length: number
   readonly #names: Readonly<Record<FieldName, number>>
+  /** Where the registry has math.randomseed. */
+  readonly #randomSeed: number
   /** The memory before a script runs, without the unused stack. */
   readonly #initial: { readonly data: Uint8Array; readonly heap: Uint8Array; readonly heapStart: number }
   readonly #stack = new LuaStack({
@@ -110,7 +113,8 @@ export class Lua {
       if (this.#steps > STEPS_MAX) throw new ScriptEnd(STEPS_ERROR)
     })
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
-    if (this.#call('lua_pcall', this.#state, 0, 0, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
+    if (this.#call('lua_pcall', this.#state, 0, 1, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
+    this.#randomSeed = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
     const heapStart = this.#call('emscripten_stack_get_base')
     const all = new Uint8Array(this.#memory.buffer)
@@ -128,19 +132,20 @@ export class Lua {
     new Uint8Array(this.#memory.buffer).fill(0, heapStart + heap.length)
   }
 
-  /** Returns what the script returns, or its error. Throws what `run` throws. */
+  /** Returns the error of a script that cannot be compiled, and otherwise null. */
+  check(text: Uint8Array): ScriptValue {
+    this.#reset()
+    return this.#compile(text)
+  }
+
+  /** Returns what the script returns, or its error. Throws what `run` throws. The same seed gives the same random numbers. */
   run(
     text: Uint8Array,
     lists: { readonly KEYS: readonly Uint8Array[]; readonly ARGV: readonly Uint8Array[] },
+    seed: number,
     run: RunCommand,
   ): ScriptValue {
-    const { data, heap, heapStart } = this.#initial
-    const all = new Uint8Array(this.#memory.buffer)
-    all.set(data)
-    all.set(heap, heapStart)
-    this.#call('stackRestore', heapStart)
-    this.#steps = 0
-    this.#returnedBytes = 0
+    this.#reset()
     this.#run = run
     try {
       for (const [name, values] of Object.entries(lists)) {
@@ -148,9 +153,11 @@ export class Lua {
         this.#push(values)
         this.#call('lua_rawset', this.#state, GLOBALS)
       }
-      // Compiled code could do more than Lua.
-      if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
-      if (this.#load(text) !== 0) return this.#failure('ERR Error compiling script (new function): ')
+      this.#call('lua_rawgeti', this.#state, REGISTRY, this.#randomSeed)
+      this.#call('lua_pushnumber', this.#state, seed)
+      this.#call('lua_call', this.#state, 1, 0)
+      const failure = this.#compile(text)
+      if (failure !== null) return failure
       const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
       if (code === OUT_OF_MEMORY) throw new ScriptEnd(MEMORY_ERROR)
       return code === 0 ? this.#valueAt(-1) : this.#failure('ERR ')
@@ -160,6 +167,23 @@ export class Lua {
       }
       throw error
     }
+  }
+
+  #reset(): void {
+    const { data, heap, heapStart } = this.#initial
+    const all = new Uint8Array(this.#memory.buffer)
+    all.set(data)
+    all.set(heap, heapStart)
+    this.#call('stackRestore', heapStart)
+    this.#steps = 0
+    this.#returnedBytes = 0
+  }
+
+  /** Pushes the script as a function and returns null, or returns the error. */
+  #compile(text: Uint8Array): ScriptValue {
+    // Compiled code could do more than Lua.
+    if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
+    return this.#load(text) === 0 ? null : this.#failure('ERR Error compiling script (new function): ')
   }
 
   #call(name: string, ...args: readonly number[]): number {
@@ -185,7 +209,7 @@ export class Lua {
     for (let at = 1; at <= this.#call('lua_gettop', this.#state); at += 1) {
       // Redis writes numbers with all their digits, and Lua does not.
       const isNumber = this.#call('lua_type', this.#state, at) === NUMBER
-      args.push(isNumber ? numberText(this.#call('lua_tonumber', this.#state, at)) : this.#bytesAt(at))
+      args.push(isNumber ? Buffer.from(numberText(this.#stack.number(at))) : this.#bytesAt(at))
     }
     const reply = this.#run(args)
     this.#push(reply)
@@ -387,10 +411,6 @@ export class Lua {
       },
     }
   }
-}
-
-function numberText(value: number): Buffer {
-  return Buffer.from(Math.abs(value) < 2 ** 63 ? String(value) : value.toExponential())
 }
 
 function errorOf(...parts: readonly Buffer[]): ScriptValue {

@@ -11,7 +11,7 @@ local format, loadstring_any, sha1hex = string.format, loadstring, sha1hex
 -- Integers have 32 bits in WebAssembly, but 64 in Redis. Times in milliseconds are larger.
 string.format = function(pattern, ...)
   local args, at = { ... }, 0
-  pattern = string.gsub(pattern, '%%([-+ #0]*%d*)%.?%d*(.)', function(size, kind)
+  pattern = string.gsub(pattern, '%%([-+ #0]*%d*)%.?(%d*)(.)', function(size, digits, kind)
     if kind == '%' then return end
     at = at + 1
     local value = kind:find('[diuxXo]') and tonumber(args[at])
@@ -21,10 +21,27 @@ string.format = function(pattern, ...)
       error('%' .. kind .. ' is only possible with numbers from 0 to 2^32 - 1', 4)
     end
     args[at] = value - math.fmod(value, 1)
-    return '%' .. size .. '.0f'
+    if digits == '' then return '%' .. size .. '.0f' end
+    args[at] = (value < 0 and '-' or '') .. format('%0' .. digits .. '.0f', math.abs(args[at]))
+    return '%' .. size .. 's'
   end)
   return format(pattern, unpack(args, 1, select('#', ...)))
 end
+
+local tonumber, read_wide = tonumber, wide.read
+_G.tonumber = function(text, base)
+  local value = tonumber(text, base)
+  if value and base and tonumber(base) ~= 10 then return read_wide(text, base) end
+  return value
+end
+
+-- Scripts catch the error of a command as text.
+local pcall, rawget, type = pcall, rawget, type
+local function with_text(is_ok, ...)
+  if is_ok or type((...)) ~= 'table' or type(rawget((...), 'err')) ~= 'string' then return is_ok, ... end
+  return false, rawget((...), 'err')
+end
+_G.pcall = function(...) return with_text(pcall(...)) end
 
 -- Compiled code could do more than Lua.
 loadstring = function(text, name)
@@ -56,7 +73,7 @@ redis = {
 }
 server = redis
 print = redis.log
-for _, name in ipairs({ 'call', 'pcall_command', 'sha1hex', 'debug', 'io', 'package', 'module', 'require', 'dofile',
+for _, name in ipairs({ 'call', 'pcall_command', 'sha1hex', 'wide', 'debug', 'io', 'package', 'module', 'require', 'dofile',
   'loadfile', 'newproxy', 'getfenv', 'setfenv' }) do _G[name] = nil end
 os = { clock = os.clock }
 setmetatable(_G, {
@@ -65,4 +82,5 @@ setmetatable(_G, {
   end,
   __newindex = function() error('Attempt to modify a readonly table', 2) end,
 })
+return math.randomseed
 `

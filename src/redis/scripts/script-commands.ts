@@ -143,8 +143,12 @@ async function manage(connection: RedisConnection, [, kind, ...args]: readonly B
   const { entityId } = caller
   const name = word(kind)
   const [first] = args
-  if (name === 'LOAD' && first !== undefined && args.length === 1) out.bytes(deps.questions.addScript(entityId, first))
-  else if (name === 'EXISTS' && args.length > 0) {
+  if (name === 'LOAD' && first !== undefined && args.length === 1) {
+    connection.memory.addKeys(args)
+    const failure = await deps.scripts.check(caller, withoutShebang(Buffer.from(first), true).text)
+    if (failure === null) out.bytes(deps.questions.addScript(entityId, first))
+    else writeValue(out, failure)
+  } else if (name === 'EXISTS' && args.length > 0) {
     const found: boolean[] = []
     // One after the other, because each may ask all nodes.
     for (const hash of args) found.push((await deps.questions.scriptOf(entityId, hashOf(hash))) !== undefined)

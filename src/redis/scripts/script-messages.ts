@@ -44,7 +44,11 @@ export interface KnownRecord extends RecordName {
 /** Scripts that run one after the other. Each sees the changes of those before it. */
 export interface ScriptJob {
   readonly scripts: readonly Script[]
+  /** For the random numbers of each script. They stay the same while its keys are discovered, because those may depend on them. */
+  readonly seeds: readonly number[]
   readonly records: readonly KnownRecord[]
+  /** The scripts are only compiled. The reply is null unless that fails. */
+  readonly isCheck?: boolean
   readonly nowMs: number
   readonly valueBytesMax: number
   readonly standardTtlMs: Readonly<Record<Space, number>>

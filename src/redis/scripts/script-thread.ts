@@ -24,13 +24,17 @@ function runScripts(lua: Lua, job: ScriptJob): ScriptAnswer {
   const data = new ScriptData(job)
   const outcomes: ScriptOutcome[] = []
   let replyBytes = 0
-  for (const script of job.scripts) {
+  for (const [at, script] of job.scripts.entries()) {
     if (replyBytes > REPLY_BYTES_MAX || data.missing.length > SCRIPT_KEYS_MAX) break
     const undo = data.mark()
     const commands = new ScriptCommands(script, job, data)
     let reply: ScriptValue
     try {
-      reply = lua.run(script.text, { KEYS: script.keys, ARGV: script.args }, (args) => commands.run(args))
+      const lists = { KEYS: script.keys, ARGV: script.args }
+      reply =
+        job.isCheck === true
+          ? lua.check(script.text)
+          : lua.run(script.text, lists, job.seeds[at] ?? 0, (args) => commands.run(args))
     } catch (error) {
       if (!(error instanceof ScriptEnd)) throw error
       undo()

@@ -11,7 +11,7 @@ import type { RedisDeps } from '../deps.ts'
 import { RedisError, isUnavailable } from '../errors.ts'
 import { bufferOf } from './script-data.ts'
 import { SCRIPT_KEYS_MAX, countWithRoom } from './script-messages.ts'
-import type { KnownRecord, RecordName, Script, ScriptOutcome } from './script-messages.ts'
+import type { KnownRecord, RecordName, Script, ScriptJob, ScriptOutcome, ScriptValue } from './script-messages.ts'
 import { ScriptThreads } from './script-threads.ts'
 import { SharedQueue, answerScripts } from './shared-queue.ts'
 import type { AskLeader } from './shared-queue.ts'
@@ -20,6 +20,7 @@ import type { AskLeader } from './shared-queue.ts'
 const SCRIPTS_AT_ONCE_MAX = 256
 /** How often scripts run again because other clients have changed their keys. */
 const ATTEMPTS_MAX = 100
+const SEED_COUNT = 2 ** 31
 
 interface Waiting {
   readonly caller: Caller
@@ -29,7 +30,7 @@ interface Waiting {
   readonly done: PromiseWithResolvers<ScriptOutcome>
 }
 
-type ScriptsDeps = Pick<RedisDeps, 'clock' | 'config' | 'reader' | 'replicator' | 'services'>
+type ScriptsDeps = Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'>
 
 export class Scripts {
   readonly #deps: ScriptsDeps
@@ -62,6 +63,19 @@ export class Scripts {
       void this.#runQueue(id, queue)
     }
     return done.promise
+  }
+
+  /** Resolves with the error of a script that cannot be compiled, and otherwise with null. */
+  async check({ entityId }: Caller, text: Uint8Array): Promise<ScriptValue> {
+    const script: Script = { text, keys: [], args: [], isReadOnly: true, space: 'value', grants: [] }
+    const job = { scripts: [script], seeds: [], records: [], nowMs: 0, isCheck: true, ...this.#limits }
+    const answer = await this.#threads.run(entityId, job)
+    return 'outcomes' in answer ? (answer.outcomes[0]?.reply ?? null) : null
+  }
+
+  get #limits(): Pick<ScriptJob, 'standardTtlMs' | 'valueBytesMax'> {
+    const { cache, limits } = this.#deps.config
+    return { valueBytesMax: limits.valueSizeBytesMax, standardTtlMs: { value: 0, cache: cache.standardTtlMs } }
   }
 
   /** Answers the question of another node that wants to run scripts here. */
@@ -114,19 +128,16 @@ export class Scripts {
 
   /** Returns null, and has changed nothing, if other clients have changed what the scripts have read. */
   async #attempt(caller: Caller, waiting: readonly Waiting[]): Promise<readonly ScriptOutcome[] | null> {
-    const { config, replicator, services } = this.#deps
+    const { random, replicator, services } = this.#deps
     const scripts = waiting.map(({ script }) => script)
     const reads = new ScriptReads(this.#deps)
     for (const { keys, space } of scripts) for (const key of keys) reads.add({ space, key })
-    const limits = {
-      valueBytesMax: config.limits.valueSizeBytesMax,
-      standardTtlMs: { value: 0, cache: config.cache.standardTtlMs },
-    }
+    const seeds = scripts.map(() => random.int(SEED_COUNT))
     for (;;) {
       const { compare, nowMs, records } = await reads.read(caller)
       // After a pause, a leader finds out here that there is a later one. Other nodes no longer expect their scripts to take effect.
       if (waiting.some(({ term = replicator.term }) => term !== replicator.term)) throw insiError('NO_LEADER')
-      const answer = await this.#threads.run(caller.entityId, { scripts, records, nowMs, ...limits })
+      const answer = await this.#threads.run(caller.entityId, { scripts, seeds, records, nowMs, ...this.#limits })
       if ('missing' in answer) for (const name of answer.missing) reads.add(name)
       else {
         // Only the comparisons show that values and cache entries were not read in the middle of a write of both.
