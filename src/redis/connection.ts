@@ -30,6 +30,8 @@ import { ProtocolError, RequestParser } from './request-parser.ts'
 import type { Admit, ReceivedCommand } from './request-parser.ts'
 import type { Scripts } from './scripts/scripts.ts'
 import { Subscriptions } from './subscriptions.ts'
+import { Tenant } from './tenants.ts'
+import type { Tenants } from './tenants.ts'
 
 /** Size of a command before the login. */
 const REDIS_LOGIN_BYTES_MAX = 16 * 1024
@@ -74,6 +76,9 @@ export interface ConnectionDeps extends RedisDeps {
   readonly questions: ClusterQuestions
   readonly scripts: Scripts
   readonly sessionCommands: Readonly<Record<string, SessionCommand>>
+  readonly tenants: Tenants<RedisConnection>
+  /** When the listener was created, in monotonic time. */
+  readonly startedMs: number
 }
 
 interface Transaction {
@@ -86,6 +91,9 @@ interface Transaction {
 /** Clients check their connection at any time, also after MULTI. */
 const PING: Prepared = { name: 'PING', route: VALUES.get, plan: { operations: [], reply: (out) => out.status('PONG') } }
 
+/** Counts what clients do before their login. It is never shown. */
+const NO_TENANT = new Tenant<RedisConnection>()
+
 export class RedisConnection {
   readonly deps: ConnectionDeps
   readonly id: number
@@ -95,6 +103,7 @@ export class RedisConnection {
   readonly subscriptions: Subscriptions
   readonly address: string
   name = ''
+  tenant = NO_TENANT
   transaction: Transaction | null = null
   watched: Compare[] = []
   readonly #socket: Socket
@@ -128,7 +137,7 @@ export class RedisConnection {
     this.memory = new ConnectionMemory(deps.services.memory)
     this.#startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
-    this.runner = new DataRunner(deps, this.address, this.out, () => this.#flush())
+    this.runner = new DataRunner(deps, this, () => this.#flush())
     this.subscriptions = new Subscriptions({
       events: deps.services.events,
       held: this.memory.subscriptions,
@@ -143,6 +152,7 @@ export class RedisConnection {
     socket.on('close', () => {
       this.#isEnding = true
       this.subscriptions.close()
+      this.#leaveTenant()
       // A command in progress still needs its memory.
       if (!this.#isBusy) this.memory.release()
     })
@@ -151,6 +161,25 @@ export class RedisConnection {
   /** The entity that has logged in. */
   get caller(): Caller | null {
     return this.#caller
+  }
+
+  /** A line of CLIENT LIST. */
+  get description(): string {
+    const { channels, patterns } = this.subscriptions
+    const facts = {
+      id: this.id,
+      addr: this.address,
+      name: this.name,
+      age: Math.floor((this.deps.clock.monotonicMs() - this.#startedMs) / 1000),
+      db: DATABASES.indexOf(this.#space),
+      sub: channels.size,
+      psub: patterns.size,
+      multi: this.transaction?.commands.length ?? -1,
+      resp: this.out.version,
+    }
+    return `${Object.entries(facts)
+      .map((fact) => fact.join('='))
+      .join(' ')}\n`
   }
 
   /** The selected database. Throws if the last SELECT has failed. */
@@ -216,10 +245,24 @@ export class RedisConnection {
       this.quit()
       throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)
     }
-    this.#caller = caller
+    this.#setCaller(caller)
     this.#token = token
     const valueBytes = this.deps.config.limits.valueSizeBytesMax + ENTRY_OVERHEAD_BYTES
     this.#parser.commandBytesMax = Math.max(valueBytes, OPERATIONS_BODY_BYTES_MAX)
+  }
+
+  #setCaller(caller: Caller): Caller {
+    if (caller.entityId !== this.#caller?.entityId) {
+      this.#leaveTenant()
+      if (!this.#socket.destroyed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
+    }
+    this.#caller = caller
+    return caller
+  }
+
+  #leaveTenant(): void {
+    if (this.#caller !== null) this.deps.tenants.leave(this.#caller.entityId, this)
+    this.tenant = NO_TENANT
   }
 
   /** Counts arguments that stay in memory until the transaction ends. */
@@ -248,6 +291,7 @@ export class RedisConnection {
     this.#space = 'value'
     this.name = ''
     this.out.version = 2
+    this.#leaveTenant()
     this.#token = null
     this.#caller = null
     this.#parser.commandBytesMax = REDIS_LOGIN_BYTES_MAX
@@ -257,7 +301,7 @@ export class RedisConnection {
   authenticated(): Caller | Promise<Caller> {
     if (this.#token === null) throw new RedisError(NO_AUTH)
     const caller = this.deps.services.authenticator.authenticate(this.#token)
-    const keep = (checked: Caller): Caller => (this.#caller = checked)
+    const keep = (checked: Caller): Caller => this.#setCaller(checked)
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
   }
 
@@ -284,6 +328,7 @@ export class RedisConnection {
       }
       found.push(next)
     }
+    this.tenant.commandCount += found.length
     return found
   }
 
@@ -374,6 +419,7 @@ export class RedisConnection {
 
   #answer(request: ReceivedCommand): Promise<void> {
     const name = word(request?.[0])
+    this.tenant.commandCount += 1
     const isData = request !== null && this.transaction === null && Object.hasOwn(DATA_COMMANDS, name)
     return isData && this.#canRun(name) ? this.#runData(request) : this.#runOther(name, request)
   }

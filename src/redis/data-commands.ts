@@ -56,6 +56,20 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     operations: [updateOf(keyOf(key), context)],
     reply: (out, [found]) => out.status(foundRecord(found) === undefined ? 'none' : 'string'),
   })),
+  MEMORY: command(-2, READ, ([, kind, key, ...options], context) => {
+    if (word(kind) !== 'USAGE') throw new RedisError('ERR unknown subcommand. Try MEMORY USAGE.')
+    if (options.length > 0 && (options.length !== 2 || word(options[0]) !== 'SAMPLES'))
+      throw new RedisError(SYNTAX_ERROR)
+    const name = keyOf(key)
+    return {
+      operations: [updateOf(name, context)],
+      reply: (out, [found]) => {
+        const record = foundRecord(found)
+        if (record === undefined) out.null()
+        else out.integer(name.length + record.sizeBytes)
+      },
+    }
+  }),
   TTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND)),
   PTTL: timeOf((atMs, nowMs) => atMs - nowMs),
   EXPIRETIME: timeOf((atMs) => Math.round(atMs / MS_PER_SECOND)),

@@ -37,18 +37,25 @@ export interface Prepared {
 /** Values that a commit can return are limited in size, so few commands that return one run together. */
 const RETURNED_VALUES_MAX = 16
 
+/** The connection whose commands are run. */
+interface Client {
+  readonly address: string
+  readonly out: ReplyWriter
+  readonly tenant: { hitCount: number; missCount: number }
+}
+
 export class DataRunner {
   readonly #deps: RedisDeps
-  readonly #address: string
+  readonly #client: Client
   readonly #out: ReplyWriter
   /** Sends the replies, and waits until the client has read enough. Rejects if the client is gone. */
   readonly #flush: () => Promise<void>
   readonly #failures = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
 
-  constructor(deps: RedisDeps, address: string, out: ReplyWriter, flush: () => Promise<void>) {
+  constructor(deps: RedisDeps, client: Client, flush: () => Promise<void>) {
     this.#deps = deps
-    this.#address = address
-    this.#out = out
+    this.#client = client
+    this.#out = client.out
     this.#flush = flush
   }
 
@@ -98,7 +105,7 @@ export class DataRunner {
       admission.countTraffic(caller)
       if (route.keyLimiter !== 'none')
         counts[route.keyLimiter] += plan === undefined || plan instanceof Error ? 1 : plan.operations.length
-      const attempt = (): RateVerdict => admission.limitAddress(route, this.#address, isRoot)
+      const attempt = (): RateVerdict => admission.limitAddress(route, this.#client.address, isRoot)
       for (let denial = attempt(); denial !== null; denial = attempt()) await this.#wait(caller, denial)
     }
     for (const rateClass of ['data', 'events'] as const) {
@@ -175,7 +182,13 @@ export class DataRunner {
         await this.#deps.services.transactions.read(caller, operations, (read) => {
           for (const command of commands.slice(at)) {
             if (this.#out.sizeBytes > REDIS_REPLY_BYTES_AT_ONCE) break
-            this.#reply(caller, ...answerOf(command, read), startedMs)
+            const [answered, results] = answerOf(command, read)
+            const { tenant } = this.#client
+            for (const result of results) {
+              if (result.ok && result.record !== undefined) tenant.hitCount += 1
+              else tenant.missCount += 1
+            }
+            this.#reply(caller, answered, results, startedMs)
             at += 1
           }
         })

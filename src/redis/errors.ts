@@ -28,10 +28,10 @@ const TEXTS: Readonly<Record<string, string>> = {
 }
 const BEGINNINGS: Readonly<Record<string, string>> = {
   PERMISSION_DENIED: 'NOPERM',
-  DISK_LIMIT_EXCEEDED: "OOM command not allowed when used memory > 'maxmemory':",
+  DISK_LIMIT_EXCEEDED: 'OOM command not allowed:',
   MEMORY_LIMIT_EXCEEDED: "OOM command not allowed when used memory > 'maxmemory':",
   CACHE_FULL: "OOM command not allowed when used memory > 'maxmemory':",
-  DISK_FULL: "OOM command not allowed when used memory > 'maxmemory':",
+  DISK_FULL: 'OOM command not allowed:',
 }
 
 /** Errors after which nothing has changed, and that go away by themselves, begin with TRYAGAIN, because many clients then try again. */

@@ -18,6 +18,7 @@ import type { RedisDeps } from './deps.ts'
 import { TOO_MANY_CLIENTS } from './errors.ts'
 import { Scripts } from './scripts/scripts.ts'
 import { SESSION_COMMANDS } from './session-commands.ts'
+import { Tenants } from './tenants.ts'
 
 const KEEP_ALIVE_MS = 60_000
 
@@ -37,7 +38,14 @@ export class RedisServer {
       runScripts: (question) => scripts.answer(question),
     })
     const scripts = new Scripts(deps, (question) => questions.runOnLeader(question))
-    this.#deps = { ...deps, scripts, questions, sessionCommands: SESSION_COMMANDS }
+    this.#deps = {
+      ...deps,
+      scripts,
+      questions,
+      sessionCommands: SESSION_COMMANDS,
+      tenants: new Tenants(),
+      startedMs: deps.clock.monotonicMs(),
+    }
     this.#address = address
     this.#permitted = new NetworkList(deps.config.permittedIps)
     const accept = (socket: Socket): void => this.#accept(socket)
@@ -114,8 +122,7 @@ export class RedisServer {
   #channelsOf(entityId: EntityId): ChannelCounts {
     const channels = new Map<string, number>()
     let patternCount = 0
-    for (const { caller, subscriptions } of this.#connections) {
-      if (caller?.entityId !== entityId) continue
+    for (const { subscriptions } of this.#deps.tenants.connectionsOf(entityId)) {
       patternCount += subscriptions.patterns.size
       for (const name of subscriptions.channels.keys()) channels.set(name, (channels.get(name) ?? 0) + 1)
     }

@@ -1,4 +1,4 @@
-// The commands about the connection itself, transactions, lists of keys, subscriptions and the server.
+// The commands about the connection itself, transactions, lists of keys and subscriptions.
 import { InsiError } from '../base/errors.ts'
 import { EVENTS } from '../contract/event-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
@@ -8,12 +8,12 @@ import { mayReceive, requireAccess, requireKeys } from '../services/authorizatio
 import type { Caller } from '../services/caller.ts'
 import { DATABASES, databaseOf, integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
-import { DATA_COMMANDS } from './data-commands.ts'
 import { RedisError, SYNTAX_ERROR, errorReplyText } from './errors.ts'
 import { globOf } from './glob.ts'
 import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
 import { routesOf } from './plan.ts'
 import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
+import { SERVER_COMMANDS } from './server-commands.ts'
 import type { SubscriptionKind } from './subscriptions.ts'
 import { COMPATIBLE_VERSION } from './version.ts'
 
@@ -45,19 +45,6 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.out.status('OK')
   }),
   CLIENT: command(-2, client),
-  COMMAND: command(-1, ({ out }, [, kind]) => {
-    if (word(kind) === 'COUNT') out.integer(Object.keys(DATA_COMMANDS).length + Object.keys(SESSION_COMMANDS).length)
-    else out.array(0)
-  }),
-  CONFIG: command(-2, ({ out }, [, kind]) => {
-    if (word(kind) !== 'GET') throw new RedisError('ERR the configuration cannot be changed with this protocol')
-    out.map(0)
-  }),
-  INFO: command(-1, info),
-  TIME: command(1, ({ deps, out }) => {
-    const nowMs = deps.services.clock.nowMs()
-    out.list([String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)])
-  }),
 
   MULTI: command(1, (connection) => {
     if (connection.transaction !== null) throw new RedisError('ERR MULTI calls can not be nested')
@@ -111,6 +98,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   PUNSUBSCRIBE: command(-1, (connection, args) => unsubscribe(connection, 'psubscribe', args)),
   PUBSUB: command(-2, pubsub),
   ...SCRIPT_COMMANDS,
+  ...SERVER_COMMANDS,
 }
 
 async function hello(connection: RedisConnection, [, version, ...options]: readonly Buffer[]): Promise<void> {
@@ -155,7 +143,7 @@ function clientNameOf(bytes: Buffer | undefined): string {
   throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.')
 }
 
-function client(connection: RedisConnection, [, kind, first, second]: readonly Buffer[]): void {
+async function client(connection: RedisConnection, [, kind, first, second]: readonly Buffer[]): Promise<void> {
   const { id, out } = connection
   switch (word(kind)) {
     case 'SETINFO':
@@ -174,32 +162,21 @@ function client(connection: RedisConnection, [, kind, first, second]: readonly B
       out.integer(id)
       break
     case 'INFO':
-      out.bytes(`id=${id} addr=${connection.address} name=${connection.name} resp=${out.version}\n`)
+      out.bytes(connection.description)
       break
+    case 'LIST': {
+      if (first !== undefined) throw new RedisError('ERR CLIENT LIST has no options')
+      // A restricted key may belong to a user who must not see the addresses of others.
+      const { grants } = await connection.authenticated()
+      const listed = grants.length === 0 ? [...connection.tenant.connections] : [connection]
+      out.bytes(listed.map(({ description }) => description).join(''))
+      break
+    }
     default: {
       const shown = [kind, first, second].flatMap((one) => one ?? []).join(' ')
       throw new RedisError(`ERR unknown subcommand or wrong number of arguments for '${shown.slice(0, 64)}'`)
     }
   }
-}
-
-/** Clients wait while `loading` is 1, and some look for the version. */
-function info({ deps, out }: RedisConnection): void {
-  const { nodeId, replicator, version } = deps
-  const lines = [
-    '# Server',
-    `redis_version:${COMPATIBLE_VERSION}`,
-    'redis_mode:standalone',
-    'server_name:insi',
-    `insi_version:${version}`,
-    `insi_node:${nodeId}`,
-    '# Persistence',
-    'loading:0',
-    '# Replication',
-    'role:master',
-    `insi_applied_index:${replicator.status().appliedIndex}`,
-  ]
-  out.bytes(`${lines.join('\r\n')}\r\n`)
 }
 
 async function exec(connection: RedisConnection): Promise<void> {

@@ -81,7 +81,7 @@ test('what clients send when they connect', async () => {
   const replies = await client.sendAll([
     ['CLIENT', 'SETINFO', 'LIB-NAME', 'x'],
     ['CLIENT', 'MAINT_NOTIFICATIONS', 'ON'],
-    ['INFO', 'SERVER'],
+    ['INFO'],
     ['PING'],
     ['PING', 'a'],
     ['ECHO', 'a'],

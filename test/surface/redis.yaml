@@ -7,6 +7,7 @@ commands:
   EXISTS: 2 or more words
   TOUCH: 2 or more words
   TYPE: 2 words
+  MEMORY: 2 or more words
   TTL: 2 words
   PTTL: 2 words
   EXPIRETIME: 2 words
@@ -47,10 +48,6 @@ commands:
   RESET: 1 words
   SELECT: 2 words
   CLIENT: 2 or more words
-  COMMAND: 1 or more words
-  CONFIG: 2 or more words
-  INFO: 1 or more words
-  TIME: 1 words
   MULTI: 1 words
   EXEC: 1 words
   DISCARD: 1 words
@@ -72,6 +69,14 @@ commands:
   EVAL_RO: 3 or more words
   EVALSHA_RO: 3 or more words
   SCRIPT: 2 or more words
+  INFO: 1 or more words
+  CONFIG: 2 or more words
+  COMMAND: 1 or more words
+  READONLY: 1 words
+  READWRITE: 1 words
+  ROLE: 1 words
+  WAIT: 3 words
+  TIME: 1 words
 in transactions and scripts:
   - GET
   - MGET
@@ -113,3 +118,4 @@ in transactions and scripts:
   - PEXPIREAT
   - PERSIST
   - PUBLISH
+  - MEMORY

@@ -17,6 +17,8 @@ const EXEMPT = new Set([
   '--insecure-ignore-tlog',
   '--listTests',
   '--force-conflicts',
+  '--bigkeys',
+  '--memkeys',
   // These only look like options.
   'camelCase',
   'limits.set',
