@@ -5,6 +5,7 @@ import { LineBudget } from '../base/log.ts'
 import { insiError } from '../contract/errors.ts'
 import {
   FAILURE_LINES_PER_SECOND_MAX,
+  OPERATIONS_BYTES_MAX,
   PROCESSED_OPERATIONS_PER_ENTITY_MAX,
   REDIS_COMMANDS_AT_ONCE_MAX,
   SESSION_CHECK_INTERVAL_MS,
@@ -36,6 +37,8 @@ export interface Prepared {
 
 /** Values that a commit can return are limited in size, so few commands that return one run together. */
 const RETURNED_VALUES_MAX = 16
+/** Keys and values of commands that share a commit. The rest of it is for what each operation adds. */
+const GROUP_BYTES_MAX = OPERATIONS_BYTES_MAX / 2
 
 /** The connection whose commands are run. */
 interface Client {
@@ -63,6 +66,7 @@ export class DataRunner {
   async run(caller: Caller, commands: readonly Prepared[]): Promise<void> {
     let start = 0
     while (start < commands.length) {
+      if (this.#out.sizeBytes > REDIS_REPLY_BYTES_AT_ONCE) await this.#flush()
       const end = endOfGroup(commands, start)
       await this.#runGroup(caller, commands.slice(start, end))
       start = end
@@ -155,12 +159,44 @@ export class DataRunner {
         return
       }
       const together = plans.length === 1 ? plans[0]?.together : undefined
-      const options = together === undefined ? {} : { ...together, isGuarded: true, isAtomic: true }
+      if (together === undefined) {
+        await this.#runWrites(caller, ready, operations, startedMs)
+        return
+      }
+      const options = { ...together, isGuarded: true, isAtomic: true }
       const { results } = await this.#deps.services.transactions.run(caller, operations, options)
       this.#reply(caller, ready, results, startedMs)
     } catch (error) {
       this.#fail(caller, ready, error, startedMs)
     }
+  }
+
+  /** A commit rejects its last operations if those before them have processed too much stored data. These run in the next one. */
+  async #runWrites(
+    caller: Caller,
+    commands: readonly Prepared[],
+    operations: readonly StoreOperation[],
+    startedMs: number,
+  ): Promise<void> {
+    let results: readonly CommandResult[] = []
+    try {
+      while (results.length < operations.length) {
+        const next = await this.#deps.services.transactions.run(caller, operations.slice(results.length))
+        const last = next.results.findLastIndex((one) => one.ok || one.code !== 'TOO_MUCH_STORED_DATA')
+        results = results.concat(next.results.slice(0, Math.max(0, last) + 1))
+      }
+    } catch (error) {
+      let end = 0
+      const outcomes = commands.map((command) => {
+        if (command.plan instanceof Error) return command
+        const hasBegun = end < results.length
+        end += command.plan.operations.length
+        if (end <= results.length) return command
+        return { ...command, plan: hasBegun ? insiError('OUTCOME_UNKNOWN') : asError(error) }
+      })
+      return this.#reply(caller, outcomes, results, startedMs)
+    }
+    this.#reply(caller, commands, results, startedMs)
   }
 
   #fail(caller: Caller, commands: readonly Prepared[], error: unknown, startedMs: number): void {
@@ -251,20 +287,35 @@ export class DataRunner {
 function endOfGroup(commands: readonly Prepared[], start: number): number {
   const kind = kindOf(commands[start])
   const countMax = kind === 'read' ? PROCESSED_OPERATIONS_PER_ENTITY_MAX : REDIS_COMMANDS_AT_ONCE_MAX
-  let returnedCount = 0
-  let operationCount = 0
+  let [operationCount, returnedCount, sizeBytes] = [0, 0, 0]
   let end = start
   for (; end < commands.length; end += 1) {
     const command = commands[end]
     const { plan } = command ?? {}
-    if (plan !== undefined && !(plan instanceof Error)) {
-      operationCount += plan.operations.length
-      returnedCount += kind === 'read' ? 0 : plan.operations.filter((one) => 'withValue' in one && one.withValue).length
+    const operations = plan === undefined || plan instanceof Error ? [] : plan.operations
+    operationCount += operations.length
+    let isFull = operationCount > countMax
+    if (kind === 'write') {
+      const returns = operations.some((one) => 'withValue' in one && one.withValue)
+      // A commit can reject every returned value but the first. Other writes would then overtake the rejected commands.
+      isFull ||= !returns && returnedCount > 1
+      returnedCount += Number(returns)
+      for (const operation of operations) sizeBytes += sizeOf(operation)
+      isFull ||= returnedCount > RETURNED_VALUES_MAX || sizeBytes > GROUP_BYTES_MAX
     }
-    const isFull = operationCount > countMax || returnedCount > RETURNED_VALUES_MAX
     if (end > start && (isFull || kind === 'alone' || kindOf(command) !== kind)) break
   }
   return end
+}
+
+/** Of its keys and values. */
+function sizeOf(operation: StoreOperation): number {
+  if (operation.op === 'publish') return operation.topic.length + operation.data.length
+  let sizeBytes = operation.key.length + (operation.op === 'copy' ? operation.target.length : 0)
+  for (const part of operation.op === 'update' ? [operation.change, ...operation.conditions] : [operation]) {
+    if ('value' in part && part.value instanceof Uint8Array) sizeBytes += part.value.length
+  }
+  return sizeBytes
 }
 
 function kindOf(command: Prepared | undefined): 'read' | 'write' | 'alone' {
