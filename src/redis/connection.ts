@@ -61,6 +61,8 @@ const LAST_COMMANDS_MS = 1_000
 const MEMORY_POLL_MS = 50
 /** The memory for the queued commands and watched keys of one connection. */
 const TRANSACTION_MEMORY_BYTES_MAX = 64 * 1024 * 1024
+/** Commands, or batches of them, that a connection answers before others get a turn. */
+const ANSWERS_PER_TURN_MAX = 16
 /** Writes that can wait for a client that does not read. Each needs memory, even if it is tiny. */
 const WAITING_WRITES_MAX = 16
 
@@ -342,6 +344,7 @@ export class RedisConnection {
 
   async #process(): Promise<void> {
     this.#isBusy = true
+    let answerCount = 0
     try {
       while (!this.#socket.destroyed && !this.#hasQuit) {
         const request = this.#take()
@@ -349,6 +352,10 @@ export class RedisConnection {
           await this.#answer(request)
           if (this.out.sizeBytes > 0) await this.#flush()
           this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
+          answerCount += 1
+          // Many commands never wait for anything.
+          if (answerCount % ANSWERS_PER_TURN_MAX === 0)
+            await new Promise<void>((resolve) => this.deps.replicator.channel.schedule(resolve))
         } else if (this.#protocolError !== null) {
           throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
         } else if (this.#parser.isHeldBack || !this.#expectRest()) {

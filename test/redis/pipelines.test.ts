@@ -60,3 +60,19 @@ test('if a later commit fails, the commands of the earlier one have their replie
   const count = ((await client.line('STRLEN large')) as number) - 900_000
   expect(replies).toEqual(times(100, (at) => (at < count ? 900_001 + at : new Error('ERR internal error'))))
 })
+
+test('others are served in the middle of a pipeline of commands that never wait', async () => {
+  const other = await node.connect()
+  const { redis: metrics } = node.http.metrics
+  const onCommand = metrics.onCommand.bind(metrics)
+  const names: string[] = []
+  let echoed: Promise<unknown> | undefined
+  metrics.onCommand = (name) => {
+    names.push(name)
+    echoed ??= other.line('ECHO a')
+  }
+  await client.sendAll(times(3_000, () => ['PING']))
+  await echoed
+  metrics.onCommand = onCommand
+  expect(names.indexOf('ECHO')).toBeLessThan(3_000)
+})
