@@ -26,6 +26,8 @@ export class ConnectionMemory {
   /** For what the client has not read yet. */
   readonly replies: HeldBytes
   readonly messages: HeldBytes
+  /** For replies that are kept while later commands run. They never take the place of other responses. */
+  readonly heldReplies: HeldBytes
   readonly #memory: ClientMemory
   readonly #connection: HeldBytes
   /** For a command that is not complete yet, and for what has arrived while others were processed. */
@@ -47,6 +49,7 @@ export class ConnectionMemory {
     this.#backlog = arriving.begin(null, 'lasting')
     this.replies = unread.begin(null)
     this.messages = unread.begin(null)
+    this.heldReplies = unread.begin(null, 'lasting')
   }
 
   get #all(): readonly HeldBytes[] {
@@ -59,6 +62,7 @@ export class ConnectionMemory {
       this.#backlog,
       this.replies,
       this.messages,
+      this.heldReplies,
     ]
   }
 

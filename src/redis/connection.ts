@@ -9,7 +9,6 @@ import {
   OPERATIONS_BODY_BYTES_MAX,
   OPERATIONS_BYTES_MAX,
   REDIS_COMMANDS_AT_ONCE_MAX,
-  SMALL_RESPONSE_BYTES_MAX,
   WAITING_MS_MAX,
 } from '../contract/limits.ts'
 import type { Caller } from '../services/caller.ts'
@@ -25,6 +24,7 @@ import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
 import { NO_AUTH, NO_DATABASE, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
 import type { PlanContext } from './plan.ts'
+import { ReplySender } from './reply-sender.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
 import type { Admit, ReceivedCommand } from './request-parser.ts'
@@ -63,8 +63,6 @@ const MEMORY_POLL_MS = 50
 const TRANSACTION_MEMORY_BYTES_MAX = 64 * 1024 * 1024
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
-/** Writes that can wait for a client that does not read. Each needs memory, even if it is tiny. */
-const WAITING_WRITES_MAX = 16
 
 /** A command that needs more than the store, such as the connection's own state. */
 export interface SessionCommand {
@@ -109,6 +107,7 @@ export class RedisConnection {
   transaction: Transaction | null = null
   watched: Compare[] = []
   readonly #socket: Socket
+  readonly #sender: ReplySender
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
   #space: Space = 'value'
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
@@ -124,7 +123,6 @@ export class RedisConnection {
   /** Why the next command has been discarded, unless it was too large. */
   #refusal: Error | null = null
   #refusedAtMs = Number.NEGATIVE_INFINITY
-  #waitingWriteCount = 0
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -137,6 +135,7 @@ export class RedisConnection {
     this.id = id
     this.#socket = socket
     this.memory = new ConnectionMemory(deps.services.memory)
+    this.#sender = new ReplySender(socket, this.memory, deps)
     this.#startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.runner = new DataRunner(deps, this, () => this.#flush())
@@ -205,9 +204,9 @@ export class RedisConnection {
     this.#acceptsUntilMs = Math.min(this.#acceptsUntilMs, this.deps.clock.monotonicMs() + LAST_COMMANDS_MS)
     if (this.#isBusy) return
     this.#isEnding = true
-    // It has already had time to read the last reply.
-    if (this.#socket.writableEnded) this.#socket.destroy()
-    else this.#socket.end()
+    if (!this.#socket.writableEnded) this.#socket.end()
+    // It has already had time to read the last reply. Replies that are held have their own timeout.
+    else if (!this.#sender.isHolding) this.#socket.destroy()
   }
 
   destroy(): void {
@@ -350,12 +349,16 @@ export class RedisConnection {
         const request = this.#take()
         if (request !== undefined) {
           await this.#answer(request)
-          if (this.out.sizeBytes > 0) await this.#flush()
+          // Messages must not overtake the reply to SUBSCRIBE.
+          const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
+          if (this.out.sizeBytes > 0 && !canWait) await this.#flush()
           this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
           answerCount += 1
           // Many commands never wait for anything.
           if (answerCount % ANSWERS_PER_TURN_MAX === 0)
             await new Promise<void>((resolve) => this.deps.replicator.channel.schedule(resolve))
+        } else if (this.out.sizeBytes > 0) {
+          await this.#flush()
         } else if (this.#protocolError !== null) {
           throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
         } else if (this.#parser.isHeldBack || !this.#expectRest()) {
@@ -562,25 +565,8 @@ export class RedisConnection {
   /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
   async #flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
-    const { sizeBytes } = this.out
-    if (sizeBytes === 0) return
-    const hasRoom = this.out.sendTo(this.#socket)
-    this.#waitingWriteCount = this.#socket.writableLength === 0 ? 0 : this.#waitingWriteCount + 1
-    if (hasRoom && this.#waitingWriteCount <= WAITING_WRITES_MAX) return
-    if (sizeBytes > SMALL_RESPONSE_BYTES_MAX && !this.memory.replies.add(sizeBytes)) {
-      this.#socket.destroy()
-      return
-    }
-    const { promise, resolve } = Promise.withResolvers<unknown>()
-    const { clock, config } = this.deps
-    const late = clock.after(config.limits.answerTimeoutMs, () => this.#socket.destroy(), { unref: true })
-    // Its callback comes after those of all earlier writes.
-    this.#socket.once('close', resolve).write('', resolve)
-    await promise
-    late.cancel()
-    this.#socket.off('close', resolve)
-    this.#waitingWriteCount = 0
-    this.memory.replies.release()
+    const waiting = this.out.sizeBytes === 0 ? undefined : this.#sender.send(this.out)
+    if (waiting !== undefined) await waiting
   }
 
   /** Messages can arrive while a reply is being written. */

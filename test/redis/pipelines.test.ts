@@ -1,5 +1,6 @@
 // Commands that work one by one also work in a pipeline, and a pipeline delays no one else.
 import type { RedisClient } from '../support/connections/redis-client.ts'
+import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 
 let node: RedisNode
@@ -75,4 +76,44 @@ test('others are served in the middle of a pipeline of commands that never wait'
   await echoed
   metrics.onCommand = onCommand
   expect(names.indexOf('ECHO')).toBeLessThan(3_000)
+})
+
+describe('a client that reads nothing until it has written everything', () => {
+  const VALUE = 'x'.repeat(20_000)
+
+  async function sendBlindly(commands: Parameters<RedisClient['sendAll']>[0]): Promise<unknown[]> {
+    await client.send('SET', 'a', VALUE)
+    client.socket.pause()
+    const replies = client.sendAll(commands)
+    client.socket.write('', () => client.socket.resume())
+    return (await replies).map(shown)
+  }
+
+  const released = () =>
+    eventually('nothing is held', () => node.http.services.memory.unread.totalBytes === 0 || undefined)
+
+  test('receives 60 MB of replies', async () => {
+    const commands = times(3_000, () => [
+      ['GET', 'a'],
+      ['ECHO', 'b'],
+      ['EXISTS', VALUE],
+    ]).flat()
+    expect(await sendBlindly([...commands, ['QUIT']])).toEqual([...times(3_000, () => [20_000, 'b', 0]).flat(), 'OK'])
+    await released()
+  })
+
+  test('is disconnected past the limit', async () => {
+    const replies = await sendBlindly([...times(5_000, () => ['GET', 'a']), ...times(3_000, () => ['ECHO', VALUE])])
+    expect(replies.at(-1)).toEqual(new Error('closed'))
+    await released()
+  })
+})
+
+test('a client that reads while it writes has no limit', async () => {
+  await client.send('SET', 'a', 'x'.repeat(20_000))
+  const replies = await client.sendAll([
+    ...times(5_000, () => ['GET', 'a']),
+    ...times(200, () => ['ECHO', 'x'.repeat(20_000)]),
+  ])
+  expect(replies.map(shown)).toEqual(times(5_200, () => 20_000))
 })
