@@ -23,7 +23,7 @@ import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
 import { NO_AUTH, NO_DATABASE, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
-import type { PlanContext } from './plan.ts'
+import type { CommandPlan, PlanContext } from './plan.ts'
 import { ReplySender } from './reply-sender.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
@@ -89,7 +89,12 @@ interface Transaction {
 }
 
 /** Clients check their connection at any time, also after MULTI. */
-const PING: Prepared = { name: 'PING', route: VALUES.get, plan: { operations: [], reply: (out) => out.status('PONG') } }
+function queuedEcho(name: 'ECHO' | 'PING', args: readonly Buffer[]): Prepared {
+  if (name === 'ECHO') requireArity(name, 2, args)
+  const message = args[1] === undefined ? undefined : Buffer.from(args[1])
+  const reply: CommandPlan['reply'] = (out) => (message === undefined ? out.status('PONG') : out.bytes(message))
+  return { name, route: VALUES.get, plan: { operations: [], reply } }
+}
 
 /** Counts what clients do before their login. It is never shown. */
 const NO_TENANT = new Tenant<RedisConnection>()
@@ -505,7 +510,8 @@ export class RedisConnection {
   #queue(transaction: Transaction, name: string, args: readonly Buffer[]): void {
     try {
       if (!transaction.isBroken) this.keepForTransaction(args)
-      const prepared = name === 'PING' ? PING : this.#prepareQueued(transaction, name, args)
+      const prepared =
+        name === 'PING' || name === 'ECHO' ? queuedEcho(name, args) : this.#prepareQueued(transaction, name, args)
       if (!transaction.isBroken) transaction.commands.push(prepared)
       this.out.status('QUEUED')
     } catch (error) {

@@ -7,7 +7,7 @@ import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { checkedValue } from '../services/names.ts'
 import type { UpdateCondition } from '../state/commands/update-codec.ts'
-import { channelOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
+import { DATABASES, channelOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
 import type { Expiry, TimeOption } from './arguments.ts'
 import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, wrongCount } from './errors.ts'
 import { toEventData } from './messages.ts'
@@ -15,7 +15,7 @@ import { applied, foundRecord, routesOf, updateOf } from './plan.ts'
 import type { CommandPlan, DataCommand, PlanContext, Replies } from './plan.ts'
 
 const MS_PER_SECOND = 1_000
-const [EXISTS, MISSING] = [{ type: 'exists' }, { type: 'missing' }] as const
+const [EXISTS, MISSING, TEMPORARY] = [{ type: 'exists' }, { type: 'missing' }, { type: 'temporary' }] as const
 const NEVER: Expiry = { type: 'at', ms: 0 }
 
 type RouteOf = DataCommand['route']
@@ -184,11 +184,15 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     },
   })),
   COPY: command(-3, CHANGE, ([, key, target, ...options], context) => {
-    const names = options.map(word)
-    const isReplace = names.at(-1) === 'REPLACE'
-    const isOther = names[0] === 'DB' && integerOf(options[1]) !== (context.space === 'value' ? 0 : 1)
-    if (isOther) throw new RedisError('ERR COPY between databases is not supported')
-    if (names.length !== (names[0] === 'DB' ? 2 : 0) + (isReplace ? 1 : 0)) throw new RedisError(SYNTAX_ERROR)
+    let isReplace = false
+    for (let at = 0; at < options.length; at += 1) {
+      if (word(options[at]) === 'REPLACE') isReplace = true
+      else if (word(options[at]) === 'DB') {
+        at += 1
+        if (DATABASES[integerOf(options[at])] !== context.space)
+          throw new RedisError('ERR COPY between databases is not supported')
+      } else throw new RedisError(SYNTAX_ERROR)
+    }
     if (keyOf(key).equals(keyOf(target))) throw new RedisError('ERR source and destination objects are the same')
     const copied = { key: keyOf(key), target: keyOf(target), isMove: false, isNew: !isReplace }
     return {
@@ -202,7 +206,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   EXPIREAT: expireCommand('EXAT'),
   PEXPIREAT: expireCommand('PXAT'),
   PERSIST: command(2, EXPIRE, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context, { conditions: [{ type: 'temporary' }], expiry: NEVER })],
+    operations: [updateOf(keyOf(key), context, { conditions: [TEMPORARY], expiry: NEVER })],
     reply: replySuccess,
   })),
 
@@ -244,25 +248,37 @@ function pairsOf([name, ...words]: readonly Buffer[]): [Buffer | undefined, Buff
 const isRevealing = (args: readonly Buffer[]): boolean =>
   args.length > 3 && args.slice(3).some((one) => ['GET', 'IFEQ'].includes(word(one)))
 
-function planSet([, key, value, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
-  const conditions: UpdateCondition[] = []
-  let expiry: Expiry | undefined
+/** The options of SET and GETEX. As in Redis, most can be repeated, and a wrong option is reported before a wrong time. */
+function optionsOf(command: 'set' | 'getex', options: readonly Buffer[], context: PlanContext) {
+  const isSet = command === 'set'
+  let condition: UpdateCondition | undefined
+  let timeName: string | undefined
+  let time: Buffer | undefined
   let withValue = false
   for (let at = 0; at < options.length; at += 1) {
     const name = word(options[at])
-    if (isTimeOption(name) && expiry === undefined) {
-      at += 1
-      expiry = requestedExpiry(name, options[at], { command: 'set', nowMs: context.nowMs() })
-    } else if (name === 'KEEPTTL' && expiry === undefined) expiry = { type: 'keep', ms: 0 }
+    const next = options[at + 1]
+    const isTime = isTimeOption(name) ? next !== undefined : name === (isSet ? 'KEEPTTL' : 'PERSIST')
+    if (isTime && name === (timeName ?? name)) [timeName, time] = [name, next]
+    else if (!isSet) throw new RedisError(SYNTAX_ERROR)
     else if (name === 'GET') withValue = true
-    else if (conditions.length > 0) throw new RedisError(SYNTAX_ERROR)
-    else if (name === 'NX') conditions.push(MISSING)
-    else if (name === 'XX') conditions.push(EXISTS)
-    else if (name === 'IFEQ' && options[at + 1] !== undefined) {
-      at += 1
-      conditions.push({ type: 'equal', value: options[at] ?? Buffer.alloc(0) })
-    } else throw new RedisError(SYNTAX_ERROR)
+    else if (name === 'NX' && (condition ?? MISSING) === MISSING) condition = MISSING
+    else if (name === 'XX' && (condition ?? EXISTS) === EXISTS) condition = EXISTS
+    else if (name === 'IFEQ' && condition === undefined && next !== undefined)
+      condition = { type: 'equal', value: next }
+    else throw new RedisError(SYNTAX_ERROR)
+    if (isTimeOption(name) || name === 'IFEQ') at += 1
   }
+  let expiry: Expiry | undefined
+  if (timeName === 'KEEPTTL') expiry = { type: 'keep', ms: 0 }
+  else if (timeName !== undefined) {
+    expiry = isTimeOption(timeName) ? requestedExpiry(timeName, time, { command, nowMs: context.nowMs() }) : NEVER
+  }
+  return { conditions: condition === undefined ? [] : [condition], expiry, withValue }
+}
+
+function planSet([, key, value, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
+  const { conditions, expiry, withValue } = optionsOf('set', options, context)
   const fields = stored(key, value, context)
   // The most common forms have the smallest commands, which nodes of all releases understand.
   const isPlain = !withValue && (expiry === undefined || expiry.type === 'after')
@@ -304,17 +320,14 @@ function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], 
   }
 }
 
-function planGetEx([, key, option, time, ...more]: readonly Buffer[], context: PlanContext): CommandPlan {
-  const name = word(option)
-  const isPersist = name === 'PERSIST' && time === undefined
-  if (more.length > 0 || (option !== undefined && !isPersist && !isTimeOption(name))) throw new RedisError(SYNTAX_ERROR)
-  const expiry = isTimeOption(name)
-    ? requestedExpiry(name, time, { command: 'getex', nowMs: context.nowMs() })
-    : isPersist
-      ? NEVER
-      : undefined
+function planGetEx([, key, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
+  const { expiry } = optionsOf('getex', options, context)
+  // Otherwise, a key without a TTL would count as changed for WATCH.
+  const conditions = expiry === NEVER ? [TEMPORARY] : []
   return {
-    operations: [updateOf(keyOf(key), context, { withValue: true, ...(expiry === undefined ? {} : { expiry }) })],
+    operations: [
+      updateOf(keyOf(key), context, { conditions, withValue: true, ...(expiry === undefined ? {} : { expiry }) }),
+    ],
     reply: replyValue,
   }
 }
@@ -387,23 +400,23 @@ function timeOf(convert: (atMs: number, nowMs: number) => number): DataCommand {
 
 const EXPIRE_CONDITIONS: Readonly<Record<string, UpdateCondition>> = {
   NX: { type: 'permanent' },
-  XX: { type: 'temporary' },
+  XX: TEMPORARY,
   GT: { type: 'later' },
   LT: { type: 'earlier' },
 }
 
 function expireCommand(option: TimeOption): DataCommand {
   return command(-3, EXPIRE, ([name, key, time, ...options], context) => {
-    const expiry = requestedExpiry(option, time, { command: word(name), mayBeOver: true, nowMs: context.nowMs() })
+    const unknown = options.find((one) => !Object.hasOwn(EXPIRE_CONDITIONS, word(one)))
+    if (unknown !== undefined) throw new RedisError(`ERR Unsupported option ${unknown.toString('utf8', 0, 64)}`)
     const names = new Set(options.map(word))
-    const conditions = options.map((one) => {
-      const condition = EXPIRE_CONDITIONS[word(one)]
-      if (condition === undefined) throw new RedisError(`ERR Unsupported option ${one.toString('utf8', 0, 64)}`)
-      return condition
-    })
-    if ((names.has('NX') && names.size > 1) || (names.has('GT') && names.has('LT'))) {
+    if (names.has('NX') && names.size > 1) {
       throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible')
     }
+    if (names.has('GT') && names.has('LT'))
+      throw new RedisError('ERR GT and LT options at the same time are not compatible')
+    const conditions = [...names].flatMap((one) => EXPIRE_CONDITIONS[one] ?? [])
+    const expiry = requestedExpiry(option, time, { command: word(name), mayBeOver: true, nowMs: context.nowMs() })
     return {
       operations: [updateOf(keyOf(key), context, { conditions: [EXISTS, ...conditions], expiry })],
       reply: replySuccess,

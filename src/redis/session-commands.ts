@@ -8,7 +8,7 @@ import { mayReceive, requireAccess, requireKeys } from '../services/authorizatio
 import type { Caller } from '../services/caller.ts'
 import { DATABASES, databaseOf, integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
-import { RedisError, SYNTAX_ERROR, errorReplyText } from './errors.ts'
+import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from './errors.ts'
 import { globOf } from './glob.ts'
 import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
 import { routesOf } from './plan.ts'
@@ -25,7 +25,8 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.out.status('OK')
   }),
   HELLO: command(-1, hello),
-  PING: command(-1, ({ out, subscriptions }, [, message]) => {
+  PING: command(-1, ({ out, subscriptions }, [, message, more]) => {
+    if (more !== undefined) throw new RedisError(wrongCount('ping'))
     if (out.version === 2 && subscriptions.count > 0) {
       out.list(['pong', message ?? ''])
     } else if (message === undefined) out.status('PONG')

@@ -73,6 +73,9 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
     ['SET a 1 PX x', NO_INTEGER],
     ['SET a 1 EX 9223372036854775807', INVALID_TIME('set')],
     ['SET a 1 EX 1 PX 1', SYNTAX],
+    ['SET a 1 EX 0 foo', SYNTAX],
+    ['SET a 1 NX NX EX 0 EX 100', 'OK'],
+    ['TTL a', 100],
   ],
   'SETNX, SETEX, PSETEX, GETSET and GETDEL': [
     ['SETNX a 1', 1],
@@ -164,6 +167,7 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
     ['MGET b c d', ['1', '1', '1']],
     ['COPY b b', new Error('ERR source and destination objects are the same')],
     ['COPY b c foo', SYNTAX],
+    ['COPY b c REPLACE DB 0', 1],
   ],
   'EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT and PERSIST': [
     ['EXPIRE a 100', 0],
@@ -182,7 +186,8 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
     ['EXPIREAT a 10000000000', 1],
     ['EXPIRETIME a', 10_000_000_000],
     ['EXPIRE a 1 NX XX', new Error('ERR NX and XX, GT or LT options at the same time are not compatible')],
-    ['EXPIRE a 1 foo', new Error('ERR Unsupported option foo')],
+    ['EXPIRE a 1 GT LT', new Error('ERR GT and LT options at the same time are not compatible')],
+    ['EXPIRE a x foo', new Error('ERR Unsupported option foo')],
     ['EXPIRE a x', NO_INTEGER],
     ['PEXPIREAT a 1', 1],
     ['EXISTS a', 0],

@@ -173,6 +173,11 @@ describe('transactions', () => {
     expect(replies.at(-1)).toBe(300)
   })
 
+  test('can contain PING and ECHO', async () => {
+    const replies = await client.sendAll([['MULTI'], ['PING'], ['PING', 'a'], ['ECHO', 'b'], ['EXEC']])
+    expect(replies.at(-1)).toEqual(['PONG', 'a', 'b'])
+  })
+
   test('do nothing if a watched key has changed', async () => {
     const other = await node.connect(token)
     const attempt = async (change: string): Promise<unknown> => {
@@ -186,6 +191,8 @@ describe('transactions', () => {
       ['OK'],
       'SET c 1',
     ])
+    await other.line('SET a 1')
+    expect(await attempt('GETEX a PERSIST')).toEqual(['OK'])
     await client.sendAll([['WATCH', 'a'], ['SET', 'a', 2], ['UNWATCH'], ['MULTI']])
     expect(await client.line('EXEC')).toEqual([])
   })
