@@ -1,0 +1,136 @@
+// Sends the same random commands to Insi and to Valkey, and compares the bytes of their replies.
+import { execFile, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import type { Socket } from 'node:net'
+import { promisify } from 'node:util'
+import { freePorts } from '../support/connections/ports.ts'
+import { encoded } from '../support/connections/redis-client.ts'
+import { eventually } from '../support/eventually.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import { CONNECTION_COUNT, RandomCommands } from './random-commands.ts'
+import type { Command } from './random-commands.ts'
+
+const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
+const REPLIES = Number(process.env['REPLIES'] ?? 20_000)
+const ROUNDS_PER_SEED = 200
+const END = 'end-of-replies'
+/** Messages can arrive before or after any reply. */
+const MESSAGE = /[*>][34]\r\n\$\d\r\np?message\r\n[^]*?published\r\n/g
+
+class Connection {
+  readonly socket: Socket
+  #text = ''
+
+  constructor(port: number) {
+    this.socket = connect(port, '127.0.0.1').setNoDelay().setEncoding('latin1')
+    this.socket.on('data', (text: string) => (this.#text += text))
+  }
+
+  /** Resolves with all replies as they were sent. */
+  async send(commands: readonly Command[]): Promise<string> {
+    this.socket.write(Buffer.concat([...commands, ['PING', END]].map(encoded)))
+    while (!this.#text.includes(`${END}\r\n`)) await once(this.socket, 'data')
+    const [replies = '', rest = ''] = this.#text.split(`${END}\r\n`)
+    this.#text = rest
+    return replies
+  }
+}
+
+/** Removes what may differ: messages, the last digits of TTLs, and how errors say where in a script they happened. */
+function comparable(replies: string): readonly string[] {
+  return replies
+    .replaceAll(MESSAGE, '')
+    .replaceAll(/^:(\d{8,9})$/gm, (_, seconds: string) => `:about ${Math.round(Number(seconds) / 1e4)}`)
+    .replaceAll(/ script: (\w+, )?on @user_script:1\.| \(user_script:1\)/g, '')
+    .split('\r\n')
+}
+
+const cli = async (port: number, ...args: readonly string[]): Promise<string> =>
+  (await promisify(execFile)('valkey-cli', ['-p', String(port), ...args])).stdout
+
+let node: RedisNode
+let valkey: ChildProcess
+let valkeyPort: number
+beforeAll(async () => {
+  node = await RedisNode.start()
+  valkeyPort = (await freePorts(1))[0]!
+  valkey = spawn('valkey-server', ['--port', String(valkeyPort), '--bind', '127.0.0.1', '--save', ''], {
+    stdio: 'ignore',
+  })
+  await once(valkey, 'spawn')
+  await eventually('Valkey has started', () => cli(valkeyPort, 'PING'))
+})
+afterAll(async () => {
+  valkey.kill()
+  await node.stop()
+})
+
+/** Resolves with the number of commands. */
+async function compare(seed: number): Promise<number> {
+  const pairs = Array.from(
+    { length: CONNECTION_COUNT },
+    () => [new Connection(node.port), new Connection(valkeyPort)] as const,
+  )
+  let count = 0
+  try {
+    for (const [at, [ours, theirs]] of pairs.entries()) {
+      const start = [['HELLO', String(2 + ((at + (seed >> 1)) % 2))], ['FLUSHALL']]
+      await Promise.all([ours.send([['AUTH', ROOT_KEY], ...start]), theirs.send(start)])
+    }
+    const random = new RandomCommands(seed)
+    for (let round = 0; round < ROUNDS_PER_SEED; round += 1) {
+      for (const { commands, connection } of random.next()) {
+        const [ours, theirs] = await Promise.all(
+          pairs[connection]!.map(async (one) => comparable(await one.send(commands))),
+        )
+        const sent = { seed, round, commands: commands.map((words) => JSON.stringify(words)) }
+        if (ours?.join() !== theirs?.join())
+          throw new Error(JSON.stringify({ ...sent, insi: ours?.join(' '), valkey: theirs?.join(' ') }, null, 2))
+        count += commands.length
+      }
+    }
+    // The next seed must not find these subscriptions.
+    await Promise.all(pairs.flat().map((one) => one.send([['UNSUBSCRIBE'], ['PUNSUBSCRIBE']])))
+  } finally {
+    for (const { socket } of pairs.flat()) socket.destroy()
+  }
+  return count
+}
+
+test(
+  `${REPLIES} replies are the same as those of Valkey`,
+  async () => {
+    for (let [seed, count] = [FIRST_SEED, 0]; count < REPLIES; seed += 1) count += await compare(seed)
+  },
+  60_000 + REPLIES * 5,
+)
+
+describe('valkey-cli', () => {
+  let login: readonly string[]
+  beforeAll(async () => {
+    login = ['--no-auth-warning', '-a', await node.http.createKey()]
+    await cli(node.port, ...login, 'MSET', 'small', '1', 'large', '1234567890')
+  })
+
+  test.each([
+    ['--bigkeys', 10],
+    ['--memkeys', 15],
+  ])('%s finds the largest key', async (flag, size) => {
+    expect(await cli(node.port, ...login, flag)).toMatch(new RegExp(`Biggest string found .*large.* has ${size} bytes`))
+  })
+
+  test('--stat shows the keys, memory and clients of the tenant', async () => {
+    // Without a terminal, it would keep its lines in a buffer.
+    const child = spawn('stdbuf', ['-oL', 'valkey-cli', '-p', String(node.port), ...login, '--stat', '-i', '0.05'])
+    let text = ''
+    child.stdout.on('data', (chunk: Buffer) => (text += String(chunk)))
+    try {
+      await eventually('it has printed a line', () => /^2 +21B +1 +0 +\d+ \(\+\d+\) +\d+/m.test(text) || undefined)
+    } finally {
+      child.kill()
+    }
+  })
+})
