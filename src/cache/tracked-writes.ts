@@ -104,6 +104,8 @@ export class TrackedWrites {
   /** Rejects with OUTCOME_UNKNOWN if it is time for another attempt. */
   #briefly(attempt: Promise<WriteOutcome>): Promise<WriteOutcome> {
     const { clock, replicator } = this.#deps
+    // The primary on this node answers in time.
+    if (replicator.channel.leadsSinceMs !== null) return attempt
     const { promise, reject, resolve } = Promise.withResolvers<WriteOutcome>()
     const waiting = {
       epoch: replicator.channel.leadershipEpoch,

@@ -13,7 +13,7 @@ import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
 import { InSyncSet } from './in-sync-set.ts'
 import type { InSyncDeps } from './in-sync-set.ts'
-import { findReply, recordOfReplies, textOf } from './replies.ts'
+import { findReply, recordOfReplies } from './replies.ts'
 import type { WriteName } from './replies.ts'
 
 /** Waits for the other copies. */
@@ -87,9 +87,10 @@ export class CachePrimary {
   #writing: Promise<void> | null = null
   readonly #held = new HeldEntries()
   readonly #waiting = new Set<Waiting>()
-  /** The named writes that have no result yet, and those that have been sent again. */
-  readonly #open = new Map<string, Promise<CommandResult>>()
-  readonly #repeated = new RecentMap<string, true>(REPEATED_COUNT_MAX)
+  /** The named writes that have no result yet. */
+  readonly #open = new Set<WriteName & { readonly result: Promise<CommandResult> }>()
+  /** The senders of the writes that have been sent again, by their sequence. */
+  readonly #repeated = new RecentMap<number, Set<number>>(REPEATED_COUNT_MAX)
   readonly #timer: Timer
   isEnded = false
 
@@ -126,22 +127,22 @@ export class CachePrimary {
   async proposeOnce(
     write: WriteName & { readonly command: Uint8Array; readonly isRepeated: boolean; readonly afterIndex: number },
   ): Promise<CommandResult | 'forgotten'> {
-    const text = textOf(write)
-    // The first attempt can arrive last. Nobody waits for it anymore.
-    if (!write.isRepeated && this.#repeated.size > 0 && this.#repeated.get(text) === true) throw unconfirmedWrite()
-    if (write.isRepeated) {
-      this.#repeated.set(text, true)
-      const open = this.#open.get(text)
-      if (open !== undefined) return open
-      const known = findReply(this.#inSync.recent, write, write.afterIndex)
+    const { afterIndex, isRepeated, senderId, sequence } = write
+    const senderIds = this.#repeated.get(sequence)
+    // The first attempt can arrive last. Its sender has stopped waiting for it.
+    if (!isRepeated && senderIds?.has(senderId) === true) throw unconfirmedWrite()
+    if (isRepeated) {
+      this.#repeated.set(sequence, (senderIds ?? new Set()).add(senderId))
+      for (const one of this.#open) if (one.sequence === sequence && one.senderId === senderId) return one.result
+      const known = findReply(this.#inSync.recent, write, afterIndex)
       if (known !== undefined) return this.#acknowledged().then(() => known)
     }
-    const result = this.propose(write.command, { name: write })
-    this.#open.set(text, result)
+    const open = { senderId, sequence, result: this.propose(write.command, { name: write }) }
+    this.#open.add(open)
     try {
-      return await result
+      return await open.result
     } finally {
-      this.#open.delete(text)
+      this.#open.delete(open)
     }
   }
 

@@ -17,7 +17,7 @@ export interface WriteName {
   readonly sequence: number
 }
 
-export const textOf = ({ senderId, sequence }: WriteName): string => `${senderId} ${sequence}`
+const textOf = ({ senderId, sequence }: WriteName): string => `${senderId} ${sequence}`
 
 const foundRecord = nullable(struct({ sizeBytes: uint, expiresAtMs: uint, value: nullable(bytes) }))
 const replies = list(struct({ senderId: uint, sequence: uint, result: nullable(bytes) }))

@@ -7,7 +7,7 @@ import type {
   ServiceResponder,
   ServiceResponseTo,
 } from '../../peers/service-messages.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { Member, MemberId } from '../../raft/types.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'
 import type { AddressBook } from '../membership/peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
@@ -22,8 +22,16 @@ export interface ServiceChannelDeps extends Pick<ReplicaDeps, 'identity' | 'opti
   readonly versions: CommandVersions
 }
 
+interface MemberIds {
+  readonly members: readonly Member[]
+  readonly others: readonly MemberId[]
+  readonly voters: readonly MemberId[]
+  readonly otherVoters: readonly MemberId[]
+}
+
 export class ServiceChannel {
   readonly #deps: ServiceChannelDeps
+  #knownIds: MemberIds | null = null
   /** Whether this node is still copying content from others. */
   isCopying: () => boolean = () => false
 
@@ -51,16 +59,16 @@ export class ServiceChannel {
   }
 
   get memberCount(): number {
-    return this.#members().length
+    return this.#ids().members.length
   }
 
   otherAddresses(): string[] {
-    return this.#others().flatMap((id) => this.#deps.addresses.addressOf(id) ?? [])
+    return this.#ids().others.flatMap((id) => this.#deps.addresses.addressOf(id) ?? [])
   }
 
   get commandVersion(): number {
     const { options, versions } = this.#deps
-    return Math.min(options.commandVersion, versions.lowestKnownOf(this.#others()))
+    return Math.min(options.commandVersion, versions.lowestKnownOf(this.#ids().others))
   }
 
   get leaderCommandVersion(): number | null {
@@ -70,13 +78,11 @@ export class ServiceChannel {
   }
 
   get voters(): Voters {
-    const members = this.#deps.member()?.raft.membership.members ?? []
-    const voterIds = members.flatMap(({ id, role }) => (role === 'voter' ? id : []))
-    const others = voterIds.filter((id) => id !== this.#deps.identity.memberId)
+    const { otherVoters, voters } = this.#ids()
     return {
-      count: voterIds.length,
-      isSelfVoter: others.length < voterIds.length,
-      addresses: others.flatMap((id) => this.#deps.addresses.addressOf(id) ?? []),
+      count: voters.length,
+      isSelfVoter: otherVoters.length < voters.length,
+      addresses: otherVoters.map((id) => this.#deps.addresses.addressOf(id)).filter((address) => address !== undefined),
     }
   }
 
@@ -115,11 +121,13 @@ export class ServiceChannel {
     this.#deps.schedule(callback)
   }
 
-  #others(): MemberId[] {
-    return this.#members().filter((id) => id !== this.#deps.identity.memberId)
-  }
-
-  #members(): MemberId[] {
-    return (this.#deps.member()?.raft.membership.members ?? []).map((member) => member.id)
+  /** Every write to the cache asks for this several times, so it is kept until the members change. */
+  #ids(): MemberIds {
+    const members = this.#deps.member()?.raft.membership.members ?? []
+    if (this.#knownIds?.members === members) return this.#knownIds
+    const self = this.#deps.identity.memberId
+    const voters = members.filter(({ role }) => role === 'voter').map(({ id }) => id)
+    const others = members.map(({ id }) => id).filter((id) => id !== self)
+    return (this.#knownIds = { members, others, voters, otherVoters: voters.filter((id) => id !== self) })
   }
 }

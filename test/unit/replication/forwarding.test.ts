@@ -1,4 +1,5 @@
 // Forwarding commands from a follower to the leader, and what the follower can conclude from a response or a missing one.
+import { must } from '../../../src/base/assert.ts'
 import type { InsiError } from '../../../src/base/errors.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
@@ -275,7 +276,10 @@ describe('a follower whose connection to the leader breaks', () => {
     forwarder.forward(LEADER, 0, TERM)
     forwarder.onDisconnect(LEADER)
     const noteFor = (at: number, count: number): Entry => {
-      const { requestId, senderId } = sent[at]?.request as Extract<ProposeRequest, { readonly senderId: number }>
+      const { requestId, senderId } = must(sent[at], 'it was sent').request as Extract<
+        ProposeRequest,
+        { readonly senderId: number }
+      >
       const data = encodeOrigins([{ senderId, requestId, slot: 0, offset: 0, count }])
       return { index: 10, term: TERM, kind: 'noop', data }
     }
