@@ -35,6 +35,7 @@ export class ConnectionMemory {
   readonly #backlog: HeldBytes
   /** For the commands that are being parsed or processed. */
   readonly #commands: HeldBytes
+  #isLoggedIn = false
   #commandCount = 0
   #lastCommandBytes = 0
 
@@ -69,11 +70,21 @@ export class ConnectionMemory {
   /** Counts everything toward this entity from now on. Returns false, and changes nothing, if it has no room for another connection. */
   logIn(owner: Owner): boolean {
     const trial = this.#memory.requests.begin(owner, 'lasting')
-    if (!trial.add(CONNECTION_BYTES)) return false
+    const replies = this.#memory.unread.begin(owner, 'lasting')
+    const { sizeBytes } = this.heldReplies
+    const fits = trial.add(CONNECTION_BYTES) && (sizeBytes === 0 || replies.add(sizeBytes))
     trial.release()
+    replies.release()
+    if (!fits) return false
+    this.#isLoggedIn = true
     for (const held of this.#all) held.moveTo(owner)
     this.#connection.force(CONNECTION_BYTES - this.#connection.sizeBytes)
     return true
+  }
+
+  /** Returns false if there is no room, or no entity whose room it could be. */
+  holdReplies(sizeBytes: number): boolean {
+    return this.#isLoggedIn && this.heldReplies.add(sizeBytes)
   }
 
   /** Returns false if there is no room for another command at the moment. */

@@ -38,6 +38,9 @@ const REDIS_LOGIN_BYTES_MAX = 16 * 1024
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
 
+/** Characters of patterns that are compared to count the receivers of messages that are published together. */
+const COUNT_EFFORT_MAX = 500_000
+
 /** Allowed before the login. */
 const OPEN_COMMANDS: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'QUIT', 'RESET'])
 /** Allowed while a client of version 2 is subscribed, because it could not tell replies from messages. */
@@ -128,6 +131,7 @@ export class RedisConnection {
   /** Why the next command has been discarded, unless it was too large. */
   #refusal: Error | null = null
   #refusedAtMs = Number.NEGATIVE_INFINITY
+  readonly #countEffort = { left: 0 }
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -318,7 +322,7 @@ export class RedisConnection {
       nowMs: () => services.clock.nowMs(),
       valueBytesMax: config.limits.valueSizeBytesMax,
       standardTtlMs: this.#space === 'cache' ? config.cache.standardTtlMs : 0,
-      receiverCount: (topic) => services.events.hub.countFor(this.#caller?.entityId ?? 0, topic),
+      receiverCount: (topic) => services.events.hub.countFor(this.#caller?.entityId ?? 0, topic, this.#countEffort),
     }
   }
 
@@ -433,6 +437,7 @@ export class RedisConnection {
   }
 
   #answer(request: ReceivedCommand): Promise<void> {
+    this.#countEffort.left = COUNT_EFFORT_MAX
     const name = word(request?.[0])
     this.tenant.commandCount += 1
     const isData = request !== null && this.transaction === null && Object.hasOwn(DATA_COMMANDS, name)

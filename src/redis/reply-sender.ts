@@ -18,6 +18,7 @@ export class ReplySender {
   readonly #memory: ConnectionMemory
   readonly #deps: SenderDeps
   #waitingWriteCount = 0
+  #isWaiting = false
   #wake = (): void => {}
 
   constructor(socket: Socket, memory: ConnectionMemory, deps: SenderDeps) {
@@ -55,28 +56,34 @@ export class ReplySender {
       return
     }
     const { clock, config } = this.#deps
-    const late = clock.after(config.limits.answerTimeoutMs, () => socket.destroy(), { unref: true })
+    const { answerTimeoutMs } = config.limits
+    // It can take long to read what is held, so only a pause counts then.
+    const late = this.isHolding ? null : clock.after(answerTimeoutMs, () => socket.destroy(), { unref: true })
     const countedBytes = Math.max(sizeBytes, HELD_WRITE_BYTES_MIN)
     const write = { isSent: false, isHeld: false }
     // Its callback comes after those of all earlier writes.
     socket.write('', () => {
-      late.cancel()
+      late?.cancel()
       write.isSent = true
       if (write.isHeld) heldReplies.release(Math.max(0, heldReplies.sizeBytes - countedBytes))
       else this.#waitingWriteCount = 0
+      if (!this.isHolding && !this.#isWaiting) socket.setTimeout(0)
       this.#wake()
     })
+    this.#isWaiting = true
     while (!write.isSent && !socket.destroyed) {
       // The node has stopped reading, so the client may be unable to finish writing.
       if (socket.isPaused()) {
-        write.isHeld = heldReplies.add(countedBytes)
+        write.isHeld = this.#memory.holdReplies(countedBytes)
         if (write.isHeld) break
         // This timer starts again whenever the client reads something.
         socket.setTimeout(WAITING_MS_MAX)
       }
       await new Promise<void>((resolve) => (this.#wake = resolve))
     }
-    socket.setTimeout(0)
+    this.#isWaiting = false
+    late?.cancel()
+    socket.setTimeout(this.isHolding ? answerTimeoutMs : 0)
     replies.release()
   }
 }

@@ -1,4 +1,5 @@
 // Commands that work one by one also work in a pipeline, and a pipeline delays no one else.
+import { ConnectionMemory } from '../../src/redis/connection-memory.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -100,6 +101,18 @@ describe('a client that reads nothing until it has written everything', () => {
     ]).flat()
     expect(await sendBlindly([...commands, ['QUIT']])).toEqual([...times(3_000, () => [20_000, 'b', 0]).flat(), 'OK'])
     await released()
+  })
+
+  test('has no replies held before its login, and cannot take them to a tenant without room', () => {
+    const { memory } = node.http.services
+    const [first, second] = [new ConnectionMemory(memory), new ConnectionMemory(memory)]
+    const isHeldEarly = first.holdReplies(1)
+    first.logIn({ entityId: 1 })
+    second.logIn({ entityId: 2 })
+    const areHeld = [first, second].map((one) => one.holdReplies(40 * 1024 * 1024))
+    const isMoved = second.logIn({ entityId: 1 })
+    for (const one of [first, second]) one.release()
+    expect([isHeldEarly, areHeld, isMoved]).toEqual([false, [true, true], false])
   })
 
   test('is disconnected past the limit', async () => {

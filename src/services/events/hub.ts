@@ -23,9 +23,6 @@ const UNDELIVERED_BYTES_MAX = 16 * 1024 * 1024
 /** Comparing this many pattern words takes as long as one delivery. */
 const PATTERN_WORDS_PER_DELIVERY = 100
 
-/** Characters of patterns that are compared to count the receivers of one event. */
-const COUNT_EFFORT_MAX = 100_000
-
 /** Deliveries per turn of the event loop, so that a large fan-out does not block replication. */
 export const DELIVERIES_PER_TURN_MAX = 1_000
 
@@ -125,9 +122,8 @@ export class EventHub {
     subscriber.filters.delete(filter)
   }
 
-  /** How many messages the subscribers of this node receive for an event with this topic. */
-  countFor(entityId: EntityId, topic: string): number {
-    const effort = { left: COUNT_EFFORT_MAX }
+  /** How many messages the subscribers of this node receive for an event with this topic. Comparing patterns uses up `effort`. */
+  countFor(entityId: EntityId, topic: string, effort: { left: number }): number {
     let count = 0
     for (const one of new Set(this.#entities.get(entityId)?.index.match(topic)))
       count += one.messageCount(topic, effort)
