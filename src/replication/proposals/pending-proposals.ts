@@ -27,6 +27,9 @@ const ATTEMPTS_MAX = 8
 /** Maximum number of processed proposals at the front of the queue's array before it is compacted. */
 const QUEUE_HEAD_MAX = 4_096
 
+/** How long a result from this node's own log waits for the leader's response. */
+const PHASES_WAIT_MS = 500
+
 const NO_BYTES = new Uint8Array(0)
 
 export interface Proposal {
@@ -44,6 +47,8 @@ export interface Proposal {
   index: LogIndex
   term: Term
   attemptCount: number
+  /** It was forwarded, and its trace needs the phases in the leader's response. */
+  awaitsPhases: boolean
   /** Another proposal that was logged at the same index in a different term. */
   next: Proposal | undefined
 }
@@ -74,6 +79,8 @@ export class PendingProposals {
   readonly #pending = new Set<Proposal>()
   #pendingSizeBytes = 0
   readonly #logged = new Map<LogIndex, Proposal>()
+  /** Those that have been applied here, and only wait for their phases. Oldest first. */
+  readonly #applied = new Map<Proposal, { readonly result: ApplyResult; readonly atMs: number }>()
   /** Proposals to be submitted again. They come before those in #queue, which starts at #queueHead. */
   #returned: Proposal[] = []
   #queue: Proposal[] = []
@@ -117,6 +124,7 @@ export class PendingProposals {
       index: 0,
       term: 0,
       attemptCount: 0,
+      awaitsPhases: false,
       next: undefined,
     }
     this.#pending.add(proposal)
@@ -187,8 +195,9 @@ export class PendingProposals {
       this.#logged.delete(entry.index)
       for (; proposal !== undefined; proposal = proposal.next) {
         if (proposal.state !== 'logged') continue
-        if (proposal.term === entry.term) this.resolve(proposal, results[offset])
-        else this.#retryOverwritten(proposal, nowMs)
+        if (proposal.term !== entry.term) this.#retryOverwritten(proposal, nowMs)
+        else if (proposal.awaitsPhases) this.#applied.set(proposal, { result: results[offset], atMs: nowMs })
+        else this.resolve(proposal, results[offset])
       }
     }
     const term = entries.at(-1)?.term ?? 0
@@ -220,6 +229,8 @@ export class PendingProposals {
   /** Fails proposals that have been waiting for too long. */
   expire(nowMs: number): void {
     const { leaderWaitMs, proposalTimeoutMs } = this.#limits
+    for (const [proposal, { atMs, result }] of this.#applied)
+      if (nowMs - atMs >= PHASES_WAIT_MS) this.resolve(proposal, result)
     // Without a leader, nothing else takes failed proposals out of the queue.
     while ((this.#returned[0] ?? this.#queue[this.#queueHead])?.state === 'settled') this.#dropFirst()
     for (const proposal of this.#pending) {
@@ -243,6 +254,8 @@ export class PendingProposals {
   }
 
   reject(proposal: Proposal, error: InsiError): void {
+    const applied = this.#applied.get(proposal)
+    if (applied !== undefined) return this.resolve(proposal, applied.result)
     if (!this.#settle(proposal)) return
     proposal.sink.failed(proposal.slot, error)
   }
@@ -255,6 +268,7 @@ export class PendingProposals {
       return
     }
     proposal.state = 'queued'
+    proposal.awaitsPhases = false
     this.#returned.push(proposal)
   }
 
@@ -262,6 +276,7 @@ export class PendingProposals {
     if (proposal.state === 'settled') return false
     proposal.state = 'settled'
     this.#pending.delete(proposal)
+    if (proposal.awaitsPhases) this.#applied.delete(proposal)
     this.#pendingSizeBytes -= proposal.command.length
     proposal.command = NO_BYTES
     return true

@@ -143,8 +143,10 @@ export class Forwarder {
     const skipped: Proposal[] = []
     for (const [requestId, request] of this.#requests) {
       if (request.term === null || (request.term >= appliedTerm && requestId >= newestId)) continue
-      this.#requests.delete(requestId)
-      skipped.push(...openIn(request))
+      const open = openIn(request)
+      const isAwaited = request.batch.some(({ awaitsPhases, state }) => awaitsPhases && state === 'logged')
+      if (open.length > 0 || !isAwaited) this.#requests.delete(requestId)
+      skipped.push(...open)
     }
     if (skipped.length > 0) this.#proposals.putBack(skipped)
   }
@@ -154,8 +156,10 @@ export class Forwarder {
     if (request === undefined) return
     for (let at = 0; at < count; at += 1) {
       const proposal = request.batch[slot + at]
-      if (proposal?.state === 'sent') this.#proposals.logged([proposal], note.index + 1 + offset + at, note.term)
       request.found.add(slot + at)
+      if (proposal?.state !== 'sent') continue
+      proposal.awaitsPhases = proposal.trace !== null && !request.isInDoubt
+      this.#proposals.logged([proposal], note.index + 1 + offset + at, note.term)
     }
   }
 

@@ -44,7 +44,9 @@ test("when the leader's disk hangs, another node takes over within seconds, and 
       eventually(`${nodeId} writes again`, () => isWritten(nodeId, nodeId), { timeoutMs: GAP_MS_MAX }),
     ),
   )
-  expect(others).toContain(await cluster.leader(others))
+  // The others also commit writes while it still leads.
+  const hasMoved = async (): Promise<true | undefined> => others.includes(await cluster.leader(others)) || undefined
+  await eventually('another node leads', hasMoved, { timeoutMs: GAP_MS_MAX })
 
   const seen = await eventually('the status names the node', async () => {
     const status = await cluster.status(others[0] ?? '')

@@ -4,7 +4,12 @@ import type { InsiError } from '../../../src/base/errors.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
 import type { Entry } from '../../../src/raft/types.ts'
-import type { PeerMessage, ProposeRequest, ProposeResponse } from '../../../src/replication/peer-messages.ts'
+import type {
+  PeerMessage,
+  PeerMessageOf,
+  ProposeRequest,
+  ProposeResponse,
+} from '../../../src/replication/peer-messages.ts'
 import { noLeader, outcomeUnknown, PendingProposals } from '../../../src/replication/proposals/pending-proposals.ts'
 import { encodeOrigins } from '../../../src/replication/proposals/origins.ts'
 import { ForwardedBatch, Forwarder, refusal } from '../../../src/replication/replica/forwarding.ts'
@@ -339,4 +344,28 @@ describe('a follower whose connection to the leader breaks', () => {
     apply(entryAt(100, TERM + 1))
     expect([[...ends.values()], sentAgain()]).toEqual([['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN'], []])
   })
+})
+
+test.each([
+  ['gets the phases of the leader although its own log is faster', true],
+  ['gets its result from its own log if the response never comes', false],
+])('a traced write %s', (_name, isAnswered) => {
+  const { forwarder, proposals, sent } = createFollower()
+  const seen: unknown[] = []
+  const trace = { onPhase: () => {}, onHop: () => void seen.push('hop') }
+  const sink = { applied: (_slot: number, result: unknown) => void seen.push(result), failed: () => {} }
+  proposals.submit(Uint8Array.of(1), sink, 0, 'local', 0, { trace })
+  forwarder.forward(LEADER, 0, 1)
+  const { requestId, senderId } = must(sent[0], 'it was sent').request as PeerMessageOf<'TrackedProposal'>
+  const origin = { senderId, requestId, slot: 0, offset: 0, count: 1 }
+  const entries: Entry[] = [
+    { index: 1, term: 1, kind: 'noop', data: encodeOrigins([origin]) },
+    { index: 2, term: 1, kind: 'command', data: Uint8Array.of(1) },
+    { index: 3, term: 1, kind: 'noop', data: encodeOrigins([{ ...origin, requestId: requestId + 1, count: 0 }]) },
+  ]
+  forwarder.onApplied(entries)
+  proposals.onApplied(entries, [undefined, 'result', undefined], 0)
+  if (isAnswered) for (const answer of answerOf(requestId, ['result'])) forwarder.onResponse(answer, 1)
+  proposals.expire(500)
+  expect(seen).toEqual(isAnswered ? ['hop', 'result'] : ['result'])
 })
