@@ -50,7 +50,9 @@ test("when the leader's disk hangs, another node takes over within seconds, and 
 
   const seen = await eventually('the status names the node', async () => {
     const status = await cluster.status(others[0] ?? '')
-    return status.members.some(({ storing }) => !storing) ? status : undefined
+    // Right after the election, the new leader has not heard from everyone.
+    const isHeard = status.members.every(({ active }) => active === true)
+    return isHeard && status.members.some(({ storing }) => !storing) ? status : undefined
   })
   expect(seen.state).toBe('degraded')
   const named = seen.members.filter(({ problem }) => problem !== null)
