@@ -9,7 +9,7 @@ import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
 import { decodeResult, encodeResult } from './replication/replies.ts'
 
 export type TrackedWrite = Omit<ServiceRequestOf<'cache-propose'>, 'type'>
-/** Null: the command belongs in the log. `forgotten`: nobody can say anymore whether an earlier attempt has been applied. */
+/** Null: the command belongs in the log. `forgotten`: the outcome of an earlier attempt is no longer known. */
 export type WriteOutcome = CommandResult | 'forgotten' | null
 
 const SENDER_IDS = 2 ** 47

@@ -1,5 +1,5 @@
 // A new primary that is not in the in-sync set asks the other members for a copy that is. This decides how long it tries, because the cache
-// serves nobody in the meantime, and is empty if the search fails.
+// is unavailable during the search, and empty if it fails.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'

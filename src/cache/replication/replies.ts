@@ -1,5 +1,5 @@
 // Lets a primary answer a write that is sent again, without applying it twice. The results of each batch travel with its records, so
-// whoever has the recent batches knows whether a write has been applied, and what its result was.
+// a new primary can look up a write and its result in the recent batches.
 import { bytes, list, nullable, struct, uint } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { CacheBatch } from '../../peers/service-messages.ts'
