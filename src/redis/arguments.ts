@@ -3,7 +3,7 @@ import { must } from '../base/assert.ts'
 import { isUtf8 } from 'node:buffer'
 import { isInt64, parseInt64 } from '../base/int64.ts'
 import { insiError } from '../contract/errors.ts'
-import { checkedKey, checkedTopic } from '../services/names.ts'
+import { checkedKey } from '../services/names.ts'
 import type { Space } from '../state/commands/commands.ts'
 import type { Update } from '../state/commands/update-codec.ts'
 import { NOT_AN_INTEGER, RedisError, SYNTAX_ERROR } from './errors.ts'
@@ -42,13 +42,6 @@ export function keyOf(bytes: Buffer | undefined): Buffer {
   if (bytes.length === 0) throw insiError('INVALID_KEY', 'The key is empty')
   if (!isUtf8(bytes)) throw insiError('INVALID_KEY', 'The key is not valid UTF-8')
   return checkedKey(bytes)
-}
-
-export function channelOf(bytes: Buffer): string {
-  if (bytes.length === 0 || !isUtf8(bytes)) {
-    throw insiError('INVALID_TOPIC', 'The channel is empty or not valid UTF-8')
-  }
-  return checkedTopic(bytes.toString())
 }
 
 export function int64Of(bytes: Buffer | undefined, message = NOT_AN_INTEGER): bigint {

@@ -11,6 +11,8 @@ import {
   REDIS_COMMANDS_AT_ONCE_MAX,
   WAITING_MS_MAX,
 } from '../contract/limits.ts'
+import type { Route } from '../contract/route.ts'
+import { requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
 import { hasLostAccess } from '../services/streams/stream-access.ts'
@@ -313,6 +315,14 @@ export class RedisConnection {
     const caller = this.deps.services.authenticator.authenticate(this.#token)
     const keep = (checked: Caller): Caller => this.#setCaller(checked)
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
+  }
+
+  /** Resolves with the caller when its permissions and rate limits allow a request to `route`. */
+  async admittedTo(route: Route): Promise<Caller> {
+    const caller = await this.authenticated()
+    requireAccess(caller, route)
+    await this.runner.admit(caller, [{ route }])
+    return caller
   }
 
   get context(): PlanContext {

@@ -1,20 +1,17 @@
-// The commands about the connection itself, transactions, lists of keys and subscriptions.
+// The commands about the connection itself, transactions and lists of keys.
 import { InsiError } from '../base/errors.ts'
-import { EVENTS } from '../contract/event-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
-import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
-import type { Route } from '../contract/route.ts'
-import { mayReceive, requireAccess, requireKeys } from '../services/authorization/grants.ts'
+import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX } from '../contract/limits.ts'
+import { requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { DATABASES, databaseOf, integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from './errors.ts'
-import { globOf } from './glob.ts'
 import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
 import { routesOf } from './plan.ts'
 import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
 import { SERVER_COMMANDS } from './server-commands.ts'
-import type { SubscriptionKind } from './subscriptions.ts'
+import { SUBSCRIPTION_COMMANDS } from './subscription-commands.ts'
 import { COMPATIBLE_VERSION } from './version.ts'
 
 const command = (arity: number, run: SessionCommand['run']): SessionCommand => ({ arity, run })
@@ -93,11 +90,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     return flushSpaces(connection, args, DATABASES)
   }),
 
-  SUBSCRIBE: command(-2, (connection, args) => subscribe(connection, 'subscribe', args)),
-  PSUBSCRIBE: command(-2, (connection, args) => subscribe(connection, 'psubscribe', args)),
-  UNSUBSCRIBE: command(-1, (connection, args) => unsubscribe(connection, 'subscribe', args)),
-  PUNSUBSCRIBE: command(-1, (connection, args) => unsubscribe(connection, 'psubscribe', args)),
-  PUBSUB: command(-2, pubsub),
+  ...SUBSCRIPTION_COMMANDS,
   ...SCRIPT_COMMANDS,
   ...SERVER_COMMANDS,
 }
@@ -226,14 +219,6 @@ async function revisionOf(connection: RedisConnection, caller: Caller, key: Buff
   }
 }
 
-/** Resolves with the caller when its permissions and rate limits allow a request to `route`. */
-async function admittedTo(connection: RedisConnection, route: Route): Promise<Caller> {
-  const caller = await connection.authenticated()
-  requireAccess(caller, route)
-  await connection.runner.admit(caller, [{ route }])
-  return caller
-}
-
 /** Runs a command for many keys under the rules of a route. */
 async function list(
   connection: RedisConnection,
@@ -243,7 +228,7 @@ async function list(
 ): Promise<void> {
   const { deps, runner } = connection
   const route = routesOf(space)[name]
-  const caller = await admittedTo(connection, route)
+  const caller = await connection.admittedTo(route)
   const startedMs = deps.clock.monotonicMs()
   const audited = deps.services.admission.audited(caller, route, () => {
     return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
@@ -269,76 +254,4 @@ async function flushSpaces(
   for (const space of spaces) requireAccess(caller, routesOf(space).deleteRange)
   for (const space of spaces) await list(connection, 'deleteRange', flush, space)
   connection.out.status('OK')
-}
-
-async function subscribe(
-  connection: RedisConnection,
-  kind: SubscriptionKind,
-  [, ...names]: readonly Buffer[],
-): Promise<void> {
-  const { out, subscriptions } = connection
-  const caller = await admittedTo(connection, EVENTS.subscribe)
-  const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
-  const added = new Set(names.map(String).filter((name) => !current.has(name)))
-  let { count } = subscriptions
-  try {
-    await subscriptions.add(caller, kind, names)
-  } catch (error) {
-    if (!(error instanceof InsiError) || error.code !== 'NODE_STOPPING') throw error
-    // Clients subscribe again if they lose their connection after this reply, but not after an error.
-    connection.quit()
-  }
-  for (const name of names) {
-    if (added.delete(String(name))) count += 1
-    out.push(3)
-    out.bytes(kind)
-    out.bytes(name)
-    out.integer(count)
-  }
-}
-
-/** Without names, all subscriptions of the kind end. */
-function unsubscribe(
-  { out, subscriptions }: RedisConnection,
-  kind: SubscriptionKind,
-  [, ...names]: readonly Buffer[],
-): void {
-  const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
-  const ended = names.length > 0 ? names.map(String) : [...current.keys()]
-  for (const name of ended.length > 0 ? ended : [null]) {
-    if (name !== null) subscriptions.remove(kind, name)
-    out.push(3)
-    out.bytes(kind === 'subscribe' ? 'unsubscribe' : 'punsubscribe')
-    out.bytes(name)
-    out.integer(subscriptions.count)
-  }
-}
-
-async function pubsub(connection: RedisConnection, [, kind, ...names]: readonly Buffer[]): Promise<void> {
-  const { deps, out } = connection
-  const caller = await admittedTo(connection, EVENTS.subscribe)
-  const asked = word(kind)
-  if (asked.startsWith('SHARD')) {
-    // There are no sharded channels, so they have no subscribers.
-    out.array(asked === 'SHARDNUMSUB' ? names.length * 2 : 0)
-    for (const name of asked === 'SHARDNUMSUB' ? names : []) {
-      out.bytes(name)
-      out.integer(0)
-    }
-    return
-  }
-  const { channels, patternCount } = await deps.questions.channelCounts(caller.entityId)
-  if (asked === 'NUMPAT') out.integer(patternCount)
-  else if (asked === 'CHANNELS') {
-    const matches = globOf(String(names[0] ?? '*'))
-    const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-    out.list(Object.keys(channels).filter((name) => matches(name, effort) && mayReceive(caller, name)))
-  } else if (asked === 'NUMSUB') {
-    out.array(names.length * 2)
-    for (const name of names) {
-      out.bytes(name)
-      const isKnown = Object.hasOwn(channels, String(name)) && mayReceive(caller, String(name))
-      out.integer(isKnown ? (channels[String(name)] ?? 0) : 0)
-    }
-  } else throw new RedisError(`ERR unknown subcommand '${asked}'. Try PUBSUB CHANNELS, NUMSUB or NUMPAT.`)
 }

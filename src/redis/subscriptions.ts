@@ -11,11 +11,10 @@ import { memoryOfFilter } from '../services/events/topics.ts'
 import type { TopicFilter } from '../services/events/topics.ts'
 import type { HeldBytes } from '../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
-import { channelOf } from './arguments.ts'
 import { RedisError } from './errors.ts'
 import { globOf } from './glob.ts'
 import type { Effort } from './glob.ts'
-import { fromEventData } from './messages.ts'
+import { channelOf, fromEventData } from './messages.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
 /** Characters that are compared again while the patterns of a connection are matched with an event. */

@@ -3,6 +3,7 @@ import { insiError } from '../../contract/errors.ts'
 import type { Grant, Permission, GrantSpace } from '../../contract/grant.ts'
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
 import type { Input, Route } from '../../contract/route.ts'
+import { nameOf } from '../../state/database-keys.ts'
 import type { Caller } from '../caller.ts'
 import { coversTopics } from '../events/topics.ts'
 
@@ -31,10 +32,10 @@ export function requireSpace({ grants }: Pick<Caller, 'grants'>, space: GrantSpa
   }
 }
 
-/** `start` is a key, or a prefix for access to all keys that start with it. Throws PERMISSION_DENIED. */
+/** `start` is a stored key, or a stored prefix for access to all keys that start with it. Throws PERMISSION_DENIED. */
 export function requireKeys({ grants }: Pick<Caller, 'grants'>, start: Uint8Array): void {
   for (const { keyPrefixes } of grants) {
-    if (keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(start, prefix))) continue
+    if (keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(nameOf(start), prefix))) continue
     throw insiError('PERMISSION_DENIED', `This API key can only use keys that start with ${listOf(keyPrefixes)}`)
   }
 }

@@ -1,0 +1,51 @@
+// Maps the names in the numbered databases to stored keys. Text in the standard database of a space is stored as it is. Everything else
+// begins with a byte that no text has:
+//
+//   0xfe | number of the database u8 | name
+import { isUtf8 } from 'node:buffer'
+import type { Space } from './commands/commands.ts'
+
+export const DATABASE_COUNT = 16
+
+/** A number has separate keys in each space. A tenant's setting says which of them Redis clients see. */
+export interface Database {
+  readonly space: Space
+  readonly number: number
+}
+
+/** What HTTP requests use unless they name a database. */
+export const STANDARD_DATABASES: Readonly<Record<Space, Database>> = {
+  value: { space: 'value', number: 0 },
+  cache: { space: 'cache', number: 1 },
+}
+
+/** No text begins with this byte or a greater one. */
+export const TEXT_END_BYTE = 0xf5
+const MARK = 0xfe
+const MARK_BYTES = 2
+
+const isStandard = ({ number, space }: Database): boolean => STANDARD_DATABASES[space].number === number
+const marked = ({ number }: Database, name: Uint8Array): Buffer => Buffer.concat([Buffer.of(MARK, number), name])
+
+/** Whether only releases with databases can use the key. */
+export const isMarked = (storedKey: Uint8Array): boolean => storedKey[0] === MARK
+
+export function storedKeyOf(database: Database, name: Buffer): Buffer {
+  const isText = name.length > 0 && !name.includes(0) && isUtf8(name)
+  return isText && isStandard(database) ? name : marked(database, name)
+}
+
+/** Also for a stored prefix. */
+export function nameOf<Bytes extends Uint8Array>(storedKey: Bytes): Bytes {
+  return isMarked(storedKey) ? (storedKey.subarray(MARK_BYTES) as Bytes) : storedKey
+}
+
+export function databaseOfKey(space: Space, storedKey: Uint8Array): Database {
+  return isMarked(storedKey) ? { space, number: storedKey[1] ?? 0 } : STANDARD_DATABASES[space]
+}
+
+/** The stored prefixes of all names that begin with `prefix`, in order. An empty stored prefix means all text, and nothing else. */
+export function storedPrefixesOf(database: Database, prefix: Buffer): Buffer[] {
+  const mayBeText = isStandard(database) && (prefix[0] ?? 0) < TEXT_END_BYTE
+  return mayBeText ? [prefix, marked(database, prefix)] : [marked(database, prefix)]
+}
