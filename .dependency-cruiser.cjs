@@ -149,7 +149,7 @@ module.exports = {
       'peers-layer',
       'peers',
       ['base/', 'contract/'],
-      'peers/ only defines what replication offers, and what it carries.',
+      'peers/ only defines what replication offers, what it carries, and how to ask the leader.',
     ),
     only('tls-layer', 'tls', ['base/', 'config/'], 'tls/ only provides certificates. The listeners use them.'),
     only('client-layer', 'client', ['base/', 'contract/'], 'client/ ships to users, so it cannot import server code.'),

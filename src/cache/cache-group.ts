@@ -3,26 +3,25 @@
 import { delay } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
-import { insiError, isErrorCode } from '../contract/errors.ts'
+import { insiError } from '../contract/errors.ts'
 import { CACHE_LEASE_MS } from '../contract/limits.ts'
-import { ResultReader, ResultWriter } from '../peers/result-text.ts'
 import type { ChangeListener, Change } from '../state/changes.ts'
 import { COMMAND_VERSION, TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
 import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
+import { ForwardedWrites } from './forwarded-writes.ts'
+import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
 import { CacheBackup } from './replication/backup.ts'
-import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
+import { noPrimary } from './replication/primary.ts'
 import type { CachePrimary } from './replication/primary.ts'
 import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
 import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
 import { loadCopy, saveCopy, sendCopy } from './replication/whole-copy.ts'
 import type { SavedCache } from './replication/whole-copy.ts'
-import { TrackedWrites } from './tracked-writes.ts'
-import type { TrackedWrite, WriteOutcome } from './tracked-writes.ts'
 
 /** Commands that can use both the cache and the replicated state. */
 const MIXABLE: ReadonlySet<number> = new Set([TYPE_CODES.batch, TYPE_CODES.guarded, TYPE_CODES.txn])
@@ -30,7 +29,6 @@ const POLL_MS = 50
 const LEADER_WAIT_MS = 5_000
 const USES_MS = 1_000
 const ASK_MS = 1_000
-const WRITE_MS = 5_000
 /** A node is ready without a copy after this time. */
 const READY_MS_MAX = 30_000
 
@@ -50,7 +48,7 @@ export class CacheGroup {
   readonly #backup: CacheBackup
   readonly #succession: CacheSuccession
   readonly #lease: ReadLease
-  readonly #writes: TrackedWrites
+  readonly #writes: ForwardedWrites
   /** All in-sync copies have at least this much. */
   #commonIndex = 0
   #timers: readonly Timer[] = []
@@ -82,8 +80,10 @@ export class CacheGroup {
     const succession = new CacheSuccession(deps, backup, (index) => this.#onCommon(index))
     this.#succession = succession
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
-    this.#writes = new TrackedWrites(deps, {
-      runHere: (write) => this.#runTracked(write),
+    this.#writes = new ForwardedWrites(deps, {
+      runTracked: (write) => this.#runTracked(write),
+      runUntracked: (command) => this.#proposeHere(command),
+      addressOfPrimary: () => this.#addressOfPrimary(),
       commonIndex: () => this.#commonIndex,
     })
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
@@ -108,18 +108,6 @@ export class CacheGroup {
       const release = async (): Promise<true> => (await backup.releaseAll(), true)
       if ((await backup.exclusivelyIn(term, release)) === null) return null
       return { type: 'cache-fetch', isDone: (await sendCopy({ channel, machine, term }, address)) !== null }
-    })
-    channel.respond('cache-write', async ({ command }) => {
-      const answer = { type: 'cache-write', result: null, errorCode: '' } as const
-      try {
-        const result = await this.#proposeHere(Buffer.from(command))
-        if (result === null) return { ...answer, outcome: 'log' }
-        const writer = new ResultWriter()
-        writer.add(0, result)
-        return { ...answer, outcome: 'applied', result: Buffer.concat(writer.take()) }
-      } catch (error) {
-        return { ...answer, outcome: 'failed', errorCode: error instanceof InsiError ? error.code : 'OUTCOME_UNKNOWN' }
-      }
     })
     channel.respond('cache-lease', async ({ runId, term }, address) => {
       const primary = await this.#confirmedPrimary().catch(() => null)
@@ -184,7 +172,6 @@ export class CacheGroup {
     this.#startedAtMs = clock.monotonicMs()
     this.#timers = [
       clock.every(POLL_MS, () => this.#succession.poll(), { unref: true }),
-      clock.every(POLL_MS, () => this.#writes.poll(), { unref: true }),
       clock.every(USES_MS, () => this.#reportUses(), { unref: true }),
     ]
     this.#succession.start()
@@ -225,12 +212,7 @@ export class CacheGroup {
 
   /** Resolves with null if the command belongs in the log. */
   propose(command: Uint8Array): Promise<CommandResult | null> {
-    const { channel } = this.#deps.replicator
-    // The leader may be a member that this node has never heard from.
-    const isTracked = (): boolean =>
-      Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION
-    const untracked = (): Promise<CommandResult | null> => this.#untilLed(() => this.#propose(command))
-    return channel.memberCount > 1 ? this.#writes.run(command, isTracked, untracked) : untracked()
+    return this.#writes.run(command)
   }
 
   /**
@@ -343,24 +325,6 @@ export class CacheGroup {
         await delay(clock, POLL_MS)
       }
     }
-  }
-
-  async #propose(command: Uint8Array): Promise<CommandResult | null> {
-    const { channel } = this.#deps.replicator
-    if (channel.leadsSinceMs !== null) return this.#proposeHere(command)
-    const address = await this.#addressOfPrimary()
-    if (address === null) return null
-    const epoch = channel.leadershipEpoch
-    const answer = await channel.ask(address, { type: 'cache-write', command }, WRITE_MS)
-    if (answer?.outcome === 'log') {
-      if (channel.leadershipEpoch !== epoch) throw noPrimary()
-      return null
-    }
-    const code = answer?.errorCode ?? ''
-    if (isErrorCode(code)) throw insiError(code)
-    const [found] = answer?.result ? new ResultReader().read(answer.result, true) : []
-    if (found === undefined) throw unconfirmedWrite()
-    return found[1] as CommandResult
   }
 
   async #runTracked(write: TrackedWrite): Promise<WriteOutcome> {

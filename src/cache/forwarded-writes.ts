@@ -1,0 +1,118 @@
+// Brings a write to the primary, under a name that lets any primary recognize it if it is sent again. See replication/replies.ts.
+import { LeaderRequests, codeOf, errorOf } from '../peers/leader-requests.ts'
+import type { Attempt } from '../peers/leader-requests.ts'
+import { ResultReader, ResultWriter } from '../peers/result-text.ts'
+import type { ServiceRequestOf } from '../peers/service-messages.ts'
+import type { CommandResult } from '../state/commands/commands.ts'
+import type { CacheParts } from './parts.ts'
+import { LEASE_VERSION } from './replication/leases.ts'
+import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
+import { decodeResult, encodeResult } from './replication/replies.ts'
+
+export type TrackedWrite = Omit<ServiceRequestOf<'cache-propose'>, 'type'>
+/** Null: the command belongs in the log. `forgotten`: the outcome of an earlier attempt is no longer known. */
+export type WriteOutcome = CommandResult | 'forgotten' | null
+
+const SENDER_IDS = 2 ** 47
+
+interface ForwardedWritesHooks {
+  /** Both run the write if this node is the primary. */
+  readonly runTracked: (write: TrackedWrite) => Promise<WriteOutcome>
+  readonly runUntracked: (command: Uint8Array) => Promise<CommandResult | null>
+  /** Null if the leader does not support the cache in memory. */
+  readonly addressOfPrimary: () => Promise<string | null>
+  /** All in-sync copies have at least this much. */
+  readonly commonIndex: () => number
+}
+
+export class ForwardedWrites {
+  readonly #deps: CacheParts<'replicator'>
+  readonly #hooks: ForwardedWritesHooks
+  readonly #requests: LeaderRequests
+  readonly #senderId: number
+  #sequence = 0
+  /** From the last response, because this node's copy can be far behind. */
+  #commonIndex = 0
+
+  constructor(deps: CacheParts<'clock' | 'random' | 'replicator'>, hooks: ForwardedWritesHooks) {
+    const { channel } = deps.replicator
+    this.#deps = deps
+    this.#hooks = hooks
+    this.#requests = new LeaderRequests(deps.clock, channel)
+    this.#senderId = deps.random.int(SENDER_IDS)
+    channel.respond('cache-propose', async (write) => {
+      const answer = { type: 'cache-propose', result: null, errorCode: '', commonIndex: 0 } as const
+      try {
+        const result = await hooks.runTracked({ ...write, command: Buffer.from(write.command) })
+        if (result === null || result === 'forgotten') return { ...answer, outcome: result ?? 'log' }
+        return { ...answer, outcome: 'applied', result: encodeResult(result), commonIndex: hooks.commonIndex() }
+      } catch (error) {
+        return { ...answer, outcome: 'failed', errorCode: codeOf(error) }
+      }
+    })
+    channel.respond('cache-write', async ({ command }) => {
+      const answer = { type: 'cache-write', result: null, errorCode: '' } as const
+      try {
+        const result = await hooks.runUntracked(Buffer.from(command))
+        if (result === null) return { ...answer, outcome: 'log' }
+        const writer = new ResultWriter()
+        writer.add(0, result)
+        return { ...answer, outcome: 'applied', result: Buffer.concat(writer.take()) }
+      } catch (error) {
+        return { ...answer, outcome: 'failed', errorCode: codeOf(error) }
+      }
+    })
+  }
+
+  /** Resolves with null if the command belongs in the log. */
+  run(command: Uint8Array): Promise<CommandResult | null> {
+    const { replicator } = this.#deps
+    const { channel } = replicator
+    let [sequence, afterIndex] = [0, 0]
+    return this.#requests.run<CommandResult | null>({
+      // The leader may be a member that this node has never heard from.
+      canRepeat: () =>
+        channel.memberCount > 1 &&
+        Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION,
+      attempt: (attempt) => {
+        const { address, canRepeat, isRepeated } = attempt
+        if (!canRepeat) return address === null ? this.#hooks.runUntracked(command) : this.#askOnce(command, attempt)
+        if (!isRepeated)
+          [sequence, afterIndex] = [(this.#sequence += 1), Math.max(this.#commonIndex, this.#hooks.commonIndex())]
+        const write = { senderId: this.#senderId, sequence, command, term: replicator.term, isRepeated, afterIndex }
+        return address === null ? this.#hooks.runTracked(write) : this.#ask(address, write, attempt)
+      },
+    })
+  }
+
+  async #ask(address: string, write: TrackedWrite, { timeoutMs }: Attempt): Promise<WriteOutcome> {
+    const { channel } = this.#deps.replicator
+    const epoch = channel.leadershipEpoch
+    const answer = await channel.ask(address, { type: 'cache-propose', ...write }, timeoutMs)
+    if (answer?.outcome === 'forgotten') return 'forgotten'
+    if (answer?.outcome === 'log') return this.#belongsInLog(epoch)
+    if (!answer?.result) throw errorOf(answer?.errorCode)
+    this.#commonIndex = answer.commonIndex
+    return decodeResult(answer.result)
+  }
+
+  /** For clusters in which a member runs an earlier release. */
+  async #askOnce(command: Uint8Array, { timeoutMs }: Attempt): Promise<CommandResult | null> {
+    const { channel } = this.#deps.replicator
+    const address = await this.#hooks.addressOfPrimary()
+    if (address === null) return null
+    const epoch = channel.leadershipEpoch
+    const answer = await channel.ask(address, { type: 'cache-write', command }, timeoutMs)
+    if (answer?.outcome === 'log') return this.#belongsInLog(epoch)
+    if (!answer?.result) throw errorOf(answer?.errorCode)
+    const [found] = new ResultReader().read(answer.result, true)
+    if (found === undefined) throw unconfirmedWrite()
+    return found[1] as CommandResult
+  }
+
+  /** What an earlier leader says may no longer hold. */
+  #belongsInLog(epoch: number): null {
+    if (this.#deps.replicator.channel.leadershipEpoch !== epoch) throw noPrimary()
+    return null
+  }
+}

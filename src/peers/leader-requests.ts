@@ -1,0 +1,144 @@
+// Sends a request to the leader until its outcome is known, whatever happens to that leader.
+import { delay } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/clock.ts'
+import { InsiError } from '../base/errors.ts'
+import { insiError, isErrorCode } from '../contract/errors.ts'
+import type { PeerChannel } from './replicator.ts'
+
+const RETRY_MS = 20
+const POLL_MS = 50
+/** A request without a response is sent again after this time. */
+const REPEAT_MS = 2_000
+/** How long a request waits for a leader, and at least for a response. */
+const WAIT_MS = 5_000
+
+export interface Attempt {
+  /** Null if this node is the leader. */
+  readonly address: string | null
+  /** For PeerChannel.ask(). */
+  readonly timeoutMs: number
+  /** What `canRepeat` has returned for this attempt. */
+  readonly canRepeat: boolean
+  /**
+   * An earlier attempt may have taken effect, or may still be running or on its way, so the request must keep its ID. Otherwise, none has
+   * taken effect or ever will.
+   */
+  readonly isRepeated: boolean
+}
+
+export interface LeaderRequest<Result> {
+  /**
+   * Runs the request here or asks the leader, once. Resolves with `forgotten` if the leader cannot tell what has happened to an earlier
+   * attempt. A null result means that the leader has declined the request. Rejects with OUTCOME_UNKNOWN if this attempt may have taken
+   * effect. Every other InsiError says that it has not, and after NO_LEADER there is another attempt.
+   */
+  readonly attempt: (attempt: Attempt) => Promise<Result | 'forgotten'>
+  /** Whether every possible leader recognizes a repeated request. */
+  readonly canRepeat: () => boolean
+  /** No attempt starts after this time. The default is 5 s. */
+  readonly totalMs?: number
+}
+
+export class LeaderRequests {
+  readonly #clock: Clock
+  readonly #channel: PeerChannel
+  /** The attempts that wait for a response. */
+  readonly #waiting = new Set<{ readonly epoch: number; readonly sinceMs: number; readonly giveUp: () => void }>()
+  /** Only runs while attempts are waiting. */
+  #timer: Timer | null = null
+
+  constructor(clock: Clock, channel: PeerChannel) {
+    this.#clock = clock
+    this.#channel = channel
+  }
+
+  /** Rejects with OUTCOME_UNKNOWN unless the request has certainly had no effect. */
+  async run<Result extends object | null>(request: LeaderRequest<Result>): Promise<Result> {
+    const clock = this.#clock
+    const endMs = clock.monotonicMs() + (request.totalMs ?? WAIT_MS)
+    let leaderEndMs = Infinity
+    /** The attempts that may have taken effect. */
+    let open: Promise<Result | 'forgotten'>[] = []
+    for (;;) {
+      const isRepeated = open.length > 0
+      const canRepeat = request.canRepeat()
+      if (isRepeated && !canRepeat) {
+        const result = await lateResultOf(open)
+        if (result !== undefined) return result
+        open = []
+        continue
+      }
+      const timeoutMs = Math.max(WAIT_MS, endMs - clock.monotonicMs())
+      // The leader on this node answers in time.
+      const isHere = this.#channel.leadsSinceMs !== null
+      const address = this.#channel.leaderAddress
+      const attempt =
+        isHere || address !== null
+          ? request.attempt({ address, timeoutMs, canRepeat, isRepeated })
+          : Promise.reject(insiError('NO_LEADER'))
+      let outcome: Result | 'forgotten' | undefined
+      let noLeader: InsiError | undefined
+      try {
+        outcome = await (isHere || !canRepeat ? attempt : this.#briefly(attempt))
+      } catch (error) {
+        const code = codeOf(error)
+        if (code === 'NO_LEADER') noLeader = error as InsiError
+        else if (code === 'OUTCOME_UNKNOWN' && canRepeat) open.push(attempt)
+        else if (!isRepeated) throw error
+      }
+      if (outcome !== undefined && outcome !== 'forgotten' && (outcome !== null || !isRepeated)) return outcome
+      if (outcome === 'forgotten' && !isRepeated) throw insiError('OUTCOME_UNKNOWN')
+      leaderEndMs = noLeader === undefined ? Infinity : Math.min(leaderEndMs, clock.monotonicMs() + WAIT_MS)
+      const isLate = clock.monotonicMs() >= Math.min(endMs, leaderEndMs)
+      if (outcome !== undefined || isLate) {
+        const result = await lateResultOf(open)
+        if (result !== undefined) return result
+        if (isLate) throw noLeader ?? insiError('NO_LEADER')
+        open = []
+      }
+      await delay(clock, RETRY_MS)
+    }
+  }
+
+  /** Rejects with OUTCOME_UNKNOWN if it is time for another attempt. */
+  #briefly<Outcome>(attempt: Promise<Outcome>): Promise<Outcome> {
+    const { promise, reject, resolve } = Promise.withResolvers<Outcome>()
+    const waiting = {
+      epoch: this.#channel.leadershipEpoch,
+      sinceMs: this.#clock.monotonicMs(),
+      giveUp: () => reject(insiError('OUTCOME_UNKNOWN')),
+    }
+    this.#waiting.add(waiting)
+    this.#timer ??= this.#clock.every(POLL_MS, () => this.#poll(), { unref: true })
+    attempt.then(resolve, reject)
+    return promise.finally(() => this.#waiting.delete(waiting))
+  }
+
+  /** Ends the wait for attempts that have gone to an earlier leader, or have had no response for too long. */
+  #poll(): void {
+    for (const { epoch, giveUp, sinceMs } of this.#waiting) {
+      if (epoch !== this.#channel.leadershipEpoch || this.#clock.monotonicMs() - sinceMs >= REPEAT_MS) giveUp()
+    }
+    if (this.#waiting.size > 0) return
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+}
+
+/** What the leader sends if an attempt has failed. After an unexpected error, the outcome is unknown. */
+export const codeOf = (error: unknown): string => (error instanceof InsiError ? error.code : 'OUTCOME_UNKNOWN')
+
+/** The error for what codeOf() has returned on the leader, or for a missing response. */
+export const errorOf = (code = ''): InsiError => insiError(isErrorCode(code) ? code : 'OUTCOME_UNKNOWN')
+
+/** Waits for late responses. Undefined if they say that none of the attempts has taken effect. */
+async function lateResultOf<Result>(attempts: readonly Promise<Result | 'forgotten'>[]): Promise<Result | undefined> {
+  let isUnknown = false
+  for (const attempt of attempts) {
+    const outcome = await attempt.catch((error: unknown) => (codeOf(error) === 'OUTCOME_UNKNOWN' ? 'forgotten' : null))
+    if (outcome === 'forgotten') isUnknown = true
+    else if (outcome !== null) return outcome
+  }
+  if (isUnknown) throw insiError('OUTCOME_UNKNOWN')
+  return undefined
+}
