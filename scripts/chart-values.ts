@@ -1,5 +1,6 @@
 // The values of charts/insi: their defaults, types and descriptions. `node scripts/generate.ts` creates values.yaml, values.schema.json and
 // README.md from them.
+import { DATABASE_COUNT } from '../src/contract/limits.ts'
 import { ALERT_GROUPS } from './chart-alerts.ts'
 import { jsonSchema } from './generate-config-docs.ts'
 
@@ -71,6 +72,7 @@ const TENANT = {
       dataRequestsPerSecond: COUNT,
       eventRequestsPerSecond: COUNT,
     }),
+    cacheDatabases: { type: ['array', 'null'], items: { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } },
     secret: { ...only(SECRET_NAME), type: ['object', 'null'] },
     existingSecret: {
       ...only({ ...SECRET_NAME, key: { type: 'string', pattern: '^[-._a-zA-Z0-9]+$' } }),
@@ -195,7 +197,7 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. Removing a tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. Removing a tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.',
   ),
   defaultTenant: boolean(
     true,

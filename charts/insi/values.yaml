@@ -33,8 +33,9 @@ secret:
   key: instanceSecret
 
 # Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop,
-# name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. Removing a
-# tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.
+# name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret.
+# cacheDatabases lists the Redis databases that are caches: [1] by default. Removing a tenant never deletes its data.
+# See "Tenants" in docs/KUBERNETES.md.
 tenants: {}
 
 # If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.

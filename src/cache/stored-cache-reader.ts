@@ -2,6 +2,7 @@
 import { isExpired } from '../base/expiry.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import type { EntityId } from '../state/commands/commands.ts'
+import { isMarked } from '../state/database-keys.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
 import type { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { DATA_KEY_OFFSET, PREFIXES, dataKey, dataRange, prefixRange } from '../storage/keyspace.ts'
@@ -11,7 +12,7 @@ import type { StoreEntry } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 
-/** The cache entry of root that records the in-sync set. No other key has this name, because it is not text. */
+/** The cache entry of root that records the in-sync set. No other stored key begins with this byte (see database-keys.ts). */
 export const CACHE_RECORD_KEY = Buffer.of(0xff)
 
 export class StoredCacheReader {
@@ -58,13 +59,14 @@ export class StoredCacheReader {
     const { store, tables } = this.#current()
     const owners = tables.usage.entityIds().filter((entityId) => tables.usage.committed(entityId).memoryBytes > 0)
     const other = owners.find((entityId) => entityId !== ROOT_ENTITY_ID)
-    if (other !== undefined) return { entityId: other, prefix: Buffer.alloc(0) }
     if (owners.length === 0) return null
-    for await (const { key } of entriesOf(store, dataRange(PREFIXES.cache, ROOT_ENTITY_ID, Buffer.alloc(0)))) {
+    const [entityId, allText] = [other ?? ROOT_ENTITY_ID, Buffer.alloc(0)]
+    for await (const { key } of entriesOf(store, dataRange(PREFIXES.cache, entityId, allText))) {
       const prefix = key.subarray(DATA_KEY_OFFSET, DATA_KEY_OFFSET + 1)
-      return prefix.equals(CACHE_RECORD_KEY) ? null : { entityId: ROOT_ENTITY_ID, prefix }
+      if (other !== undefined && !isMarked(prefix)) break
+      return prefix.equals(CACHE_RECORD_KEY) ? null : { entityId, prefix }
     }
-    return null
+    return other === undefined ? null : { entityId, prefix: allText }
   }
 
   /** Whether this state has cache entries that have not been moved into memory. */

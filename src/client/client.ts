@@ -3,7 +3,7 @@ import { PING } from '../contract/entity-routes.ts'
 import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { Blobs } from './blobs.ts'
-import { Aliases, Entities, LimitsClient } from './entities.ts'
+import { Aliases, Entities, LimitsClient, SettingsClient } from './entities.ts'
 import { Events } from './events.ts'
 import { KeyValueStore } from './key-values.ts'
 import { Keys } from './keys.ts'
@@ -29,6 +29,7 @@ export class InsiClient {
   readonly events: Events
   readonly aliases: Aliases
   readonly limits: LimitsClient
+  readonly settings: SettingsClient
   /** The entity's API keys, each with its own permissions. */
   readonly keys: Keys
   /** Requires the root key. */
@@ -46,6 +47,7 @@ export class InsiClient {
     this.events = new Events(http)
     this.aliases = new Aliases(http)
     this.limits = new LimitsClient(http)
+    this.settings = new SettingsClient(http)
     this.keys = new Keys(http)
     this.entities = new Entities(http)
   }

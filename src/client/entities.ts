@@ -1,6 +1,6 @@
 // Creates and deletes entities and their aliases, and shows and changes their limits.
-import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES } from '../contract/entity-routes.ts'
-import type { UsageAndLimits } from '../contract/entity-routes.ts'
+import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES, SETTING_ROUTES } from '../contract/entity-routes.ts'
+import type { Settings, UsageAndLimits } from '../contract/entity-routes.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -95,5 +95,17 @@ export class LimitsClient extends Resource {
     requireKnown(changes, LIMIT_NAMES)
     const { events, ...limits } = changes
     await this.http.ask(LIMIT_ROUTES.set, { apiKey, limits: { eventsPerDay: events, ...limits } }, options)
+  }
+}
+
+/** Needs the permission `manage`. */
+export class SettingsClient extends Resource {
+  async get(options: ReadOptions = {}): Promise<Settings> {
+    return this.http.ask(SETTING_ROUTES.get, {}, options)
+  }
+
+  /** `cacheDatabases` are the databases in which Redis clients use the cache. No data is moved or deleted. */
+  async set(settings: Settings, options: CallOptions = {}): Promise<void> {
+    await this.http.ask(SETTING_ROUTES.set, settings, options)
   }
 }

@@ -63,8 +63,14 @@ export function declaredKeysOf(
 export function declaredEntitiesOf({ entities }: Draft, keys: readonly DeclaredKey[]) {
   const keysByEntity = new Map(keys.map(({ entity, key }) => [entity, key]))
   return [...new Set([...entities.keys(), ...keysByEntity.keys()])].map((name) => {
-    const { id = null, limits = {} } = entities.get(name) ?? {}
+    const { cacheDatabases, id = null, limits = {} } = entities.get(name) ?? {}
     const { disk: diskBytes, memory: memoryBytes, ...rates } = limits
-    return { name, id, limits: { diskBytes, memoryBytes, ...rates }, apiKey: keysByEntity.get(name) ?? null }
+    return {
+      name,
+      id,
+      limits: { diskBytes, memoryBytes, ...rates },
+      cacheDatabases,
+      apiKey: keysByEntity.get(name) ?? null,
+    }
   })
 }

@@ -154,3 +154,8 @@ export function addressList(pattern: RegExp, expected = 'IP addresses and networ
   const type = z.array(z.string().regex(pattern))
   return ofKind(type, 'list', `a list of ${expected}`)
 }
+
+/** A list of whole numbers from 0 to `max`. */
+export function numberList(max: number) {
+  return ofKind(z.array(z.int().min(0).max(max)), 'list', `a list of numbers from 0 to ${max}, such as [0, 2]`)
+}

@@ -4,8 +4,14 @@ import * as z from 'zod'
 import { LOG_LEVELS } from '../base/log.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { KEY_UUID } from '../contract/key-shapes.ts'
-import { ANSWER_TIMEOUT_MS, CONNECTIONS_MAX, REQUEST_TIMEOUT_MS, VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
-import { address, addressList, amount, boolean, choice, duration, integer, option } from './option.ts'
+import {
+  DATABASE_COUNT,
+  ANSWER_TIMEOUT_MS,
+  CONNECTIONS_MAX,
+  REQUEST_TIMEOUT_MS,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '../contract/limits.ts'
+import { address, addressList, amount, boolean, choice, duration, integer, numberList, option } from './option.ts'
 import { rate, section, size, sizeOrUnlimited, string } from './option.ts'
 
 /** How long a client can take to send its headers. */
@@ -136,6 +142,10 @@ export const entitySchema = z
     id: option(string({ pattern: KEY_UUID, expected: 'the key UUID of an entity' }).optional(), {
       description: 'The key UUID of an existing entity, to take it over or to rename it.',
       secret: true,
+    }),
+    cacheDatabases: option(numberList(DATABASE_COUNT - 1).optional(), {
+      description:
+        'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or [1] for a new entity.',
     }),
     limits: section('Limits that are left out keep their values. A new entity gets those of entityDefaults.', {
       disk: option(sizeOrUnlimited().optional(), SAME_LIMIT),

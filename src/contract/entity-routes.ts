@@ -6,6 +6,7 @@ import {
   count,
   boolean,
   integer,
+  listOf,
   named,
   nullable,
   nullableList,
@@ -132,6 +133,30 @@ export const LIMIT_ROUTES = {
   }),
 } as const
 
+const SETTINGS = object({ cacheDatabases: listOf(count(1)) })
+export type Settings = ValueOf<typeof SETTINGS>
+const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
+
+export const SETTING_ROUTES = {
+  get: route('read', TENANT, {
+    name: 'settings.get',
+    needs: ['manage'],
+    path: '/settings',
+    output: SETTINGS,
+    meaning: "Returns the settings of the caller's entity.",
+  }),
+  set: route('write', TENANT, {
+    name: 'settings.set',
+    needs: ['manage'],
+    path: '/settings/set',
+    isExact: true,
+    audited: true,
+    fields: [requiredField('cache_databases', 'databases', CACHE_DATABASES)],
+    output: DONE,
+    meaning: "Changes the settings of the caller's entity. No data is moved or deleted.",
+  }),
+} as const
+
 const RESTORED = object({
   name: string('myapp'),
   key: nullable(TOKEN),
@@ -196,6 +221,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
       'secret',
       'A key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
     ),
+    optionalField('cache_databases', 'databases', `${CACHE_DATABASES} If absent, they stay as they are.`),
     optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
   ],
   output: object({

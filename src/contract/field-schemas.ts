@@ -2,6 +2,7 @@
 import { LOG_LEVELS } from '../base/log.ts'
 import { PERMISSIONS, SPACES } from './grant.ts'
 import {
+  DATABASE_COUNT,
   GRANT_PATTERNS_MAX,
   ITERATE_LIMIT_MAX,
   KEY_BYTES_MAX,
@@ -13,6 +14,7 @@ import {
 import type { JsonObject } from './shape.ts'
 
 const TTL = { type: 'integer', minimum: 1, maximum: TTL_MS_MAX } as const
+const DATABASE = { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } as const
 const TEXT = { type: 'string' } as const
 /** Null means that there is no restriction. */
 const TEXTS = { type: ['array', 'null'], maxItems: GRANT_PATTERNS_MAX, items: TEXT } as const
@@ -49,6 +51,7 @@ export const FIELD_SCHEMAS = {
   revision: { type: 'integer', minimum: 0 },
   size: { type: 'integer', minimum: 0 },
   space: { type: 'string', enum: ['value', 'cache'] },
+  databases: { type: 'array', items: DATABASE },
   variants: { type: 'array' },
 } as const satisfies JsonObject
 

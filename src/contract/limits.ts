@@ -235,3 +235,6 @@ export const BLOB_COMMIT_MS_MAX = 60_000
 
 /** Longest API key that an operator can choose. */
 export const CHOSEN_KEY_BYTES_MAX = 512
+
+/** The values and the cache each have this many databases, numbered from 0. */
+export const DATABASE_COUNT = 16

@@ -202,6 +202,7 @@ const BODIES: Readonly<Record<string, string>> = {
   'event.publish': 'Event',
   'blob.commit': 'Upload',
   'alias.delete': 'ExistingAlias',
+  'settings.set': 'NewSettings',
   'key.create': 'KeyOptions',
   'key.delete': 'ExistingApiKey',
 }
@@ -222,6 +223,8 @@ const RESPONSES: Readonly<Record<string, string>> = {
   'alias.delete': 'Done',
   'key.delete': 'Done',
   'limits.set': 'Done',
+  'settings.get': 'Settings',
+  'settings.set': 'Done',
   'key.create': 'NewKey',
   'key.rotate': 'NewKey',
   limits: 'UsageAndLimits',

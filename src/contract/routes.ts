@@ -2,7 +2,7 @@
 // route that is not here does not exist.
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
-import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from './entity-routes.ts'
+import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
 import { INSIGHT, AUDIT } from './insight-routes.ts'
 import { ENTITY_KEYS } from './key-routes.ts'
@@ -14,6 +14,7 @@ import { TRANSACTIONS } from './transaction-routes.ts'
 const ENTITY_ROUTES: readonly Route[] = [
   PING,
   LIMIT_ROUTES.own,
+  ...Object.values(SETTING_ROUTES),
   ...Object.values(ALIASES),
   ...Object.values(KEYS),
   ENTITY_ENSURE,

@@ -10,6 +10,7 @@ import type { FieldType } from '../contract/field-schemas.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import {
+  DATABASE_COUNT,
   EVENT_LEVELS_MAX,
   GRANT_PATTERNS_BYTES_MAX,
   GRANT_PATTERNS_MAX,
@@ -148,6 +149,13 @@ export function spaceField(fields: Fields, name: string): 'value' | 'cache' {
   const space = fields.get(name) ?? SPACE_DEFAULT
   if (space === 'value' || space === 'cache') return space
   throw invalidField(fields, name, 'must be value or cache')
+}
+
+function databasesField(fields: Fields, name: string): readonly number[] | undefined {
+  const list = fields.get(name) ?? undefined
+  const isNumber = (one: unknown): boolean => Number.isInteger(one) && Number(one) >= 0 && Number(one) < DATABASE_COUNT
+  if (list === undefined || (Array.isArray(list) && list.every(isNumber))) return list
+  throw invalidField(fields, name, `must be an array of numbers between 0 and ${DATABASE_COUNT - 1}`)
 }
 
 /** Every node holds the names of all keys in memory. */
@@ -352,5 +360,6 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, 'encoding' | 'varia
   limits: { parse: (fields, name, _valueSizeBytesMax, { shape }) => limitsField(fields, name, shape) },
   topic: { parse: topicField, absent: '' },
   json: { parse: jsonField, absent: Buffer.from('null'), mayBeEmpty: true },
+  databases: { parse: databasesField, mayBeEmpty: true },
   space: { parse: spaceField, absent: SPACE_DEFAULT, mayBeEmpty: true },
 }

@@ -5,7 +5,7 @@ import type { SecretName } from './kube.ts'
 /** The key of the list in the ConfigMap that has cluster.yaml. Nodes do not read it. */
 export const TENANT_LIST_KEY = 'tenants.json'
 
-export interface Tenant extends Pick<EntityDeclaration, 'id' | 'limits'> {
+export interface Tenant extends Pick<EntityDeclaration, 'id' | 'limits' | 'cacheDatabases'> {
   readonly name: string
   /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
   readonly keyFrom?: (SecretName & { readonly key: string }) | null
@@ -27,7 +27,13 @@ export interface TenantList {
 }
 
 /** Every field that a tenant's Secret can have. Those that it must not have now are undefined. */
-export function secretFields(address: TenantAddress, apiKey: string, ca: string | undefined) {
+export function secretFields(
+  address: TenantAddress,
+  apiKey: string,
+  ca: string | undefined,
+  cacheDatabases?: Tenant['cacheDatabases'],
+) {
+  const [cache] = cacheDatabases ?? [1]
   const { host, port, redisScheme, url } = address
   const uri = (database: number): string | undefined =>
     redisScheme && `${redisScheme}://:${encodeURIComponent(apiKey)}@${host}:${port}/${database}`
@@ -37,7 +43,7 @@ export function secretFields(address: TenantAddress, apiKey: string, ca: string 
     password: apiKey,
     'redis-password': apiKey,
     uri: uri(0),
-    'cache-uri': uri(1),
+    'cache-uri': cache === undefined ? undefined : uri(cache),
     url,
     'ca.crt': ca,
   }

@@ -99,17 +99,17 @@ export class Tenants {
     return !found.some(([key, text]) => key.startsWith(STATUS_PREFIX) && text === READY)
   }
 
-  async #apply({ id, keyFrom, limits, name, secret }: Tenant, address: TenantAddress): Promise<void> {
+  async #apply({ cacheDatabases, id, keyFrom, limits, name, secret }: Tenant, address: TenantAddress): Promise<void> {
     const { kube, raft, readCa } = this.#deps
     const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
-    const { key, outcome } = await raft.ensure(name, { apiKey, id, limits }, this.#pods)
+    const { key, outcome } = await raft.ensure(name, { apiKey, cacheDatabases, id, limits }, this.#pods)
     if (outcome !== 'unchanged') {
       await this.#changed(outcome === 'created' ? 'TenantCreated' : 'TenantUpdated', name, `${outcome} the entity`)
     }
     if (secret === undefined) return
     const found = await kube.readSecret(secret)
     if (found === null) throw new Error(`the Secret ${nameOf(secret)} does not exist. Run helm upgrade to create it`)
-    const fields = secretFields(address, key, await readCa())
+    const fields = secretFields(address, key, await readCa(), cacheDatabases)
     if (Object.entries(fields).every(([field, value]) => found[field] === value)) return
     await kube.applySecret(secret, fields)
     await this.#changed('TenantSecretWritten', name, `wrote the Secret ${nameOf(secret)}`)

@@ -24,6 +24,7 @@ import { DeclaredEntities } from './entities/declared-entities.ts'
 import { createEntities, createLimits } from './entities/entities.ts'
 import { EntityRestoreService } from './entities/entity-restore.ts'
 import { PurgeDriver } from './entities/purge-driver.ts'
+import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { createClientMemory } from './fairness/client-memory.ts'
@@ -168,6 +169,7 @@ export function createServices(given: ServicesDeps) {
     apiKeyKeeper,
     consoleSessions: createConsoleSessions({ ...forApiKeys, clock: localClock }),
     limits: createLimits(forApiKeys),
+    settings: createSettings(forApiKeys, declarations),
     audit,
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, snapshots: backedUp }),

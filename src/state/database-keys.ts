@@ -3,9 +3,10 @@
 //
 //   0xfe | number of the database u8 | name
 import { isUtf8 } from 'node:buffer'
+import { DATABASE_COUNT } from '../contract/limits.ts'
 import type { Space } from './commands/commands.ts'
 
-export const DATABASE_COUNT = 16
+export { DATABASE_COUNT }
 
 /** A number has separate keys in each space. A tenant's setting says which of them Redis clients see. */
 export interface Database {
@@ -21,7 +22,7 @@ export const STANDARD_DATABASES: Readonly<Record<Space, Database>> = {
 
 /** No text begins with this byte or a greater one. */
 export const TEXT_END_BYTE = 0xf5
-const MARK = 0xfe
+export const MARK = 0xfe
 const MARK_BYTES = 2
 
 const isStandard = ({ number, space }: Database): boolean => STANDARD_DATABASES[space].number === number
@@ -49,3 +50,14 @@ export function storedPrefixesOf(database: Database, prefix: Buffer): Buffer[] {
   const mayBeText = isStandard(database) && (prefix[0] ?? 0) < TEXT_END_BYTE
   return mayBeText ? [prefix, marked(database, prefix)] : [marked(database, prefix)]
 }
+
+/** A set of databases is stored with one bit for each number. */
+export function bitsOfDatabases(numbers: readonly number[]): number {
+  return numbers.reduce((bits, number) => bits | (1 << number), 0)
+}
+
+export function databasesInBits(bits: number): number[] {
+  return Array.from({ length: DATABASE_COUNT }, (_, number) => number).filter((number) => (bits >> number) & 1)
+}
+
+export const DEFAULT_CACHE_BITS = bitsOfDatabases([STANDARD_DATABASES.cache.number])

@@ -7,6 +7,7 @@ import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
 import type { EntityId, Space } from './commands/commands.ts'
+import { TEXT_END_BYTE } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
@@ -36,6 +37,7 @@ export interface Abortable {
 export interface KeySet extends Abortable {
   readonly space: Space | 'blob'
   readonly entityId: EntityId
+  /** Empty means all keys that are stored as text. See database-keys.ts. */
   readonly prefix: Uint8Array
   /** Only keys after this one, or before it if the order is reversed. It must have the prefix. */
   readonly after?: Uint8Array | null
@@ -212,7 +214,9 @@ function rangeAfterCursor({
   after = null,
   reverse = false,
 }: KeySet & { reverse?: boolean }): RangeOptions {
-  const whole = dataRange(prefixOf(space), entityId, prefix)
+  const range = dataRange(prefixOf(space), entityId, prefix)
+  const whole =
+    prefix.length > 0 ? range : limitEnd(range, dataKey(prefixOf(space), entityId, Buffer.of(TEXT_END_BYTE)))
   if (after === null) return whole
   const cursor = dataKey(prefixOf(space), entityId, after)
   return reverse ? limitEnd(whole, cursor) : limitStart(whole, Buffer.concat([cursor, Buffer.of(0)]))

@@ -10,6 +10,8 @@ import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import { onceKeyOf } from './commands/command-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
+import { DEFAULT_CACHE_BITS } from './database-keys.ts'
+import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
@@ -248,6 +250,12 @@ export class StateReader {
   /** Always returns a record for root. An entity that is being deleted has the status 'deleting' until its data is gone. */
   entity(entityId: EntityId): EntityRecord | undefined {
     return this.#current().tables.entities.committedEntity(entityId)
+  }
+
+  /** What Redis clients of the entity get when they select this number. */
+  databaseOf(entityId: EntityId, number: number): Database {
+    const cacheBits = this.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS
+    return { space: (cacheBits >> number) & 1 ? 'cache' : 'value', number }
   }
 
   /** Undefined while its entity is being deleted or restored, because the key must not be accepted then. */

@@ -70,6 +70,8 @@ test('every route that returns JSON declares its schema and responds accordingly
     await call('ping', {}, token)
     await call('limits', {}, token)
     await call('key.own', {}, token)
+    await call('settings.set', { cache_databases: [0] }, token)
+    await call('settings.get', {}, token)
   }
   await call('alias.list', {}, key)
   const { alias } = (await call('alias.set', {}, key)).json() as { readonly alias: string }

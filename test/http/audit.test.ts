@@ -104,6 +104,8 @@ test('each audited route leaves one record that says who changed what', async ()
 
   const [limited] = await recordOf('admin.limits.set', ROOT_KEY, { api_key: key, limits: { subscribers: null } })
   expect(limited).toMatchObject({ action: 'limits.set', entity: 'shop', details: { subscribers: null } })
+  const [changed] = await recordOf('settings.set', key, { cache_databases: [2, 0] })
+  expect(changed).toMatchObject({ action: 'settings.set', entity: 'shop', details: { cache_databases: '0,2' } })
 
   for (const name of ['a1', 'a2', 'b']) await call('value.set', key, { key: name, value: 'v' })
   const [cleared] = await recordOf('value.deleteRange', key, { prefix: 'a' })

@@ -105,6 +105,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   revision: ['1', -1, 1.5, true, {}, 2 ** 60],
   size: ['1', -1, 1.5, true, {}, 2 ** 60],
   space: ['x', '', 1, null],
+  databases: [1, '1', '', {}, [16], [-1], ['1'], [1.5], [null]],
   variants: WRONG_LISTS,
 }
 const LONE_SURROGATE_JSON = String.raw`"a\ud800b"`

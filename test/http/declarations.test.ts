@@ -202,3 +202,11 @@ test('a refused declaration is a problem of the node, which stays ready', async 
   expect(health.readiness().ready).toBe(true)
   expect(await root.entities.ensure('blog')).toMatchObject({ outcome: 'unchanged' })
 })
+
+test('the configuration declares the caches of an entity, which cannot choose others then', async () => {
+  await stop()
+  await start('entities: { argo: { apiKey: mine, cacheDatabases: [0] } }')
+  const { settings } = root.withKey('mine')
+  expect(await settings.get()).toEqual({ cacheDatabases: [0] })
+  await expect(settings.set({ cacheDatabases: [1] })).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
+})

@@ -222,6 +222,8 @@ export const METHODS: Readonly<Record<string, Method>> = {
     async (scene) => scene.root.limits.set(await newEntity(scene), { subscribers: 1 }, scene.options),
     null,
   ],
+  'SettingsClient.get': [async ({ insi, options }) => (await insi.settings.get(options)).cacheDatabases.length, 1],
+  'SettingsClient.set': [async ({ insi, options }) => insi.settings.set({ cacheDatabases: [1] }, options), null],
   'Entities.create': [
     async ({ options, root }) => (await root.entities.create('other', options)).key.slice(0, 5),
     'insi_',

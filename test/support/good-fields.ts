@@ -33,5 +33,6 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   revision: 1,
   size: 0,
   space: 'value',
+  databases: [1],
   variants: [],
 }

@@ -43,6 +43,7 @@ tenants:
         subscribers?: integer or string or null
         dataRequestsPerSecond?: integer or string or null
         eventRequestsPerSecond?: integer or string or null
+      cacheDatabases?: array or null of integer
       secret?:
         namespace?: string
         name?: string

@@ -600,6 +600,7 @@ insi-client:
       - updated
   EntityDeclaration:
     apiKey?: string | null
+    cacheDatabases?: readonly number[] | null
     id?: string | null
     limits?:
       'null': 'null'
@@ -667,6 +668,7 @@ insi-client:
     events: Events
     aliases: Aliases
     limits: LimitsClient
+    settings: SettingsClient
     keys: Keys
     entities: Entities
     ping:
@@ -1543,6 +1545,19 @@ insi-client:
         events?: number | null
       argument 3: as CallOptions
       returns: Promise<void>
+  SettingsClient:
+    get:
+      required arguments: '0'
+      argument 1: as ReadOptions
+      returns:
+        Promise of:
+          cacheDatabases: readonly number[]
+    set:
+      required arguments: '1'
+      argument 1:
+        cacheDatabases: readonly number[]
+      argument 2: as CallOptions
+      returns: Promise<void>
 insi/client:
   Target: as in insi-client
   bytesOf: as in insi-client
@@ -2247,6 +2262,7 @@ insi/client:
     events: Events
     aliases: Aliases
     limits: LimitsClient
+    settings: SettingsClient
     keys: Keys
     entities: Entities
     ping:
@@ -2323,6 +2339,7 @@ insi/client:
     cache: KeyValueStore
     events: Events
     aliases: Aliases
+    settings: SettingsClient
     entities: Entities
     lock:
       required arguments: '1'

@@ -1196,6 +1196,33 @@ routes:
         subscribers?: integer
         rate_per_second_data_limit?: integer
         rate_per_second_event_limit?: integer
+  settings.get:
+    path: /db/api/v1/settings
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: manage
+    required fields: nothing
+    status: '200'
+    response:
+      cache_databases: array of integer
+  settings.set:
+    path: /db/api/v1/settings/set
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: manage
+    required fields: cache_databases
+    fields:
+      cache_databases: array of integer
+    Idempotency-Key: accepted
+    status: '200'
+    response:
+      status:
+        - ok
   alias.set:
     path: /db/api/v1/alias/set
     methods:
@@ -1297,6 +1324,7 @@ routes:
         rate_per_second_data_limit?: integer or null
         rate_per_second_event_limit?: integer or null
       api_key: string or null
+      cache_databases: array of integer
       id: string
     Idempotency-Key: accepted
     status: '200'

@@ -547,6 +547,8 @@ cluster.yaml, each entity:
     type: text
   id:
     type: text
+  cacheDatabases:
+    type: list
   limits.disk:
     type: size
   limits.memory:

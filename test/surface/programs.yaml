@@ -253,6 +253,12 @@ insic:
         --rps-event:
           type: integer
           default: '-1'
+    settings get:
+      requires: nothing
+    settings set:
+      requires: nothing
+      flags:
+        --cache-databases: text
     entity restore:
       requires: --root <entity> <backup>
       flags:
@@ -315,6 +321,7 @@ insic:
         --rps-event:
           type: integer
           default: '-1'
+        --cache-databases: text
         --key-file: text
         --revoke-key: no value
         --id: text

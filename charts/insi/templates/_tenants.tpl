@@ -11,6 +11,7 @@
 {{- end -}}
 {{- end -}}
 {{- $tenant := dict "name" $name "limits" $limits "keyFrom" nil -}}
+{{- if kindIs "slice" $values.cacheDatabases }}{{ $_ := set $tenant "cacheDatabases" $values.cacheDatabases }}{{ end -}}
 {{- with $values.id }}{{ $_ := set $tenant "id" . }}{{ end -}}
 {{- with $values.existingSecret -}}
 {{- $_ := set $tenant "keyFrom" (merge dict (ternary . (dict "name" .) (kindIs "map" .)) (dict "namespace" $.Release.Namespace "key" "password")) -}}

@@ -1,10 +1,11 @@
 // Creates, lists and deletes API keys: those of entities (api), their aliases (alias), and keys with permissions (key).
+// Also handles the settings of an entity.
 import { buffer } from 'node:stream/consumers'
-import { Entities, LimitsClient, Aliases } from '../../client/entities.ts'
+import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
 import { Keys } from '../../client/keys.ts'
 import type { KeyInfo, KeyOptions, NewKey } from '../../client/keys.ts'
 import { secretOf } from '../../config/secret-text.ts'
-import { PING } from '../../contract/entity-routes.ts'
+import { PING, SETTING_ROUTES } from '../../contract/entity-routes.ts'
 import { SPACES } from '../../contract/grant.ts'
 import type { Permission, GrantSpace } from '../../contract/grant.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
@@ -101,7 +102,12 @@ export async function addEntity(context: CommandContext): Promise<void> {
 }
 
 export async function ensureEntity(context: CommandContext): Promise<void> {
-  const declaration = { limits: limitFlags(context), id: textFlag(context, 'id'), apiKey: await chosenKey(context) }
+  const declaration = {
+    limits: limitFlags(context),
+    id: textFlag(context, 'id'),
+    cacheDatabases: cacheDatabasesFlag(context),
+    apiKey: await chosenKey(context),
+  }
   const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
   const { id, key, name, outcome } = ensured
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
@@ -112,6 +118,28 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     OK_LINE,
   ]
   context.result(context.flags['key-only'] === true ? [key] : lines, { ...ensured })
+}
+
+export async function showSettings(context: CommandContext): Promise<void> {
+  const settings = await new SettingsClient(context.http()).get()
+  context.result(
+    [`Cache databases: ${settings.cacheDatabases.join() || 'none'}`],
+    SETTING_ROUTES.get.output.toWire(settings),
+  )
+}
+
+export async function changeSettings(context: CommandContext): Promise<void> {
+  const cacheDatabases = cacheDatabasesFlag(context)
+  if (cacheDatabases === undefined) throw invalidArgument('--cache-databases is required')
+  await new SettingsClient(context.http()).set({ cacheDatabases })
+  succeed(context)
+}
+
+function cacheDatabasesFlag(context: CommandContext): number[] | undefined {
+  const parts = listFlag(context, 'cache-databases')
+  if (parts?.join() === 'none') return []
+  if (parts === undefined || parts.every((part) => /^\d+$/.test(part))) return parts?.map(Number)
+  throw invalidArgument('--cache-databases must be numbers such as 0,2, or none')
 }
 
 /** It is never an argument, because other users could see it in the list of processes. */

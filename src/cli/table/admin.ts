@@ -25,6 +25,11 @@ const LIMIT_FLAGS = [
   limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
 ]
 
+const CACHE_DATABASES = flag(
+  '--cache-databases <list>',
+  'The databases in which Redis clients use the cache, separated by commas, or none.',
+)
+
 export const KEY_COMMANDS = commandsOf('root', {
   'api add': {
     summary: 'Create a tenant (entity) and print its API key.',
@@ -67,6 +72,22 @@ export const KEY_COMMANDS = commandsOf('root', {
     failure: 'Setting limits failed',
     examples: { 'insic --root api set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same' },
     load: async () => (await import('../actions/insight.ts')).setLimits,
+  },
+  'settings get': {
+    summary: 'Show the settings of your entity.',
+    access: 'key',
+    failure: 'Getting the settings failed',
+    examples: { 'insic settings get': 'shows which Redis databases are caches' },
+    load: async () => (await import('../actions/keys.ts')).showSettings,
+  },
+  'settings set': {
+    summary: 'Choose which Redis databases are caches. All others are durable.',
+    details: 'No data is moved or deleted.',
+    access: 'key',
+    flags: [CACHE_DATABASES],
+    failure: 'Changing the settings failed',
+    examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
+    load: async () => (await import('../actions/keys.ts')).changeSettings,
   },
   'entity restore': {
     summary: 'Restore a single entity from a backup of the cluster, without downtime.',
@@ -204,6 +225,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
     failure: 'Declaring the entity failed',
     flags: [
       ...LIMIT_FLAGS,
+      CACHE_DATABASES,
       flag(
         '--key-file <path>',
         'File with an API key of your choice, or - for standard input. Revokes the previous one.',

@@ -1,6 +1,14 @@
 // The routes for entities: their keys and aliases, usage and limits, and restoring one from a backup.
 import { secretOf } from '../../config/secret-text.ts'
-import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING } from '../../contract/entity-routes.ts'
+import {
+  ALIASES,
+  ENTITY_ENSURE,
+  ENTITY_RESTORE,
+  KEYS,
+  LIMIT_ROUTES,
+  PING,
+  SETTING_ROUTES,
+} from '../../contract/entity-routes.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
@@ -22,7 +30,7 @@ const LIMIT_WORDS: FieldWords = {
 }
 
 export function entityHandlers(deps: HttpDeps): Handlers {
-  const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping } = deps.services
+  const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping, settings } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
     ...routeHandler(ALIASES.add, async (_input, { caller }) => ({ alias: await aliases.create(caller) })),
@@ -35,8 +43,13 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       async ({ keyName }, { caller }) => ({ name: keyName, key: await entities.create(keyName.trim(), caller) }),
       KEY_WORDS,
     ),
-    ...routeHandler(ENTITY_ENSURE, ({ apiKey, id, keyName, limits: changes }, { caller }) => {
-      const wanted = { name: keyName.trim(), id: id?.trim() ?? null, limits: changes ?? {} }
+    ...routeHandler(ENTITY_ENSURE, ({ apiKey, cacheDatabases, id, keyName, limits: changes }, { caller }) => {
+      const wanted = {
+        name: keyName.trim(),
+        id: id?.trim() ?? null,
+        limits: changes ?? {},
+        cacheDatabases: cacheDatabases ?? undefined,
+      }
       return declarations.ensure(
         { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },
         caller,
@@ -57,6 +70,8 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       ({ apiKey, limits: changes }, { caller }) => limits.set(apiKey, changes as Partial<EntityLimits>, caller),
       LIMIT_WORDS,
     ),
+    ...routeHandler(SETTING_ROUTES.get, (_input, { caller, consistency }) => settings.get(caller, consistency)),
+    ...routeHandler(SETTING_ROUTES.set, (changed, { caller }) => settings.set(caller, changed)),
     [ENTITY_RESTORE.name]: (ctx) => restore(ctx, deps),
     ...routeHandler(INSIGHT.entity, async ({ rootApiKey }, { caller, consistency }) => ({
       entity: await insight.entity(caller, rootApiKey, consistency),

@@ -11,6 +11,7 @@ import type { OutputOf } from '../../contract/route.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
 import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
+import { bitsOfDatabases } from '../../state/database-keys.ts'
 import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
@@ -27,6 +28,8 @@ export interface WantedEntity {
   readonly limits: { readonly [Name in keyof EntityLimits]?: number | null | undefined }
   /** The chosen key. Null revokes it, and undefined leaves it as it is. */
   readonly apiKey: string | null | undefined
+  /** Undefined leaves the setting as it is. */
+  readonly cacheDatabases?: readonly number[] | undefined
 }
 
 interface DeclarationsDeps extends CommonParts {
@@ -39,10 +42,11 @@ export type Declarations = ReturnType<typeof createDeclarations>
 /** Number of IDs in a message. */
 const SHOWN_IDS_MAX = 5
 
-export function declarationOf({ apiKey, id, limits, name }: WantedEntity): Declaration {
+export function declarationOf({ apiKey, cacheDatabases, id, limits, name }: WantedEntity): Declaration {
+  const cacheBits = cacheDatabases && bitsOfDatabases(cacheDatabases)
   const chosenDigest = typeof apiKey === 'string' ? tokenDigest(apiKey) : apiKey
   const set = Object.entries(limits).filter(([, limit]) => limit !== undefined)
-  return { name, id: id?.toLowerCase() ?? null, limits: Object.fromEntries(set), chosenDigest }
+  return { name, id: id?.toLowerCase() ?? null, limits: Object.fromEntries(set), chosenDigest, cacheBits }
 }
 
 export function createDeclarations(deps: DeclarationsDeps, config: Config) {
@@ -58,12 +62,17 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
   }
 
   /** The nodes would undo such a change within a second. */
-  function requireNotConfigured({ apiKey, limits, name }: WantedEntity): void {
+  function requireNotConfigured(wanted: WantedEntity): void {
+    const { apiKey, limits, name } = wanted
     const entry = config.entities.find((one) => one.name === name)
     if (entry === undefined) return
     const differs = (asked: unknown, set: unknown): boolean => asked !== undefined && set !== undefined && asked !== set
     const names = Object.keys(limits) as (keyof EntityLimits)[]
-    if (!differs(apiKey, entry.apiKey) && !names.some((one) => differs(limits[one], entry.limits[one]))) return
+    const isSame =
+      !differs(apiKey, entry.apiKey) &&
+      !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
+      !names.some((one) => differs(limits[one], entry.limits[one]))
+    if (isSame) return
     throw insiError('PERMISSION_DENIED', `The configuration of the nodes declares ${name} differently. Change it there`)
   }
 
@@ -83,9 +92,13 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const chosen = chosenOf(wanted.apiKey, requester)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
-    const { id, limits, name } = declaration
+    const { cacheBits, id, limits, name } = declaration
     const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
-    const command = { type: 'entity.declare', timeMs: clock.nowMs(), name, id, limits, chosen, ...created } as const
+    const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
+    const command =
+      cacheBits === undefined
+        ? ({ type: 'entity.declare', ...fields } as const)
+        : ({ type: 'entity.declare-settings', ...fields, cacheBits } as const)
     const result = await proposer.submit(once(requester, command))
     await replicator.readBarrier().catch((error: unknown) => {
       throw result.ok ? insiError('OUTCOME_UNKNOWN') : error
@@ -101,6 +114,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
 
   return {
     apply,
+    requireNotConfigured,
 
     /** Resolves once every node accepts the chosen key, and none accepts the previous one. */
     async ensure(wanted: WantedEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {

@@ -14,6 +14,7 @@ import type { Frame } from '../../contract/frames.ts'
 import { BACKUP_DURATION_MS_MAX, CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { DEFAULT_CACHE_BITS } from '../../state/database-keys.ts'
 import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
 import type { BackupRecord } from '../../state/snapshots/backup-records.ts'
 import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
@@ -104,6 +105,7 @@ export class EntityRestoreService {
     const { entityId, isRestored, token } = await entities.beginRestore(name, requiringSame(requester, what))
     const copy = new EntityCopy(this.#deps, source.entityId, isRestored ? null : entityId)
     try {
+      if (replaced === null) await copy.takeSettings(source)
       await copy.fill(first, frames)
       const { limits } = replaced ?? source
       await copy.end(
@@ -163,6 +165,14 @@ class EntityCopy {
     this.#begunMs = deps.clock.monotonicMs()
     this.#sourceId = sourceId
     this.#entityId = entityId
+  }
+
+  async takeSettings({ cacheBits }: EntityRecord): Promise<void> {
+    const { clock, proposer } = this.#deps
+    const entityId = this.#entityId
+    // Members with an earlier release can restore an entity with the default.
+    if (entityId === null || cacheBits === DEFAULT_CACHE_BITS) return
+    await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))
   }
 
   async fill(first: readonly BackupRecord[], frames: AsyncGenerator<Frame>): Promise<void> {

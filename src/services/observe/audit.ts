@@ -11,6 +11,7 @@ import { shownKey } from '../../state/apply/records.ts'
 import type { Change, ChangeListener } from '../../state/changes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { DirectCommand, EntityId } from '../../state/commands/commands.ts'
+import { databaseOfKey, databasesInBits, isMarked } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
 import { keyIdOf } from '../authorization/tokens.ts'
@@ -157,10 +158,11 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
   switch (command.type) {
     case 'entity.create':
       return { ...change, entity: command.name, details: { key_id: keyIdOf({ ...command, kind: 'entity' }) } }
-    case 'entity.declare': {
+    case 'entity.declare':
+    case 'entity.declare-settings': {
       const { chosen, id, limits, name } = command
       const details = { ...(LIMIT_CHANGES.toWire(limits) as AuditChange['details']), chosen_key: chosen.type }
-      return { ...change, entity: name, target: id, details }
+      return { action: 'entity.declare', entity: name, target: id, details: { ...details, ...settingsOf(command) } }
     }
     case 'entity.delete':
       return deletionOf(command.keyUuid, reader)
@@ -179,13 +181,22 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
       return { ...change, ...keyOf(command.keyUuid, reader) }
     case 'limits.set':
       return { ...change, details: LIMIT_CHANGES.toWire(command.limits) as AuditChange['details'] }
+    case 'settings.set':
+      return { ...change, details: settingsOf(command) }
     case 'restore.end':
       return { ...change, action: 'entity.restore', details: { data_replaced: command.ending.type === 'replace' } }
-    case 'kv.delete-range':
-      return { ...change, action: VALUES_DELETED, target: shownKey(command.prefix) }
+    case 'kv.delete-range': {
+      const { prefix, space } = command
+      const details = isMarked(prefix) ? { db: databaseOfKey(space, prefix).number } : {}
+      return { ...change, action: VALUES_DELETED, target: shownKey(prefix), details }
+    }
     default:
       return change
   }
+}
+
+function settingsOf(command: DirectCommand): AuditChange['details'] {
+  return 'cacheBits' in command ? { cache_databases: databasesInBits(command.cacheBits).join() } : {}
 }
 
 /** Deleting a key that its entity has replaced does not delete the entity. */

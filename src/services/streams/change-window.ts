@@ -8,6 +8,7 @@
 import { Fifo } from '../../base/fifo.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
+import { isMarked } from '../../state/database-keys.ts'
 
 /** Number of other entities for which the node remembers only the time of their last change. */
 export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000
@@ -50,6 +51,7 @@ export class RecordedChange {
 
   /** Each watcher asks this for each change, so it compares short prefixes itself, which takes a tenth of the time of a native call. */
   hasPrefix(prefix: Buffer): boolean {
+    if (prefix.length === 0) return !isMarked(this.#bytes)
     if (prefix.length > this.#keyBytes) return false
     const shortBytes = Math.min(prefix.length, SHORT_PREFIX_BYTES)
     for (let at = 0; at < shortBytes; at += 1) if (this.#bytes[at] !== prefix[at]) return false

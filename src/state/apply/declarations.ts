@@ -16,6 +16,8 @@ export interface Declaration {
   readonly limits: Partial<EntityLimits>
   /** The digest of the chosen key. Null if there must be none, and undefined to leave it as it is. */
   readonly chosenDigest: Uint8Array | null | undefined
+  /** Undefined leaves the setting as it is. */
+  readonly cacheBits?: number | undefined
 }
 
 /** The entities as a transaction or a reader sees them. Entities that are not active are left out of the searches. */
@@ -36,7 +38,8 @@ export type DeclarationPlan =
       readonly others: readonly EntityRecord[]
     }
 
-export function planOf(entities: Entities, { chosenDigest, id, limits, name }: Declaration): DeclarationPlan {
+export function planOf(entities: Entities, declaration: Declaration): DeclarationPlan {
+  const { cacheBits, chosenDigest, id, limits, name } = declaration
   const named = entities.entitiesNamed(name)
   const declared = named.find(({ keyUuid }) => entities.key(keyUuid)?.name === DECLARED_KEY_NAME)
   const owner = ownerOf(entities, id === null ? undefined : entities.key(id))
@@ -57,11 +60,15 @@ export function planOf(entities: Entities, { chosenDigest, id, limits, name }: D
     chosenDigest === undefined ||
     (chosenDigest === null ? chosenKeyOf(entities, entity) === undefined : holder !== undefined)
   const hasLimits = Object.entries(limits).every(([one, limit]) => entity.limits[one as keyof EntityLimits] === limit)
-  return { type: declared !== undefined && hasKey && hasLimits ? 'keep' : 'update', entity }
+  const hasSettings = cacheBits === undefined || cacheBits === entity.cacheBits
+  return { type: declared !== undefined && hasKey && hasLimits && hasSettings ? 'keep' : 'update', entity }
 }
 
 /** Idempotent. */
-export function applyEntityDeclare(tx: EntryContext, command: CommandOf<'entity.declare'>): CommandResult {
+export function applyEntityDeclare(
+  tx: EntryContext,
+  command: CommandOf<'entity.declare' | 'entity.declare-settings'>,
+): CommandResult {
   const { chosen, defaultLimits, limits, name, timeMs } = command
   const { entities } = tx.tables
   const chosenDigest = chosen.type === 'set' ? chosen.digest : chosen.type === 'none' ? null : undefined
@@ -77,7 +84,8 @@ export function applyEntityDeclare(tx: EntryContext, command: CommandOf<'entity.
   const { entityId } = ownKey
   const current = (): EntityRecord => must(entities.entity(entityId), 'a key has an entity')
   entities.putKey(tx, { ...ownKey, name: DECLARED_KEY_NAME })
-  entities.putEntity(tx, { ...current(), name, limits: { ...current().limits, ...limits } })
+  const { cacheBits } = 'cacheBits' in command ? command : current()
+  entities.putEntity(tx, { ...current(), name, cacheBits, limits: { ...current().limits, ...limits } })
   const old = chosenKeyOf(entities, current())
   if (old !== undefined && !isKept) applyKeyDelete(tx, { type: 'key.delete', timeMs, entityId, keyUuid: old.keyUuid })
   if (newKey !== undefined) {

@@ -5,6 +5,7 @@ import { PREFIXES, entityRange } from '../../storage/keyspace.ts'
 import type { ForEachKind, KeyRange, RecordKind } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import type { EntityRecord, KeyRecord } from '../tables/entity-table.ts'
 import { applyKeyDelete } from './api-keys.ts'
 import { removeBlob } from './blobs.ts'
@@ -62,6 +63,7 @@ export function applyEntityCreate(tx: EntryContext, command: CommandOf<'entity.c
     limits,
     createdAtMs: command.timeMs,
     otherKeyUuids: [],
+    cacheBits: DEFAULT_CACHE_BITS,
   }
   entities.putEntity(tx, entity)
   entities.putKey(tx, entityKeyOf(entity, tokenDigest))
@@ -148,5 +150,14 @@ export function applyLimitsSet(tx: EntryContext, command: CommandOf<'limits.set'
   const entity = entities.activeEntity(command.entityId)
   if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
   entities.putEntity(tx, { ...entity, limits: { ...entity.limits, ...command.limits } })
+  return accepted(tx.index)
+}
+
+/** Also for an entity that is being restored. */
+export function applySettingsSet(tx: EntryContext, { cacheBits, entityId }: CommandOf<'settings.set'>): CommandResult {
+  const { entities } = tx.tables
+  const entity = entities.entity(entityId)
+  if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
+  if (entity.cacheBits !== cacheBits) entities.putEntity(tx, { ...entity, cacheBits })
   return accepted(tx.index)
 }

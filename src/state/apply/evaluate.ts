@@ -25,7 +25,7 @@ import {
 import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
 import { applyBlobDelete, applyBlobPut } from './blobs.ts'
 import { applyEntityDeclare } from './declarations.ts'
-import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet } from './entities.ts'
+import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet, applySettingsSet } from './entities.ts'
 import type { MutableEntryContext, EntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
 import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
@@ -100,6 +100,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'subscription.shake': applySubscriptionShake,
   'entity.create': applyEntityCreate,
   'entity.declare': applyEntityDeclare,
+  'entity.declare-settings': applyEntityDeclare,
   'entity.delete': applyEntityDelete,
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,
@@ -109,6 +110,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'restore.write': applyRestore,
   'restore.end': applyRestore,
   'limits.set': applyLimitsSet,
+  'settings.set': applySettingsSet,
   'key.create': applyKeyCreate,
   'key.rotate': applyKeyRotate,
   'key.delete': applyKeyDelete,

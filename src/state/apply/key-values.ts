@@ -19,6 +19,7 @@ import type {
   KvCommand,
   UpdateCommand,
 } from '../commands/commands.ts'
+import { MARK } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -98,7 +99,19 @@ export async function applyDeleteRange(
   const { space, entityId, prefix, countMax } = command
   if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
   const range = dataRange(prefixOf(space), entityId, prefix)
-  const removedCount = await removeRange(tx, range, countMax, (key) => removeRecord(tx, cellAt(tx, key)))
+  const marked = dataRange(prefixOf(space), entityId, Buffer.of(MARK))
+  // An empty prefix leaves out only the marked keys, so that it removes the same as in the releases that have none.
+  const parts =
+    prefix.length > 0
+      ? [range]
+      : [
+          { ...range, end: marked.start },
+          { ...range, start: marked.end },
+        ]
+  let removedCount = 0
+  for (const part of parts) {
+    removedCount += await removeRange(tx, part, countMax - removedCount, (key) => removeRecord(tx, cellAt(tx, key)))
+  }
   return accepted(tx.index, { removedCount, done: removedCount < countMax && !tx.writes.isEntryFull })
 }
 

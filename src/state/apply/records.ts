@@ -2,12 +2,14 @@
 // change together.
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
+import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
+import { isMarked, nameOf } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 
@@ -42,9 +44,9 @@ export function liveRecord(tx: EntryContext, { stored }: Cell): RecordContent | 
   return stored !== undefined && !isExpired(stored.expiresAtMs, tx.timeMs) ? stored : undefined
 }
 
-/** Formats a caller's key for error messages. */
+/** Formats a stored key for error messages. */
 export function shownKey(key: Uint8Array): string {
-  const text = Buffer.from(key).toString('utf8')
+  const text = isMarked(key) ? escapeBytes(nameOf(key)) : Buffer.from(key).toString('utf8')
   return text.length > KEY_CHARS_SHOWN_MAX ? `${text.slice(0, KEY_CHARS_SHOWN_MAX)}…` : text
 }
 

@@ -71,6 +71,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'entity.declare': 4,
   'hold.begin': 5,
   'hold.end': 5,
+  'settings.set': 5,
+  'entity.declare-settings': 5,
 }
 
 /** The newest version that this release supports. */

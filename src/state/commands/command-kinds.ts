@@ -13,6 +13,7 @@ import {
   pairOf,
   shortBytes,
   shortText,
+  uint16,
   uint32,
   uint48,
 } from './fixed-size-fields.ts'
@@ -106,6 +107,22 @@ function steady<Body extends object>(code: number, fields: FieldsOf<Body>): Kind
 
 const entity = { entityId: uint32 }
 
+const declaration = {
+  name: shortText,
+  id: nullable(shortText),
+  limits: partialLimits,
+  chosen: tagged({
+    keep: struct({}),
+    none: struct({}),
+    set: struct({ keyUuid: shortText, digest: shortBytes, isGuessable: boolean }),
+  }),
+  // Only for a new entity, as in entity.create.
+  keyUuid: shortText,
+  scopeUuid: shortText,
+  tokenDigest: shortBytes,
+  defaultLimits: allLimits,
+}
+
 export const COMMAND_KINDS = {
   /** Deletes the first `countMax` keys with the prefix. Returns their number and whether any are left. */
   'kv.delete-range': steady(14, { space, ...entity, prefix: shortBytes, countMax }),
@@ -121,27 +138,17 @@ export const COMMAND_KINDS = {
     limits: allLimits,
   }),
   /** Creates or updates an entity by its name. See declarations.ts for the fields and the rejections. */
-  'entity.declare': growing(42, {
-    name: shortText,
-    id: nullable(shortText),
-    limits: partialLimits,
-    chosen: tagged({
-      keep: struct({}),
-      none: struct({}),
-      set: struct({ keyUuid: shortText, digest: shortBytes, isGuessable: boolean }),
-    }),
-    // Only for a new entity, as in entity.create.
-    keyUuid: shortText,
-    scopeUuid: shortText,
-    tokenDigest: shortBytes,
-    defaultLimits: allLimits,
-  }),
+  'entity.declare': growing(42, declaration),
+  /** The same together with settings.set, so that the entity's key never works without its settings. */
+  'entity.declare-settings': growing(46, { ...declaration, cacheBits: uint16 }),
   /** Marks an entity as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
   'entity.delete': steady(17, { keyUuid: shortText }),
   /** Removes up to `countMax` records of an entity that is being deleted. The entity itself is removed with the last record. */
   'entity.purge': steady(18, { ...entity, countMax }),
   /** Changes the given limits. Rejected with ENTITY_NOT_FOUND. */
   'limits.set': steady(19, { ...entity, limits: partialLimits }),
+  /** Chooses the databases in which Redis clients use the cache. Rejected with ENTITY_NOT_FOUND. */
+  'settings.set': steady(45, { ...entity, cacheBits: uint16 }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
 

@@ -1,7 +1,6 @@
 // Builds a valid state from a damaged one. If all records are intact, they are copied unchanged. Otherwise, intact records are kept,
 // damaged values are replaced with a marker, and everything derived from the records (usage, indexes, sums) is recomputed. The result
 // then differs from the state of other members, so it must only be used on a node that has no others.
-import { isUtf8 } from 'node:buffer'
 import { must } from '../../base/assert.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import {
@@ -28,6 +27,7 @@ import { shownKey } from '../apply/records.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId } from '../commands/commands.ts'
+import { DATABASE_COUNT, DEFAULT_CACHE_BITS, databaseOfKey, isMarked, nameOf, storedKeyOf } from '../database-keys.ts'
 import { StateConversion } from '../legacy/outdated-state.ts'
 import {
   APPLIED_KEY,
@@ -208,22 +208,26 @@ async function salvageData(
 
 /** Whether a key looks valid, which means that the damage is in its value. */
 function isPlausible(key: Buffer, { tables }: SalvagedState): boolean {
-  if (key.length <= DATA_KEY_OFFSET || !isUtf8(key.subarray(DATA_KEY_OFFSET))) return false
-  return !key.includes(0, DATA_KEY_OFFSET) && tables.entities.entity(entityIdOfKey(key)) !== undefined
+  const storedKey = key.subarray(DATA_KEY_OFFSET)
+  const database = databaseOfKey(key[0] === PREFIXES.cache ? 'cache' : 'value', storedKey)
+  const isValid = database.number < DATABASE_COUNT && storedKeyOf(database, nameOf(storedKey)).equals(storedKey)
+  return isValid && tables.entities.entity(entityIdOfKey(key)) !== undefined
 }
 
 async function markLost(key: Buffer, expiresAtMs: number, state: SalvagedState, report: SalvageReport): Promise<void> {
   const record = encodeLostRecord(key, state.applied.index, expiresAtMs)
   await state.putData(key, record, decodeRecord(key, record))
-  const owner = nameOf(entityIdOfKey(key), state)
-  report.lost(`${owner}'s ${spaceOf(key[0])} for the key '${shownKey(key.subarray(DATA_KEY_OFFSET))}'`)
+  const owner = entityNameOf(entityIdOfKey(key), state)
+  const storedKey = key.subarray(DATA_KEY_OFFSET)
+  const place = isMarked(storedKey) ? ` in database ${databaseOfKey('value', storedKey).number}` : ''
+  report.lost(`${owner}'s ${spaceOf(key[0])} for the key '${shownKey(storedKey)}'${place}`)
 }
 
 function spaceOf(prefix: number | undefined): string {
   return prefix === PREFIXES.cache ? 'cache entry' : 'value'
 }
 
-function nameOf(entityId: EntityId, { tables }: SalvagedState): string {
+function entityNameOf(entityId: EntityId, { tables }: SalvagedState): string {
   return tables.entities.entity(entityId)?.name ?? `entity ${entityId}`
 }
 
@@ -400,6 +404,7 @@ function restoreEntity(
     limits: UNLIMITED,
     createdAtMs: state.applied.timeMs,
     otherKeyUuids: keys.flatMap((key) => (key.keyUuid === keyUuid ? [] : [key.keyUuid])).sort(),
+    cacheBits: DEFAULT_CACHE_BITS,
   })
   if (entityId !== ROOT_ENTITY_ID)
     report.lost(`the name and limits of entity ${entityId}; it is now called ${name} and has no limits`)

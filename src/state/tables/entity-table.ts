@@ -1,6 +1,6 @@
 // Entities and their keys, in memory and as records.
 import { must } from '../../base/assert.ts'
-import { choice, struct } from '../../base/binary-fields.ts'
+import { added, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
@@ -10,6 +10,7 @@ import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId } from '../commands/commands.ts'
 import { allLimits, grantOrNull } from '../commands/entity-codec.ts'
 import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
+import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { SortedView, StagedMap, TextIndex } from './staged-map.ts'
 
@@ -24,6 +25,8 @@ const entityFields = struct({
   limits: allLimits,
   /** UUIDs of the entity's keys in addition to `keyUuid`, sorted. */
   otherKeyUuids: countedList(uint16, shortText),
+  /** The databases in which Redis clients use the cache. See bitsOfDatabases(). */
+  cacheBits: added(uint16, DEFAULT_CACHE_BITS),
 })
 export const entityPayload = payloadOf('an entity record', entityFields)
 
@@ -77,6 +80,7 @@ const ROOT: EntityRecord = {
   limits: UNLIMITED,
   createdAtMs: 0,
   otherKeyUuids: [],
+  cacheBits: DEFAULT_CACHE_BITS,
 }
 
 export class EntityTable {

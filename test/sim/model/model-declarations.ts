@@ -5,7 +5,11 @@ import type { ModelStep } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
 import type { StateModel } from './state-model.ts'
 
-export function declare(model: StateModel, step: ModelStep, command: CommandOf<'entity.declare'>): CommandResult {
+export function declare(
+  model: StateModel,
+  step: ModelStep,
+  command: CommandOf<'entity.declare' | 'entity.declare-settings'>,
+): CommandResult {
   const { chosen, id, name } = command
   const { keys } = model
   const active = [...model.entities.values()].filter(({ entityId, isActive }) => isActive && entityId !== 0)
@@ -27,6 +31,7 @@ export function declare(model: StateModel, step: ModelStep, command: CommandOf<'
     entity = must(model.entities.get(keys.get(command.keyUuid)?.entityId ?? -1), 'it was created')
   }
   entity.profile = { ...entity.profile, name, limits: { ...entity.profile.limits, ...command.limits } }
+  if ('cacheBits' in command) entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
   keys.markDeclared(entity)
   const old = keys.chosenOf(entity)
   if (old !== undefined && chosen.type !== 'keep' && holder === undefined) {

@@ -49,6 +49,7 @@ export interface ModelProfile {
   readonly limits: EntityLimits
   readonly createdAtMs: number
   readonly otherKeyUuids: readonly string[]
+  readonly cacheBits: number
 }
 
 interface ModelWindow {

@@ -39,6 +39,7 @@ const ROOT: ModelProfile = {
   },
   createdAtMs: 0,
   otherKeyUuids: [],
+  cacheBits: 2,
 }
 
 /** The effects of an entry. `result` is undefined if the entry is not a command. */
@@ -164,6 +165,7 @@ export class StateModel {
       case 'entity.create':
         return this.create(step, command)
       case 'entity.declare':
+      case 'entity.declare-settings':
         return declare(this, step, command)
       case 'entity.delete': {
         const key = this.keys.get(command.keyUuid)
@@ -212,6 +214,7 @@ export class StateModel {
           | 'restore.end'
           | 'entity.create'
           | 'entity.declare'
+          | 'entity.declare-settings'
           | 'entity.delete'
           | 'entity.purge'
           | 'expiry.sweep'
@@ -244,6 +247,9 @@ export class StateModel {
         return deleteRange(entity, step, command)
       case 'limits.set':
         entity.profile = { ...entity.profile, limits: { ...entity.profile.limits, ...command.limits } }
+        return { ok: true, revision: index }
+      case 'settings.set':
+        entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
         return { ok: true, revision: index }
       case 'key.create':
         return this.keys.create(entity, step, command)
@@ -305,7 +311,16 @@ export class StateModel {
       return isSame ? { ok: true, revision: step.index, entityId: known.entityId } : rejection('KEY_EXISTS')
     }
     const entityId = this.#nextEntityId++
-    const profile = { name, keyUuid, scopeUuid, status: 'active', limits, createdAtMs, otherKeyUuids: [] } as const
+    const profile = {
+      name,
+      keyUuid,
+      scopeUuid,
+      status: 'active',
+      limits,
+      createdAtMs,
+      otherKeyUuids: [],
+      cacheBits: 2,
+    } as const
     this.entities.set(entityId, new ModelEntity(entityId, profile))
     this.keys.addOwn(entityId, keyUuid, createdAtMs)
     return { ok: true, revision: step.index, entityId }

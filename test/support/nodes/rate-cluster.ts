@@ -119,6 +119,7 @@ export class RateCluster {
       },
       createdAtMs: 0,
       otherKeyUuids: [],
+      cacheBits: 2,
     }
   }
 

@@ -80,6 +80,19 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     json: { valid: true, ping: PING },
   },
   {
+    words: ['settings', 'get'],
+    answer: json({ cache_databases: [0, 2] }),
+    sent: ['settings', {}],
+    stdout: 'Cache databases: 0,2\n',
+    json: { cache_databases: [0, 2] },
+  },
+  {
+    words: ['settings', 'set', '--cache-databases', 'none'],
+    answer: json({ status: 'ok' }),
+    sent: ['settings/set', { cache_databases: [] }],
+    ...OK,
+  },
+  {
     words: ['api', 'limits'],
     answer: json(LIMITS),
     sent: ['limits', {}],

@@ -111,6 +111,20 @@ export const KEY_CALLS: readonly ClientCall[] = [
     result: PARSED_LIMITS,
   },
   {
+    name: 'settings',
+    call: (client) => client.settings.get(),
+    answer: json({ cache_databases: [1] }),
+    sent: { method: 'GET', path: `${API}/settings` },
+    result: { cacheDatabases: [1] },
+  },
+  {
+    name: 'change the settings',
+    call: (client) => client.settings.set({ cacheDatabases: [0] }),
+    answer: json({ status: 'ok' }),
+    sent: { method: 'POST', path: `${API}/settings/set`, body: { cache_databases: [0] } },
+    result: undefined,
+  },
+  {
     name: 'set limits',
     call: (client) => client.limits.set('insi_tenant', { diskBytes: 5, eventRequestsPerSecond: 7 }),
     answer: json({ status: 'ok' }),

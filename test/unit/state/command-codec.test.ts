@@ -199,6 +199,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   ...(['expiry.sweep', 'entity.purge'] as const).map((name) =>
     fc.record({ type: type(name), ...own, countMax: fc.integer({ min: 1, max: PURGE_COUNT_MAX }) }),
   ),
+  fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
   fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
   fc.record({ type: type('key.create'), ...own, ...newKey, name: text, grant, ttlMs: uint48 }),
@@ -481,6 +482,8 @@ describe('the command codec', () => {
       ['entity.declare', 4, 42],
       ['hold.begin', 5, 43],
       ['hold.end', 5, 44],
+      ['settings.set', 5, 45],
+      ['entity.declare-settings', 5, 46],
     ])
   })
 

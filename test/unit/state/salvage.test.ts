@@ -180,6 +180,7 @@ describe('a damaged internal record', () => {
     expect(state.reader.entity(ENTITY)).toMatchObject({
       keyUuid: 'tenant',
       otherKeyUuids: ['alias'],
+      cacheBits: 2,
       name: 'salvaged-1',
     })
     expect(state.value('a', ENTITY)).toBe('one')

@@ -50,6 +50,21 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     },
     '00046e616d650100026964080000000000000000030200036e657700036b657901000475756964000573636f706500066469676573743f3e0000000000000002',
   ],
+  'entity.declare-settings': [
+    {
+      name,
+      id: null,
+      limits: {},
+      chosen: { type: 'keep' },
+      keyUuid,
+      scopeUuid,
+      tokenDigest,
+      defaultLimits: UNLIMITED,
+      cacheBits: 5,
+    },
+    '00046e616d6500000000000475756964000573636f706500066469676573743f3f0005',
+  ],
+  'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
   'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],
   'limits.set': [
@@ -106,7 +121,7 @@ test('names that are stored as their position', () => {
     ['read', 'write', 'publish', 'subscribe', 'manage'],
     ['value', 'cache', 'blob'],
   ])
-  const strings = { name: '', keyUuid: '', scopeUuid: '', otherKeyUuids: [] }
+  const strings = { name: '', keyUuid: '', scopeUuid: '', otherKeyUuids: [], cacheBits: 2 }
   const [active, deleting, restoring] = (['active', 'deleting', 'restoring'] as const).map((status) =>
     entityPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),
   )

@@ -56,6 +56,7 @@ describe('entities', () => {
       limits: { ...UNLIMITED, diskBytes: 5 },
       createdAtMs: 1000,
       otherKeyUuids: [],
+      cacheBits: 2,
     })
     expect(state.reader.key('u1')).toEqual({
       keyUuid: 'u1',

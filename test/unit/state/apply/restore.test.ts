@@ -63,6 +63,7 @@ test('all keys of a replaced entity lead to the restored data, and the old data 
     name: 'name-of-live',
     keyUuid: 'live',
     otherKeyUuids: ['alias'],
+    cacheBits: 2,
   })
   expect(state.value('k', RESTORED)).toBe('old')
   expect(await state.apply(purge(LIVE, 100))).toMatchObject({ done: true })

@@ -1,0 +1,60 @@
+// The setting that says in which databases Redis clients use the cache.
+import { connect } from '../../src/client/node-client.ts'
+import type { InsiClient } from '../../src/client/node-client.ts'
+import { API_PREFIX } from '../../src/contract/route.ts'
+import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+
+let node: HttpNode
+let root: InsiClient
+const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.port(listener)}`
+beforeEach(async () => {
+  node = await HttpNode.start()
+  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+})
+afterEach(async () => {
+  root.close()
+  await node.stop()
+})
+
+const cachesOf = (entityId: number): number[] =>
+  [0, 1, 2, 15].filter((number) => node.state.reader.databaseOf(entityId, number).space === 'cache')
+
+test('a tenant chooses its caches, and its data stays where it is', async () => {
+  const shop = root.withKey(await node.createKey('shop'))
+  await shop.values.set('key', 'durable')
+  await shop.cache.set('key', 'cached')
+  expect(await shop.settings.get()).toEqual({ cacheDatabases: [1] })
+  await shop.settings.set({ cacheDatabases: [15, 0] })
+  expect(await shop.settings.get()).toEqual({ cacheDatabases: [0, 15] })
+  expect([cachesOf(1), cachesOf(ROOT_ENTITY_ID)]).toEqual([[0, 15], [1]])
+  expect([await shop.values.get('key'), await shop.cache.get('key')]).toEqual(['durable', 'cached'])
+  await root.settings.set({ cacheDatabases: [] })
+  expect(cachesOf(ROOT_ENTITY_ID)).toEqual([])
+})
+
+test('the setting needs the permission to manage', async () => {
+  const shop = root.withKey(await node.createKey('shop'))
+  const { settings } = root.withKey((await shop.keys.create('app', { permissions: ['read', 'write'] })).key)
+  await expect(settings.get()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+  await expect(settings.set({ cacheDatabases: [] })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+})
+
+test('a declaration changes the setting only if it has one', async () => {
+  const { key } = await root.entities.ensure('harbor', { cacheDatabases: [] })
+  expect(await root.entities.ensure('harbor')).toMatchObject({ outcome: 'unchanged' })
+  await root.entities.ensure('harbor', { limits: { subscribers: 1 } })
+  expect(await root.withKey(key).settings.get()).toEqual({ cacheDatabases: [] })
+  expect(await root.entities.ensure('harbor', { cacheDatabases: [2] })).toMatchObject({ outcome: 'updated' })
+  expect(await root.entities.ensure('harbor', { cacheDatabases: [2] })).toMatchObject({ outcome: 'unchanged' })
+  expect(cachesOf(1)).toEqual([2])
+})
+
+test('an entity that is restored as a new one has the setting of the backup', async () => {
+  await root.entities.ensure('harbor', { cacheDatabases: [2] })
+  const saved = await fetch(`${urlOf('private')}${API_PREFIX}/cluster/backup`, { headers: { Authorization: ROOT_KEY } })
+  const request = { token: ROOT_KEY, method: 'PUT', body: Buffer.from(await saved.arrayBuffer()) }
+  const restored = await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor&as=copy`, request)
+  const { key } = restored.json() as { readonly key: string }
+  expect(await root.withKey(key).settings.get()).toEqual({ cacheDatabases: [2] })
+})
