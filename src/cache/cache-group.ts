@@ -328,15 +328,13 @@ export class CacheGroup {
   }
 
   async #runTracked(write: TrackedWrite): Promise<WriteOutcome> {
-    const { command, isRepeated, term } = write
+    const { command, term } = write
     if (term !== this.#deps.replicator.term) throw noPrimary()
     const route = this.#routeOf(command)
     if (route === null) return null
     const { mixed, primary } = route
     if (primary.term !== term) throw noPrimary()
-    if (mixed === null) return primary.proposeOnce(write)
-    // Only the log knows whether it has been applied, and only by its idempotency key.
-    return isRepeated ? 'forgotten' : this.#succession.mixed.run(primary, mixed, command)
+    return mixed === null ? primary.proposeOnce(write) : this.#succession.mixed.runOnce(primary, mixed, write)
   }
 
   async #proposeHere(command: Uint8Array): Promise<CommandResult | null> {

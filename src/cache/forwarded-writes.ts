@@ -3,6 +3,7 @@ import { LeaderRequests, codeOf, errorOf } from '../peers/leader-requests.ts'
 import type { Attempt } from '../peers/leader-requests.ts'
 import { ResultReader, ResultWriter } from '../peers/result-text.ts'
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
+import { stampCommand } from '../state/commands/command-codec.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CacheParts } from './parts.ts'
 import { LEASE_VERSION } from './replication/leases.ts'
@@ -26,7 +27,7 @@ interface ForwardedWritesHooks {
 }
 
 export class ForwardedWrites {
-  readonly #deps: CacheParts<'replicator'>
+  readonly #deps: CacheParts<'clock' | 'replicator'>
   readonly #hooks: ForwardedWritesHooks
   readonly #requests: LeaderRequests
   readonly #senderId: number
@@ -66,21 +67,28 @@ export class ForwardedWrites {
 
   /** Resolves with null if the command belongs in the log. */
   run(command: Uint8Array): Promise<CommandResult | null> {
-    const { replicator } = this.#deps
+    const { clock, replicator } = this.#deps
     const { channel } = replicator
-    let [sequence, afterIndex] = [0, 0]
+    let [sequence, afterIndex, attemptCount] = [0, 0, 0]
     return this.#requests.run<CommandResult | null>({
       // The leader may be a member that this node has never heard from.
       canRepeat: () =>
         channel.memberCount > 1 &&
         Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION,
-      attempt: (attempt) => {
+      attempt: async (attempt) => {
         const { address, canRepeat, isRepeated } = attempt
         if (!canRepeat) return address === null ? this.#hooks.runUntracked(command) : this.#askOnce(command, attempt)
-        if (!isRepeated)
-          [sequence, afterIndex] = [(this.#sequence += 1), Math.max(this.#commonIndex, this.#hooks.commonIndex())]
+        if (!isRepeated) {
+          sequence = this.#sequence += 1
+          afterIndex = Math.max(this.#commonIndex, this.#hooks.commonIndex())
+          // The time is part of the name of a mixed write. See mixed/hold-ids.ts.
+          stampCommand(command, Math.floor(clock.nowMs()))
+        }
         const write = { senderId: this.#senderId, sequence, command, term: replicator.term, isRepeated, afterIndex }
-        return address === null ? this.#hooks.runTracked(write) : this.#ask(address, write, attempt)
+        const number = (attemptCount += 1)
+        const outcome = await (address === null ? this.#hooks.runTracked(write) : this.#ask(address, write, attempt))
+        // The rejection of a mixed write can leave no trace, so another primary may have applied a later attempt.
+        return number < attemptCount && outcome !== 'forgotten' && outcome?.ok === false ? 'forgotten' : outcome
       },
     })
   }

@@ -30,7 +30,8 @@ export interface LeaderRequest<Result> {
   /**
    * Runs the request here or asks the leader, once. Resolves with `forgotten` if the leader cannot tell what has happened to an earlier
    * attempt. A null result means that the leader has declined the request. Rejects with OUTCOME_UNKNOWN if this attempt may have taken
-   * effect. Every other InsiError says that it has not, and after NO_LEADER there is another attempt.
+   * effect. Every other InsiError says that it has not, and after NO_LEADER there is another attempt. The result of any attempt
+   * can be the final one, so they must not contradict each other.
    */
   readonly attempt: (attempt: Attempt) => Promise<Result | 'forgotten'>
   /** Whether every possible leader recognizes a repeated request. */

@@ -9,7 +9,7 @@ import { prefixOf, valueLost } from './apply/records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import { onceKeyOf } from './commands/command-codec.ts'
-import type { EntityId, Space } from './commands/commands.ts'
+import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -136,6 +136,11 @@ export class StateReader {
     return createdAtMsOfResult(key) <= tables.resultMemory.committed(entityId).forgottenThroughMs
       ? 'forgotten'
       : undefined
+  }
+
+  /** The result of a mixed write with the records that it has found, if this node still has it. Only valid if recall() finds it too. */
+  wholeResult(entityId: EntityId, idempotencyKey: Uint8Array): CommandResult | undefined {
+    return this.#current().tables.resultMemory.whole.get(entityId, idempotencyKey)
   }
 
   /** Whether the data of an entity may soon be replaced with that of a backup. */

@@ -20,19 +20,31 @@ afterAll(() => cluster.destroy())
 type Increment = (key: string) => Promise<unknown>
 
 function incrementsOn(nodeId: string, clients: Redis[]): Increment[] {
+  const connect = (db: number): Redis => {
+    clients.push(new Redis({ host: '127.0.0.1', port: cluster.node(nodeId).redisPort, password: token, db }))
+    return clients.at(-1) as Redis
+  }
   const overRedis = [0, 1].flatMap((db): Increment[] => {
-    const connect = (): Redis => {
-      clients.push(new Redis({ host: '127.0.0.1', port: cluster.node(nodeId).redisPort, password: token, db }))
-      return clients.at(-1) as Redis
-    }
-    const [plain, transacting] = [connect(), connect()]
+    const [plain, transacting] = [connect(db), connect(db)]
     return [(key) => plain.incr(key), async (key) => (await transacting.multi().incr(key).get(key).exec())?.[1]?.[1]]
   })
   const overHttp: Increment = async (key) => {
     const answer = await cluster.call(nodeId, '/db/api/v1/bump', { token, body: { key, value: '1' } })
     return answer.status === 200 ? (answer.json() as { readonly data: string }).data : answer.text
   }
-  return [...overRedis, overHttp]
+  const [transacting, pipelining] = [connect(1), connect(1)]
+  const mixed: Increment[] = [
+    async (key) => (await transacting.multi().incr(key).publish(key, 'sent').exec())?.[0]?.[1],
+    async (key) => (await pipelining.pipeline().incr(key).publish(key, 'sent').exec())?.[0]?.[1],
+    async (key) => {
+      const then = ['value', 'cache'].map((space) => ({ op: 'bump', space, key, value: '1' }))
+      const answer = await cluster.call(nodeId, '/db/api/v1/txn', { token, body: { then } })
+      if (answer.status !== 200) return answer.text
+      const { results } = answer.json() as { readonly results: readonly { readonly data: string }[] }
+      return [...new Set(results.map(({ data }) => data))].join()
+    },
+  ]
+  return [...overRedis, overHttp, ...mixed]
 }
 
 test(

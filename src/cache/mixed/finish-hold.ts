@@ -8,6 +8,8 @@ import { SEND_AGAIN, directOf, operationsIn } from '../../state/commands/command
 import type { Command, CommandResult } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { CachePrimary } from '../replication/primary.ts'
+import type { WriteName } from '../replication/replies.ts'
+import { nameInHoldId } from './hold-ids.ts'
 import type { Hold } from './hold.ts'
 import { isAtomic } from './mixed-txn.ts'
 
@@ -19,9 +21,10 @@ export async function applyDecided(
   primary: CachePrimary,
   command: Command,
   isDecided: boolean,
+  name?: WriteName,
 ): Promise<CommandResult> {
   for (let attempt = 1; ; attempt += 1) {
-    const result = await primary.propose(encodeCommand(command), { isHolder: true, isDecided })
+    const result = await primary.propose(encodeCommand(command), { isHolder: true, isDecided, ...(name && { name }) })
     if (result.ok || result.code !== SEND_AGAIN || attempt === ATTEMPTS_MAX) return result
   }
 }
@@ -35,7 +38,8 @@ async function tryEnd(
   for (const command of commands) {
     const ending = command === null ? Buffer.alloc(0) : encodeCommand(command)
     const isBatch = command !== null && !isAtomic(command)
-    const result = await applyDecided(primary, { type: 'hold.end', timeMs: 0, id, ending }, !isBatch)
+    const name = command === null ? undefined : nameInHoldId(id)
+    const result = await applyDecided(primary, { type: 'hold.end', timeMs: 0, id, ending }, !isBatch, name)
     if (result.ok) return result
   }
   return null

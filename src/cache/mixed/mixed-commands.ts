@@ -4,29 +4,29 @@
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
+import { latin1Of } from '../../base/latin1.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
-import {
-  FINGERPRINT_BYTES,
-  IDEMPOTENCY_KEY_BYTES,
-  encodeCommand,
-  onceKeyOf,
-} from '../../state/commands/command-codec.ts'
+import { FINGERPRINT_BYTES, encodeCommand, onceKeyOf } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy, isRead } from '../../state/commands/command-needs.ts'
 import { SEND_AGAIN, accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
 import type { BatchCommand, Command, CommandResult, OnceCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
+import type { TrackedWrite } from '../forwarded-writes.ts'
 import type { CacheParts } from '../parts.ts'
 import { noPrimary, unconfirmedWrite } from '../replication/primary.ts'
 import type { CachePrimary } from '../replication/primary.ts'
 import { LEASE_VERSION } from '../replication/leases.ts'
 import { StoredCache } from '../stored-cache.ts'
+import { earlierResultOf } from './earlier-attempts.ts'
 import { applyDecided, dropHold, finishHold, resumeHold } from './finish-hold.ts'
+import { holdIdOf, randomHoldId } from './hold-ids.ts'
 import { holdPayload } from './hold.ts'
 import { isAtomic, runMixedBatch, runMixedTxn } from './mixed-txn.ts'
 import type { Endings, TxnSteps } from './mixed-txn.ts'
 
 const RETRY_MS = 50
-const TIME_BYTES = 6
+const REJECTIONS_MAX = 10_000
 
 type MixedDeps = CacheParts<'clock' | 'random' | 'reader' | 'replicator'> &
   Pick<CacheState, 'gate' | 'machine' | 'storedCache'>
@@ -35,12 +35,16 @@ type MixedDeps = CacheParts<'clock' | 'random' | 'reader' | 'replicator'> &
 interface Holding {
   /** Null until it is proposed. */
   id: Buffer | null
+  /** For the hold and the receipt of a write that can be sent again. */
+  receiptId: Buffer | null
   /** The time at which its entries change. Null until it has looked at them. */
   timeMs: number | null
 }
 
 export class MixedCommands {
   readonly #deps: MixedDeps
+  /** Of repeated writes, by their ID. A rejection can leave no receipt, and an earlier attempt can still arrive. */
+  readonly #rejections = new RecentMap<string, CommandResult>(REJECTIONS_MAX)
 
   constructor(deps: MixedDeps) {
     this.#deps = deps
@@ -51,14 +55,53 @@ export class MixedCommands {
     await Promise.all(ids.map((id) => this.#resume(primary, Buffer.from(id, 'latin1'))))
   }
 
+  /** Runs a write that is never sent again. */
   run(primary: CachePrimary, command: Command, encoded: Uint8Array): Promise<CommandResult> {
+    return this.#held(primary, command, (holding) => this.#write(primary, command, encoded, holding))
+  }
+
+  /** Runs a write unless an earlier attempt has. `forgotten` if that is no longer known. Attempts hold the same entries, so they take turns. */
+  runOnce(primary: CachePrimary, command: Command, write: TrackedWrite): Promise<CommandResult | 'forgotten'> {
+    const { afterIndex, isRepeated } = write
+    const { reader, replicator } = this.#deps
+    const id = holdIdOf(write, command.timeMs)
+    // The client's idempotency key does the same job, and reads can run again.
+    const needsReceipt = onceKeyOf(write.command) === null && operationsIn(directOf(command))?.every(isRead) === false
+    return this.#held(primary, command, async (holding) => {
+      const rejection = this.#rejections.get(latin1Of(id))
+      if (rejection !== undefined) return rejection
+      if (isRepeated) await this.#flushLog(primary).catch(() => Promise.reject(noPrimary()))
+      const look = async (part: Command) => (await replicator.propose(encodeCommand(part))) as CommandResult
+      const earlier = needsReceipt
+        ? await earlierResultOf(command, id, { afterIndex, look, primary, reader })
+        : undefined
+      if (needsReceipt) holding.receiptId = id
+      const result = earlier ?? (await this.#write(primary, command, write.command, holding))
+      if (result === 'forgotten' || result.ok) return result
+      const isUntimely = result.code === 'IDEMPOTENCY_KEY_EXPIRED' || result.code === 'IDEMPOTENCY_KEY_TOO_NEW'
+      // These say nothing about earlier attempts.
+      const isVague = isUntimely || result.code === 'ENTITY_NOT_FOUND' || result.code === 'ENTITY_RESTORED'
+      if (isVague && (isRepeated || earlier !== undefined)) return 'forgotten'
+      // The sender did not know the cluster's time. It starts again with a new name.
+      if (isUntimely && needsReceipt) throw noPrimary()
+      if (isRepeated) this.#rejections.set(latin1Of(id), result)
+      return result
+    })
+  }
+
+  /** Runs `write` while the entries of the command are held. A batch that only reads does not need it. */
+  #held<Outcome>(
+    primary: CachePrimary,
+    command: Command,
+    write: (holding: Holding) => Promise<Outcome>,
+  ): Promise<Outcome | CommandResult> {
     const direct = directOf(command)
     if (direct.type === 'batch' && direct.commands.every(({ type }) => type === 'kv.get'))
       return this.#read(primary, direct)
-    const answer = Promise.withResolvers<CommandResult>()
+    const answer = Promise.withResolvers<Outcome>()
     const work = async (): Promise<void> => {
-      const holding: Holding = { id: null, timeMs: null }
-      const isDecided = await this.#write(primary, command, encoded, holding).then(
+      const holding: Holding = { id: null, receiptId: null, timeMs: null }
+      const isDecided = await write(holding).then(
         (result) => (answer.resolve(result), true),
         (error: unknown) => (answer.reject(error), false),
       )
@@ -120,12 +163,19 @@ export class MixedCommands {
   async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command | null> {
     const { clock, machine, random, replicator } = this.#deps
     const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
-    if (replicator.channel.commandVersion < LEASE_VERSION || operations.every(isRead)) return part
+    const { receiptId } = holding
+    const isOnlyRead = operations.every(isRead)
+    // What a write has read is only kept if it can be sent again.
+    const needsHold = receiptId === null ? !isOnlyRead : operations.length > 0
+    if (replicator.channel.commandVersion < LEASE_VERSION || !needsHold)
+      return receiptId === null ? part : withReceipt(part, receiptId).command
     holding.timeMs ??= Math.max(clock.nowMs(), machine.reader.timeMs)
-    const id = Buffer.from(random.bytes(IDEMPOTENCY_KEY_BYTES))
-    id.writeUIntBE(Math.floor(clock.nowMs()), 0, TIME_BYTES)
+    const id = receiptId ?? randomHoldId(random, clock.nowMs())
     const { command, receipt } = withReceipt(part, id)
-    const keys = [endings.ifTrue, endings.ifFalse].flatMap((one) => [...cacheEntriesUsedBy(directOf(one))])
+    // Readers only have to wait for changes.
+    const keys = (isOnlyRead ? [] : [endings.ifTrue, endings.ifFalse]).flatMap((one) => [
+      ...cacheEntriesUsedBy(directOf(one)),
+    ])
     const hold = holdPayload.encode({
       keys: keys.map((key) => Buffer.from(key, 'latin1')),
       receipt,
@@ -154,7 +204,7 @@ export class MixedCommands {
     const { clock, machine, reader, replicator } = this.#deps
     while (!primary.isEnded) {
       try {
-        await new StoredCache(this.#deps).flushLog(() => !primary.isEnded)
+        await this.#flushLog(primary)
         const hold = id && machine.holds.get(id.toString('latin1'))
         if (!id || !hold) return
         // A member without holds may have led since, and what it has deleted leaves no trace.
@@ -164,6 +214,10 @@ export class MixedCommands {
         await delay(clock, RETRY_MS)
       }
     }
+  }
+
+  #flushLog(primary: CachePrimary): Promise<void> {
+    return new StoredCache(this.#deps).flushLog(() => !primary.isEnded)
   }
 
   /** Reads values and cache entries at a moment when no write is half done. The caller's key is checked elsewhere. */

@@ -77,7 +77,7 @@ function evaluate(tx: EntryContext, command: Command): CommandResult | Promise<C
       if (isKeyGone(tx, command.keyUuid)) return rejected('ENTITY_NOT_FOUND')
       return isEntityReplaced(tx, command) ? rejected('ENTITY_RESTORED') : evaluate(tx, command.command)
     case 'once':
-      return applyOnce(tx, command, () => evaluate(tx, command.command))
+      return applyOnce(tx, command, () => tx.tables.resultMemory.whole.note(command, evaluate(tx, command.command)))
     case 'audited':
       return applyAudited(tx, command, () => evaluateDirect(tx, command.command))
     default:

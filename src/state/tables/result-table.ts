@@ -22,6 +22,7 @@ import {
 import type { EntryWrites } from '../pending-writes.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
 import { RowTable } from './row-table.ts'
+import { WholeResults } from './whole-results.ts'
 
 /** Total size of the results remembered for an entity, including 128 bytes of overhead each. Enough for a million small ones. */
 export const IDEMPOTENCY_RESULTS_BYTES_MAX = 128 * 1024 * 1024
@@ -48,6 +49,7 @@ type ResultMemoryRow = ValueOf<typeof resultMemoryRow>
 export class ResultMemoryTable extends RowTable<ResultMemoryRow> {
   /** How much an entity's results can take up before the oldest are forgotten. */
   entityBytesMax = IDEMPOTENCY_RESULTS_BYTES_MAX
+  readonly whole = new WholeResults()
 
   constructor() {
     super(resultMemoryKey, resultMemoryRow)
