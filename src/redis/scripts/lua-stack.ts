@@ -68,6 +68,23 @@ export class LuaStack {
     return text
   }
 
+  /** Of an argument. Raises an error if it is neither text nor a number. */
+  textLength(at: number): number {
+    this.#lua.call('luaL_checklstring', at, 0)
+    return this.#lua.call('lua_objlen', at)
+  }
+
+  /** Copies only a part of an argument. It ends with the text at the latest. */
+  textPart(at: number, start: number, end: number): string {
+    const length = Math.min(end, this.textLength(at)) - start
+    if (!(start >= 0 && length > 0)) return ''
+    this.#reserve(1)
+    this.#lua.call('lua_pushlstring', this.#lua.call('lua_tolstring', at, 0) + start, length)
+    const text = this.text(-1)
+    this.pop()
+    return text
+  }
+
   /** Undefined is nil, and null is `cjson.null`. */
   push(value: undefined | null | boolean | number | string | Uint8Array): void {
     this.#reserve(1)

@@ -2,6 +2,7 @@
 import { BOOLEAN, LuaError, NUMBER, Output, STRING, TABLE } from '../lua-stack.ts'
 import type { LuaFunction, LuaStack } from '../lua-stack.ts'
 import { floatBytes, floatIn, integerBytes, integerIn } from './binary-numbers.ts'
+import { TextArgument } from './text-argument.ts'
 
 /** Deeper tables are packed as nil, as in Redis. */
 const PACKED_LEVELS_MAX = 16
@@ -77,12 +78,12 @@ function write(stack: LuaStack, out: Output, at: number, level: number): void {
 
 class PackReader {
   readonly #stack: LuaStack
-  readonly #text: string
+  readonly #text: TextArgument
   #at: number
 
   constructor(stack: LuaStack, offset: number) {
     this.#stack = stack
-    this.#text = stack.text(1)
+    this.#text = new TextArgument(stack, 1)
     this.#at = offset
     if (!(offset >= 0 && offset <= this.#text.length))
       throw new LuaError(`Start offset ${offset} is outside the input.`)

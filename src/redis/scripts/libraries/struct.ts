@@ -2,6 +2,7 @@
 import { LuaError, Output } from '../lua-stack.ts'
 import type { LuaFunction } from '../lua-stack.ts'
 import { floatBytes, floatIn, integerBytes, integerIn } from './binary-numbers.ts'
+import { TextArgument } from './text-argument.ts'
 
 const INTEGER_BYTES_MAX = 8
 const OPTION = /([iIc!])(\d*)|[^ ]/g
@@ -65,7 +66,7 @@ export const STRUCT: Readonly<Record<string, LuaFunction>> = {
 
   /** The last result is the position after the fields. */
   unpack: (stack) => {
-    const data = stack.text(2)
+    const data = new TextArgument(stack, 2)
     let offset = Math.trunc(stack.number(3, 1)) - 1
     if (!(offset >= 0)) throw new LuaError("bad argument #3 to 'unpack' (offset must be 1 or greater)")
     const take = (size: number): string => {
