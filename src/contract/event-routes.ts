@@ -8,6 +8,7 @@ const GROUP = { listener: 'public', auth: 'any', keyLimiter: 'events', addressLi
 export const EVENT_FRAME = object({
   id: optional(count(7)),
   topic: optional(string('<topic>')),
+  topicEncoding: optional(choice('base64')),
   data: optional(anything),
   emittedAt: optional(time),
   type: optional(choice('gap')),
@@ -22,6 +23,11 @@ export const EVENTS = {
     path: '/events',
     fields: [
       optionalField('topic', 'topic', 'At most 1 KiB. Default: the empty topic.'),
+      optionalField(
+        'topic_encoding',
+        'encoding',
+        '`base64` if the topic is base64. Needed for topics that are not text.',
+      ),
       optionalField('data', 'json', 'Any JSON value. It is delivered exactly as sent. Default null.'),
     ],
     header: { name: 'X-Insi-Event-Id', member: 'eventId' },
@@ -43,6 +49,11 @@ export const EVENTS = {
         isRepeatable: true,
         meaning: 'A topic or a pattern, in the query. Repeat it to subscribe to several.',
       },
+      optionalField(
+        'topic_encoding',
+        'encoding',
+        '`base64` if all topics are base64 (in the query). The stream then also has topics that are not text.',
+      ),
       optionalField('since', 'offset', 'Start right after the event with this ID (in the query).'),
     ],
     answer: STREAM_ANSWER,

@@ -26,7 +26,7 @@ import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
 import { arePatternsSmall } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
-import { checkedKey, checkedTopic, checkedValue } from '../services/names.ts'
+import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue } from '../services/names.ts'
 import type { RequestContext } from './context.ts'
 import { invalidField, isObject, queryText } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
@@ -60,10 +60,10 @@ function valueField(fields: Fields, name: string, bytesMax: number): Buffer {
   return checkedValue(bytes, bytesMax)
 }
 
-function isBase64(fields: Fields): boolean {
-  const encoding = fields.get('encoding') ?? null
+export function isBase64(fields: Fields, name = 'encoding'): boolean {
+  const encoding = fields.get(name) ?? null
   if (encoding === null || encoding === 'base64') return encoding !== null
-  throw invalidField(fields, 'encoding', 'must be base64')
+  throw invalidField(fields, name, 'must be base64')
 }
 
 /** A decimal 64-bit integer as text. */
@@ -92,8 +92,15 @@ function offsetField(fields: Fields, name: string): number {
   return Math.max(offset, 0)
 }
 
-/** A topic: valid text of at most TOPIC_BYTES_MAX bytes without NUL. Can be empty. */
+/** A topic of at most TOPIC_BYTES_MAX bytes: valid text without NUL, or base64 if `topic_encoding` says so. Can be empty. */
 export function topicField(fields: Fields, name = 'topic'): string {
+  if (!isBase64(fields, 'topic_encoding')) return textTopicField(fields, name)
+  const bytes = decodeBase64(textField(fields, name) ?? '')
+  if (bytes === undefined) throw insiError('INVALID_TOPIC', 'The topic is not base64')
+  return checkedTopicBytes(bytes)
+}
+
+function textTopicField(fields: Fields, name: string): string {
   const text = textField(fields, name) ?? ''
   if (!text.isWellFormed()) throw insiError('INVALID_TOPIC', 'The topic contains lone surrogates')
   return checkedTopic(text)
@@ -283,7 +290,7 @@ function prefixesField(fields: Fields, name: string): string[] | null {
 /** Topics and patterns. */
 function topicsField(fields: Fields, name: string): string[] | null {
   return patternsField(fields, name, (element) => {
-    const topic = topicField(element, name)
+    const topic = textTopicField(element, name)
     if (parsePattern(topic) === undefined) throw insiError('INVALID_TOPIC')
     return topic
   })

@@ -119,7 +119,7 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   if (values.length > STREAM_FILTERS_MAX) {
     throw invalidField(fields, name, `can be repeated at most ${STREAM_FILTERS_MAX} times`)
   }
-  return values.map((value) => parse({ ...fields, get: () => value }))
+  return values.map((value) => parse({ ...fields, get: (asked) => (asked === name ? value : fields.get(asked)) }))
 }
 
 function decoded<Found>(read: (query: string, name: string) => Found, query: string, name: string): Found {

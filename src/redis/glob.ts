@@ -1,5 +1,6 @@
-// Patterns for keys and channels: * matches anything, ? one character, [ab], [^a] and [a-c] one of several, and \ makes the next one literal.
-// They are compared as they are, because a parsed pattern can need hundreds of times its memory.
+// Patterns for keys and channels: * matches anything, ? one byte, [ab], [^a] and [a-c] one of several, and \ makes the next one literal.
+// Patterns and texts are Latin-1, with one character for each byte. Patterns are compared as they are, because a parsed pattern can need
+// hundreds of times its memory.
 import { RedisError } from './errors.ts'
 
 const WILDCARD = /[*?[\\]/
@@ -19,7 +20,13 @@ export interface Effort {
 export function globOf(pattern: string): (text: string, effort: Effort) => boolean {
   const start = literalStart(pattern)
   if (start === pattern) return (text) => text === pattern
-  return (text, effort) => text.startsWith(start) && matches(pattern, text, start.length, effort)
+  if (pattern === '*') return () => true
+  return (text, effort) => text !== '' && text.startsWith(start) && matches(pattern, text, start.length, effort)
+}
+
+/** In Redis, `*` matches the empty key, but not the empty channel. */
+export function channelGlobOf(pattern: string): ReturnType<typeof globOf> {
+  return pattern === '*' ? (text) => text !== '' : globOf(pattern)
 }
 
 /** Only the last `*` has to be tried again, because the text before it has been matched as early as possible. */
@@ -32,16 +39,16 @@ function matches(pattern: string, text: string, start: number, effort: Effort): 
       retry = { at, patternAt }
       continue
     }
-    const end = partEnd(pattern, patternAt)
+    const after = afterPart(pattern, patternAt, text.charCodeAt(at))
+    const end = Math.abs(after)
     if (pattern[patternAt] === '[') spend(effort, end - patternAt)
-    const code = text.codePointAt(at) ?? 0
-    if (patternAt < pattern.length && isMatch(pattern, patternAt, end, code)) {
+    if (after > 0) {
       patternAt = end
-      at += sizeOf(code)
+      at += 1
     } else if (retry === null) return false
     else {
       spend(effort, end - retry.patternAt)
-      retry.at += sizeOf(text.codePointAt(retry.at) ?? 0)
+      retry.at += 1
       ;({ at, patternAt } = retry)
     }
   }
@@ -60,40 +67,26 @@ function spend(effort: Effort, count: number): void {
   if (effort.left < 0) throw new RedisError('ERR comparing this pattern takes too long. Use a simpler one')
 }
 
-const sizeOf = (code: number): number => (code > 0xff_ff ? 2 : 1)
-
-/** Where the part of the pattern ends that one character has to match. */
-function partEnd(pattern: string, start: number): number {
-  if (pattern[start] === '\\' && start + 1 < pattern.length) return characterEnd(pattern, start + 1)
-  if (pattern[start] !== '[') return characterEnd(pattern, start)
-  let at = start + 1
-  while (at < pattern.length && pattern[at] !== ']') at += pattern[at] === '\\' ? 2 : 1
-  return Math.min(at + 1, pattern.length)
+/** Where the part of the pattern ends that one byte has to match. Negative if `code` does not match it. */
+function afterPart(pattern: string, start: number, code: number): number {
+  if (pattern[start] === '[') return afterSet(pattern, start + 1, code)
+  const at = pattern[start] === '\\' && start + 1 < pattern.length ? start + 1 : start
+  return pattern[start] === '?' || pattern.charCodeAt(at) === code ? at + 1 : -(at + 1)
 }
 
-const characterEnd = (pattern: string, at: number): number => at + sizeOf(pattern.codePointAt(at) ?? 0)
-
-function isMatch(pattern: string, start: number, end: number, code: number): boolean {
-  if (pattern[start] === '?') return true
-  if (pattern[start] === '[') return isInSet(pattern, start + 1, end, code)
-  const isEscaped = pattern[start] === '\\' && start + 1 < end
-  return pattern.codePointAt(isEscaped ? start + 1 : start) === code
-}
-
-/** `end` is after the closing bracket, or the end of the pattern if there is none. */
-function isInSet(pattern: string, start: number, end: number, code: number): boolean {
+/** As in Redis, a set without a closing bracket ends with the pattern, and a range can end with `]`. */
+function afterSet(pattern: string, start: number, code: number): number {
   const isNegated = pattern[start] === '^'
-  const last = pattern[end - 1] === ']' ? end - 1 : end
-  for (let at = isNegated ? start + 1 : start; at < last;) {
-    if (pattern[at] === '\\' && at + 1 < last) at += 1
-    const from = pattern.codePointAt(at) ?? 0
-    at = characterEnd(pattern, at)
-    let to = from
-    if (pattern[at] === '-' && at + 1 < last) {
-      to = pattern.codePointAt(at + 1) ?? 0
-      at = characterEnd(pattern, at + 1)
-    }
-    if (code >= Math.min(from, to) && code <= Math.max(from, to)) return !isNegated
+  let isFound = false
+  let at = isNegated ? start + 1 : start
+  for (; at < pattern.length && pattern[at] !== ']'; at += 1) {
+    const isEscaped = pattern[at] === '\\' && at + 1 < pattern.length
+    if (isEscaped) at += 1
+    const from = pattern.charCodeAt(at)
+    if (!isEscaped && pattern[at + 1] === '-' && at + 2 < pattern.length) at += 2
+    const to = pattern.charCodeAt(at)
+    isFound ||= code >= Math.min(from, to) && code <= Math.max(from, to)
   }
-  return isNegated
+  const end = Math.min(at + 1, pattern.length)
+  return isFound === isNegated ? -end : end
 }

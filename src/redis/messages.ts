@@ -5,19 +5,14 @@
 //   anything else               {"base64": "…"}
 import { isUtf8 } from 'node:buffer'
 import { isDeeperThan } from '../base/json-values.ts'
-import { insiError } from '../contract/errors.ts'
 import { EVENT_LEVELS_MAX } from '../contract/limits.ts'
-import { checkedTopic } from '../services/names.ts'
+import { checkedTopicBytes } from '../services/names.ts'
 
 const QUOTE = 0x22
 const BYTES = /^\{"base64":"([A-Za-z0-9+/]*={0,2})"\}$/
 
-export function channelOf(bytes: Buffer): string {
-  if (bytes.length === 0 || !isUtf8(bytes)) {
-    throw insiError('INVALID_TOPIC', 'The channel is empty or not valid UTF-8')
-  }
-  return checkedTopic(bytes.toString())
-}
+/** The topic of a channel. Throws INVALID_TOPIC if it is too long. */
+export const channelOf = checkedTopicBytes
 
 /** JSON text. */
 export function toEventData(message: Buffer): Buffer {

@@ -1,12 +1,14 @@
 // The commands that begin, end and count subscriptions.
 import { InsiError } from '../base/errors.ts'
 import { EVENTS } from '../contract/event-routes.ts'
-import { REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
+import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../contract/limits.ts'
 import { mayReceive } from '../services/authorization/grants.ts'
+import { bytesOfTopic, latin1OfTopic, topicOfBytes } from '../services/events/binary-topics.ts'
 import { word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { RedisError } from './errors.ts'
-import { globOf } from './glob.ts'
+import { channelGlobOf } from './glob.ts'
+import { channelOf } from './messages.ts'
 import type { SubscriptionKind } from './subscriptions.ts'
 
 export const SUBSCRIPTION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
@@ -17,6 +19,9 @@ export const SUBSCRIPTION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   PUBSUB: { arity: -2, run: pubsub },
 }
 
+/** The topic to look for. A name that is too long stays too long, but is not converted as a whole. */
+const knownAs = (name: Buffer): string => topicOfBytes(name.subarray(0, TOPIC_BYTES_MAX + 1))
+
 async function subscribe(
   connection: RedisConnection,
   kind: SubscriptionKind,
@@ -25,20 +30,21 @@ async function subscribe(
   const { out, subscriptions } = connection
   const caller = await connection.admittedTo(EVENTS.subscribe)
   const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
-  const added = new Set(names.map(String).filter((name) => !current.has(name)))
+  const topics = names.map(channelOf)
+  const added = new Set(topics.filter((topic) => !current.has(topic)))
   let { count } = subscriptions
   try {
-    await subscriptions.add(caller, kind, names)
+    await subscriptions.add(caller, kind, topics)
   } catch (error) {
     if (!(error instanceof InsiError) || error.code !== 'NODE_STOPPING') throw error
     // Clients subscribe again if they lose their connection after this reply, but not after an error.
     connection.quit()
   }
-  for (const name of names) {
-    if (added.delete(String(name))) count += 1
+  for (const topic of topics) {
+    if (added.delete(topic)) count += 1
     out.push(3)
     out.bytes(kind)
-    out.bytes(name)
+    out.bytes(bytesOfTopic(topic))
     out.integer(count)
   }
 }
@@ -50,9 +56,9 @@ function unsubscribe(
   [, ...names]: readonly Buffer[],
 ): void {
   const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
-  const ended = names.length > 0 ? names.map(String) : [...current.keys()]
+  const ended = names.length > 0 ? names : [...current.keys()].map(bytesOfTopic)
   for (const name of ended.length > 0 ? ended : [null]) {
-    if (name !== null) subscriptions.remove(kind, name)
+    if (name !== null) subscriptions.remove(kind, knownAs(name))
     out.push(3)
     out.bytes(kind === 'subscribe' ? 'unsubscribe' : 'punsubscribe')
     out.bytes(name)
@@ -76,15 +82,16 @@ async function pubsub(connection: RedisConnection, [, kind, ...names]: readonly 
   const { channels, patternCount } = await deps.questions.channelCounts(caller.entityId)
   if (asked === 'NUMPAT') out.integer(patternCount)
   else if (asked === 'CHANNELS') {
-    const matches = globOf(String(names[0] ?? '*'))
+    const matches = names[0] === undefined ? () => true : channelGlobOf(names[0].toString('latin1'))
     const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-    out.list(Object.keys(channels).filter((name) => matches(name, effort) && mayReceive(caller, name)))
+    const isListed = (topic: string): boolean => matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
+    out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
   } else if (asked === 'NUMSUB') {
     out.array(names.length * 2)
     for (const name of names) {
       out.bytes(name)
-      const isKnown = Object.hasOwn(channels, String(name)) && mayReceive(caller, String(name))
-      out.integer(isKnown ? (channels[String(name)] ?? 0) : 0)
+      const topic = knownAs(name)
+      out.integer(Object.hasOwn(channels, topic) && mayReceive(caller, topic) ? (channels[topic] ?? 0) : 0)
     }
   } else throw new RedisError(`ERR unknown subcommand '${asked}'. Try PUBSUB CHANNELS, NUMSUB or NUMPAT.`)
 }

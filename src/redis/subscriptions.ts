@@ -4,6 +4,7 @@ import { insiError } from '../contract/errors.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
 import { mayReceive, requireTopic } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
+import { bytesOfTopic, latin1OfTopic } from '../services/events/binary-topics.ts'
 import type { EventService } from '../services/events/events.ts'
 import type { EventFrame } from '../services/events/frame.ts'
 import type { EventSubscriber } from '../services/events/subscriber.ts'
@@ -12,9 +13,9 @@ import type { TopicFilter } from '../services/events/topics.ts'
 import type { HeldBytes } from '../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
 import { RedisError } from './errors.ts'
-import { globOf } from './glob.ts'
+import { channelGlobOf } from './glob.ts'
 import type { Effort } from './glob.ts'
-import { channelOf, fromEventData } from './messages.ts'
+import { fromEventData } from './messages.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
 /** Characters that are compared again while the patterns of a connection are matched with an event. */
@@ -38,8 +39,9 @@ export interface SubscriptionsOptions {
 }
 
 export class Subscriptions {
+  /** Both have their names in the form of topics. See services/events/binary-topics.ts. */
   readonly channels = new Map<string, TopicFilter>()
-  readonly patterns = new Map<string, (topic: string, effort: Effort) => boolean>()
+  readonly patterns = new Map<string, (latin1: string, effort: Effort) => boolean>()
   readonly #options: SubscriptionsOptions
   #caller: Caller | null = null
   #subscriber: EventSubscriber | undefined
@@ -54,8 +56,7 @@ export class Subscriptions {
   }
 
   /** Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
-  async add(caller: Caller, kind: SubscriptionKind, names: readonly Buffer[]): Promise<void> {
-    const topics = names.map(channelOf)
+  async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
     if (kind === 'subscribe') for (const topic of topics) requireTopic(caller, topic)
     if (this.count + topics.length > REDIS_SUBSCRIPTIONS_MAX) {
       throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions`)
@@ -72,7 +73,7 @@ export class Subscriptions {
     for (const topic of topics) {
       if (kind === 'psubscribe') {
         if (this.patterns.size === 0) hub.addFilter(this.#subscriber, EVERYTHING)
-        this.patterns.set(topic, globOf(topic))
+        this.patterns.set(topic, channelGlobOf(latin1OfTopic(topic)))
       } else if (!this.channels.has(topic)) {
         const filter = { topic, pattern: null }
         this.channels.set(topic, filter)
@@ -108,7 +109,7 @@ export class Subscriptions {
   }
 
   async #begin(caller: Caller): Promise<EventSubscriber> {
-    const admission = await this.#options.events.admit(caller, { topics: [], since: null })
+    const admission = await this.#options.events.admit(caller, { topics: [], since: null, takesBinary: true })
     if (this.#isClosed) {
       admission.cancel()
       throw new RedisError('ERR the connection was closed')
@@ -139,11 +140,12 @@ export class Subscriptions {
   #messageCount(topic: string, effort: Effort): number {
     if (this.#caller === null || !mayReceive(this.#caller, topic)) return 0
     let count = Number(this.channels.has(topic))
+    const latin1 = latin1OfTopic(topic)
     try {
       for (const [pattern, matches] of this.patterns) {
         effort.left -= pattern.length
         if (effort.left < 0) return 1
-        if (matches(topic, effort)) count += 1
+        if (matches(latin1, effort)) count += 1
       }
     } catch {
       return 1
@@ -164,9 +166,11 @@ export class Subscriptions {
 
   /** Null if comparing them takes so long that it would delay others. */
   #patternsFor(topic: string): readonly string[] | null {
+    if (this.patterns.size === 0) return []
     const effort = { left: REDIS_EVENT_EFFORT_MAX }
+    const latin1 = latin1OfTopic(topic)
     try {
-      return [...this.patterns].flatMap(([pattern, matches]) => (matches(topic, effort) ? pattern : []))
+      return [...this.patterns].flatMap(([pattern, matches]) => (matches(latin1, effort) ? pattern : []))
     } catch {
       return null
     }
@@ -178,6 +182,6 @@ const memoryOf = (name: string): number => memoryOfFilter({ topic: name, pattern
 
 function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
   out.push(head.length + 1)
-  for (const text of head) out.bytes(text)
+  for (const text of head) out.bytes(bytesOfTopic(text))
   out.bytes(message)
 }

@@ -2,6 +2,7 @@
 // protocols check.
 import { insiError } from '../contract/errors.ts'
 import { KEY_BYTES_MAX, TOPIC_BYTES_MAX } from '../contract/limits.ts'
+import { topicOfBytes } from './events/binary-topics.ts'
 
 /** Throws INVALID_KEY or KEY_TOO_LARGE. */
 export function checkedKey(key: Buffer): Buffer {
@@ -19,7 +20,17 @@ export function checkedValue(value: Buffer, bytesMax: number): Buffer {
 /** Throws INVALID_TOPIC. */
 export function checkedTopic(topic: string): string {
   if (topic.includes('\0')) throw insiError('INVALID_TOPIC', 'The topic contains a NUL character')
-  const sizeBytes = Buffer.byteLength(topic, 'utf8')
-  if (sizeBytes <= TOPIC_BYTES_MAX) return topic
+  checkTopicSize(Buffer.byteLength(topic, 'utf8'))
+  return topic
+}
+
+/** The topic for any bytes. Throws INVALID_TOPIC. */
+export function checkedTopicBytes(bytes: Buffer): string {
+  checkTopicSize(bytes.length)
+  return topicOfBytes(bytes)
+}
+
+function checkTopicSize(sizeBytes: number): void {
+  if (sizeBytes <= TOPIC_BYTES_MAX) return
   throw insiError('INVALID_TOPIC', `The topic is too long: ${sizeBytes} bytes. The limit is ${TOPIC_BYTES_MAX} bytes`)
 }

@@ -53,7 +53,9 @@ function use(route: Route, token: string): Promise<Answer> {
   if (route.kind === 'write' && route.upload !== true) {
     return node.call(route.listener, route.path, { token, method: 'POST', body: Object.fromEntries(fields) })
   }
-  const query = new URLSearchParams(fields.map(([name, value]) => [name, String(value)]))
+  const query = new URLSearchParams(
+    fields.flatMap(([name, value]) => ((value ?? null) === null ? [] : [[name, String(value)]])),
+  )
   const body = route.upload === true ? { body: 'a file' } : { method: route.methods[0] ?? 'GET' }
   return node.call(route.listener, `${route.path}?${query.toString()}`, { token, ...body })
 }

@@ -25,6 +25,8 @@ test.each([
   [String.raw`[\]\-]`, [']', '-']],
   ['[ab', ['a', 'b']],
   ['[]', []],
+  ['[a-]', ['a', ']', '^']],
+  ['**', TEXTS.slice(1)],
 ])('%j matches', (pattern, matching) => {
   expect(TEXTS.filter(matchesOf(pattern))).toEqual(matching)
 })
@@ -49,10 +51,9 @@ test.each([`[${'a'.repeat(500_000)}]`, '*'.repeat(500_000)])(
   },
 )
 
-test('ranges can have any size, and characters beyond 16 bits count as one', () => {
-  expect(['a', 'я', '😀'].filter(matchesOf('[!-\u{ffff}]'))).toEqual(['a', 'я'])
-  expect(['😀', '😀!'].filter(matchesOf('?'))).toEqual(['😀'])
-  expect(matchesOf('*[😀-😂]!')('😀😁!')).toBe(true)
+test('? and sets match one byte', () => {
+  const emoji = Buffer.from('😀').toString('latin1')
+  expect(['?', '????', '\xf0*', '[\x80-\xff]*'].map((one) => matchesOf(one)(emoji))).toEqual([false, true, true, true])
 })
 
 test('the keys that a pattern matches begin with its text before the first wildcard', () => {

@@ -498,6 +498,9 @@ insi-client:
         - publish
       data?: unknown
       topic?: string | null
+      topicEncoding?:
+        - 'null'
+        - base64
     set:
       op:
         - set

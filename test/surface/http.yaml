@@ -814,6 +814,8 @@ routes:
           required fields: nothing
           fields:
             topic: string
+            topic_encoding:
+              - base64
             data: any JSON
           defaults:
             data: 'null'
@@ -966,6 +968,8 @@ routes:
           required fields: nothing
           fields:
             topic: string
+            topic_encoding:
+              - base64
             data: any JSON
           defaults:
             data: 'null'
@@ -1053,6 +1057,8 @@ routes:
           required fields: nothing
           fields:
             topic: string
+            topic_encoding:
+              - base64
             data: any JSON
           defaults:
             data: 'null'
@@ -1098,6 +1104,8 @@ routes:
     required fields: nothing
     fields:
       topic: string
+      topic_encoding:
+        - base64
       data: any JSON
     defaults:
       data: 'null'
@@ -1119,6 +1127,8 @@ routes:
     required fields: topic
     fields:
       topic: string
+      topic_encoding:
+        - base64
       since: integer
     status: '101'
     response: not JSON

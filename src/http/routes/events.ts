@@ -4,7 +4,7 @@ import { EVENTS } from '../../contract/event-routes.ts'
 import { filterOf } from '../../services/events/events.ts'
 import { memoryOfFilter } from '../../services/events/topics.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { topicField } from '../field-types.ts'
+import { isBase64, topicField } from '../field-types.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { eachValue, payloadWords, queryText } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
@@ -24,8 +24,9 @@ export function eventHandlers(deps: HttpDeps): Handlers {
     'event.subscribe': (ctx) => {
       checkStream(ctx, deps)
       return serveStream(ctx, deps, () => {
-        const request = { topics: eachValue(ctx, 'topic', requiredTopic), since: sinceOf(ctx) }
-        const filtersBytes = request.topics.reduce((sum, topic) => sum + memoryOfFilter(filterOf(topic)), 0)
+        const topics = eachValue(ctx, 'topic', requiredTopic)
+        const request = { topics, since: sinceOf(ctx), takesBinary: queryText(ctx.req, 'topic_encoding') === 'base64' }
+        const filtersBytes = topics.reduce((sum, topic) => sum + memoryOfFilter(filterOf(topic)), 0)
         return { filtersBytes, admit: () => events.admit(callerOf(ctx), request) }
       })
     },
@@ -43,7 +44,8 @@ export function eventHandlers(deps: HttpDeps): Handlers {
 
 function requiredTopic(fields: Fields): string {
   const topic = topicField(fields)
-  if (topic === '') throw insiError('MISSING_FIELD', 'Missing topic')
+  const isGiven = topic !== '' || (fields.get('topic') === '' && isBase64(fields, 'topic_encoding'))
+  if (!isGiven) throw insiError('MISSING_FIELD', 'Missing topic')
   return topic
 }
 

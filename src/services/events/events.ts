@@ -10,7 +10,7 @@ import type { RegularWork } from '../regular-work.ts'
 import { refusalOfStream } from '../streams/stream-access.ts'
 import { StreamPlaces } from '../streams/stream-places.ts'
 import { EventHub } from './hub.ts'
-import type { EventSink, EventSubscriber } from './subscriber.ts'
+import type { EventSink, EventSubscriber, SubscriberRequest } from './subscriber.ts'
 import { createSlotReclaimer, SubscriptionSlots } from './subscription-slots.ts'
 import type { LiveMembers } from './subscription-slots.ts'
 import { parsePattern } from './topics.ts'
@@ -30,6 +30,8 @@ export interface EventServiceDeps extends CommonParts, Parts<'commandOf' | 'memo
 export interface SubscribeRequest {
   /** Topics and patterns. An event is delivered once, even if several match. */
   readonly topics: readonly string[]
+  /** Whether patterns also match topics that are not text. */
+  readonly takesBinary?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
 }
@@ -79,7 +81,7 @@ export class EventService {
    * Reserves a slot for a subscriber before its connection is opened. Rejects with INVALID_TOPIC, TOO_MANY_CONNECTIONS,
    * SUBSCRIBER_LIMIT_EXCEEDED, INVALID_PARAMETER if `since` is newer than the newest event, or with any error of a proposal.
    */
-  async admit(caller: Caller, { since, topics }: SubscribeRequest): Promise<EventAdmission> {
+  async admit(caller: Caller, { since, takesBinary = false, topics }: SubscribeRequest): Promise<EventAdmission> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
     this.#places.check(caller.entityId)
@@ -91,7 +93,7 @@ export class EventService {
       this.#slots.release(caller.entityId, epoch)
       throw error
     }
-    return this.#admission(caller, since, filters, epoch)
+    return this.#admission(caller, since, { filters, takesBinary }, epoch)
   }
 
   /** Closes the caller's subscriptions on this node and returns their number. */
@@ -127,7 +129,12 @@ export class EventService {
     }
   }
 
-  #admission(caller: Caller, since: number | null, filters: readonly TopicFilter[], epoch: number): EventAdmission {
+  #admission(
+    caller: Caller,
+    since: number | null,
+    wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary'>,
+    epoch: number,
+  ): EventAdmission {
     const { reader } = this.#deps
     const { entityId, scope, presentedKeyUuid } = caller
     const newest = (): number => reader.eventWindow(entityId).lastEventId
@@ -143,7 +150,7 @@ export class EventService {
         }
         // Events published while the connection was being opened are read from the store.
         const from = since ?? (newest() > beginsAfter ? beginsAfter : null)
-        return this.hub.attach({ entityId, scope, keyUuid: presentedKeyUuid, filters, since: from, epoch }, sink)
+        return this.hub.attach({ entityId, scope, keyUuid: presentedKeyUuid, ...wanted, since: from, epoch }, sink)
       },
       cancel: () => this.#leave(entityId, epoch),
     }

@@ -2,6 +2,7 @@
 import { isDeeperThan } from '../../base/json-values.ts'
 import { EVENT_LEVELS_MAX, SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
 import type { HeldBytes } from '../fairness/byte-budget.ts'
+import { bytesOfTopic, isBinaryTopic } from './binary-topics.ts'
 
 /** An event as stored in the state. `data` is JSON text. */
 export interface EventFields {
@@ -134,7 +135,10 @@ export class FramesInFlight {
  */
 export function eventFrame(scope: string, { eventId, topic, data, timeMs }: EventFields): EventFrame {
   if (isDeeperThan(data, EVENT_LEVELS_MAX)) return new EventFrame(eventId, gapJson(eventId - 1, eventId))
-  const head = `{"topic":${JSON.stringify(`${scope}:${topic}`)},"data":`
+  const [name, encoding] = isBinaryTopic(topic)
+    ? [bytesOfTopic(topic).toString('base64'), ',"topic_encoding":"base64"']
+    : [topic, '']
+  const head = `{"topic":${JSON.stringify(`${scope}:${name}`)}${encoding},"data":`
   const tail = `,"emitted_at":"${new Date(timeMs).toISOString()}","id":${eventId}}`
   const headBytes = Buffer.from(head, 'utf8')
   const json = Buffer.concat([headBytes, data, Buffer.from(tail, 'latin1')])

@@ -10,6 +10,7 @@ import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
+import { isBinaryTopic } from './binary-topics.ts'
 import { FramesInFlight, gapFrame } from './frame.ts'
 import type { EventFrame, UnsentFrames } from './frame.ts'
 import type { EventPages } from './pages.ts'
@@ -49,6 +50,8 @@ export interface SubscriberRequest {
   /** The key used to subscribe. If it is deleted, the subscriber is closed. */
   readonly keyUuid: string
   readonly filters: readonly TopicFilter[]
+  /** Otherwise, it only receives topics that are text. */
+  readonly takesBinary?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
   /** Epoch of its slot. A shake starts a new epoch and closes all subscribers of earlier ones. */
@@ -124,7 +127,7 @@ export class EventSubscriber {
 
   /** See EventSink. */
   messageCount(topic: string, effort: { left: number }): number {
-    return this.#sink.messageCount?.(topic, effort) ?? 1
+    return this.#takes(topic) ? (this.#sink.messageCount?.(topic, effort) ?? 1) : 0
   }
 
   /** Delivers a live event with a matching topic. */
@@ -158,8 +161,12 @@ export class EventSubscriber {
     this.#sink.close(end)
   }
 
+  #takes(topic: string): boolean {
+    return this.request.takesBinary === true || !isBinaryTopic(topic)
+  }
+
   #enqueue(frame: EventFrame): void {
-    if (this.#sink.wants?.(frame) === false) return
+    if (!this.#takes(frame.event?.topic ?? '') || this.#sink.wants?.(frame) === false) return
     this.#deps.unsent.add(frame)
     if (this.#queue === null && this.#inFlight.hasRoom) {
       this.#send(frame)

@@ -85,6 +85,10 @@ const TIME_SIZE_BYTES = 6
 /** Typical size of a command that is not an operation. */
 const SIZE_BYTES_EXPECTED = 256
 
+/** Earlier releases would deliver such a topic as if it were text. See services/events/binary-topics.ts. */
+const hasBinaryTopic = (command: Command): boolean => command.type === 'event.publish' && command.topic.includes('\0')
+const BINARY_TOPICS_VERSION = 5
+
 /** Encodes a command. Fields that are out of range (a key over 65,535 bytes, a delta over 64 bits) are programming errors. */
 export function encodeCommand(command: Command): Buffer {
   const writer = new ByteWriter(sizeBytesExpected(command, directOf(command)))
@@ -110,7 +114,7 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 function versionOf(command: Command): number {
   const version = SINCE[command.type] ?? FIRST_COMMAND_VERSION
   const parts = 'command' in command ? [command.command] : operationsIn(command)
-  if (parts === undefined) return version
+  if (parts === undefined) return hasBinaryTopic(command) ? BINARY_TOPICS_VERSION : version
   return parts.reduce((newest, part) => Math.max(newest, versionOf(part)), version)
 }
 
