@@ -1,5 +1,6 @@
 // Reads the flags and arguments of a command as text, integers, durations and pages.
 import { parseTypedDurationMs } from '../config/amounts.ts'
+import type { KeyEncoding } from '../contract/encoded-key.ts'
 import { invalidArgument } from './command.ts'
 import type { CommandContext } from './command.ts'
 
@@ -19,6 +20,15 @@ export function integerFlag({ flags }: CommandContext, name: string): number | u
 export function durationFlag(context: CommandContext, name: string): number | undefined {
   const text = textFlag(context, name)
   return text === undefined ? undefined : parseDuration(text)
+}
+
+/** The database and the encoding of keys. The server checks the number. */
+export function scopeFlags(context: CommandContext): { db: number | undefined; keyEncoding: KeyEncoding | undefined } {
+  const keyEncoding = textFlag(context, 'key-encoding')
+  if (keyEncoding === undefined || keyEncoding === 'escaped' || keyEncoding === 'base64') {
+    return { db: integerFlag(context, 'db'), keyEncoding }
+  }
+  throw invalidArgument('--key-encoding must be escaped or base64')
 }
 
 /** Converts `30s` or `1h30m` to milliseconds. Rejects numbers without a unit, because they are ambiguous. */

@@ -18,7 +18,7 @@ export type {
   RetryPolicy,
 } from './options.ts'
 export type { KeysPage } from './key-pages.ts'
-export type { KeyValueStore } from './key-values.ts'
+export type { KeyScope, KeyValueStore } from './key-values.ts'
 export type { JsonEntry, JsonStore, JsonView } from './json-store.ts'
 export type { Blobs, FileContent, UploadOptions, StoredFile } from './blobs.ts'
 export type { FileBody } from './transport/transport.ts'

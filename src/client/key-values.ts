@@ -2,7 +2,7 @@
 import { InsiError } from '../base/errors.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_MAX, ITERATE_OFFSET_MAX } from '../contract/limits.ts'
-import type { OutputOf } from '../contract/route.ts'
+import type { InputOf, OutputOf } from '../contract/route.ts'
 import { bytesOf, textOf, valueFields } from './bytes.ts'
 import type { EncodedValue, Value } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
@@ -23,13 +23,29 @@ import type { WatchOptions } from './watch.ts'
 /** What the keys of a group use together. */
 export type KeyGroup = OutputOf<StoreRoutes['groups']>['groups'][number]
 
+/** A database, and how its keys are written. See "Databases and binary keys" in docs/API.md. */
+export type KeyScope = Pick<InputOf<StoreRoutes['count']>, 'db' | 'keyEncoding'>
+
 /** Stores text or bytes under text keys, which are listed in byte order. Writes return their revision. */
 export class KeyValueStore extends Resource {
   readonly #routes: StoreRoutes
+  protected readonly scope: KeyScope
 
-  constructor(http: HttpClient, routes: StoreRoutes) {
+  constructor(http: HttpClient, routes: StoreRoutes, scope: KeyScope = {}) {
     super(http)
+    requireKnown(scope, ['db', 'keyEncoding'])
     this.#routes = routes
+    this.scope = scope
+  }
+
+  /** The same store for another database, or with keys that can be any bytes: `in({ db: 2, keyEncoding: 'escaped' })`. */
+  in(scope: KeyScope): KeyValueStore {
+    return new KeyValueStore(this.http, this.#routes, scope)
+  }
+
+  /** Lists the numbers of the databases that have keys with a prefix. An empty prefix matches all keys. */
+  async databases(prefix: string, options: ReadOptions = {}): Promise<readonly number[]> {
+    return (await this.http.ask(this.#routes.databases, { ...this.scope, prefix }, options)).databases
   }
 
   /** Returns the value, or undefined if the key does not exist. NOT_TEXT. */
@@ -58,21 +74,23 @@ export class KeyValueStore extends Resource {
 
   async #read(key: string, meta: boolean, options: ReadOptions): Promise<OutputOf<StoreRoutes['get']> | undefined> {
     requireKey(key)
-    return orMissing(this.http.ask(this.#routes.get, meta ? { key, meta } : { key }, options))
+    return orMissing(this.http.ask(this.#routes.get, { ...this.scope, key, meta: meta || undefined }, options))
   }
 
   /** Creates or replaces a value. */
   async set(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
     requireKey(key)
     const { ttlMs, ...others } = checked(options, 'ttlMs')
-    return (await this.http.ask(this.#routes.set, { key, ...valueFields({ value }), ttlMs }, others)).revision
+    return (await this.http.ask(this.#routes.set, { ...this.scope, key, ...valueFields({ value }), ttlMs }, others))
+      .revision
   }
 
   /** Creates a value. KEY_EXISTS if the key exists. */
   async setnx(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
     requireKey(key)
     const { ttlMs, ...others } = checked(options, 'ttlMs')
-    return (await this.http.ask(this.#routes.setnx, { key, ...valueFields({ value }), ttlMs }, others)).revision
+    return (await this.http.ask(this.#routes.setnx, { ...this.scope, key, ...valueFields({ value }), ttlMs }, others))
+      .revision
   }
 
   /**
@@ -85,7 +103,7 @@ export class KeyValueStore extends Resource {
     requireKnown(change, ['oldValue', 'revision', 'newValue'])
     const { newValue, oldValue, revision } = change as { newValue: Value; oldValue?: Value; revision?: number }
     const values = valueFields({ oldValue, newValue })
-    return (await this.http.ask(this.#routes.cas, { key, ...values, revision, ttlMs }, others)).revision
+    return (await this.http.ask(this.#routes.cas, { ...this.scope, key, ...values, revision, ttlMs }, others)).revision
   }
 
   /**
@@ -103,19 +121,19 @@ export class KeyValueStore extends Resource {
 
   async #take(key: string, options: CallOptions): Promise<OutputOf<StoreRoutes['getdel']> | undefined> {
     requireKey(key)
-    return orMissing(this.http.ask(this.#routes.getdel, { key }, options))
+    return orMissing(this.http.ask(this.#routes.getdel, { ...this.scope, key }, options))
   }
 
   /** Sets a key's TTL. With null, the key never expires. KEY_NOT_FOUND. */
   async expire(key: string, ttlMs: number | null, options: CallOptions = {}): Promise<number> {
     requireKey(key)
-    return (await this.http.ask(this.#routes.expire, { key, ttlMs }, options)).revision
+    return (await this.http.ask(this.#routes.expire, { ...this.scope, key, ttlMs }, options)).revision
   }
 
   /** Deletes a key. Succeeds even if the key does not exist. */
   async delete(key: string, options: CallOptions = {}): Promise<number> {
     requireKey(key)
-    return (await this.http.ask(this.#routes.delete, { key }, options)).revision
+    return (await this.http.ask(this.#routes.delete, { ...this.scope, key }, options)).revision
   }
 
   /**
@@ -128,12 +146,12 @@ export class KeyValueStore extends Resource {
   ): Promise<OutputOf<StoreRoutes['deleteRange']>> {
     requireArgument(prefix !== '', 'prefix cannot be empty')
     const { all, ...others } = checked(options, 'all')
-    return this.http.ask(this.#routes.deleteRange, { prefix, all }, others)
+    return this.http.ask(this.#routes.deleteRange, { ...this.scope, prefix, all }, others)
   }
 
   /** Counts the keys with a prefix. An empty prefix matches all keys. */
   async count(prefix: string, options: ReadOptions = {}): Promise<number> {
-    return (await this.http.ask(this.#routes.count, { prefix }, options)).count
+    return (await this.http.ask(this.#routes.count, { ...this.scope, prefix }, options)).count
   }
 
   /**
@@ -144,7 +162,7 @@ export class KeyValueStore extends Resource {
     const groups = new Map<string, KeyGroup>()
     let after: string | undefined
     do {
-      const page = await this.http.ask(this.#routes.groups, { prefix, after }, options)
+      const page = await this.http.ask(this.#routes.groups, { ...this.scope, prefix, after }, options)
       for (const { bytes, group, keys } of page.groups) {
         const before = groups.get(group) ?? { keys: 0, bytes: 0 }
         groups.set(group, { group, keys: before.keys + keys, bytes: before.bytes + bytes })
@@ -161,7 +179,7 @@ export class KeyValueStore extends Resource {
   entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
     const read = async (options: EntriesOptions): Promise<EntriesPage> => {
       const { after, limit, reverse, ...others } = checked(options, 'after', 'limit', 'reverse')
-      return this.http.ask(this.#routes.entries, { prefix, after, limit, reverse }, others)
+      return this.http.ask(this.#routes.entries, { ...this.scope, prefix, after, limit, reverse }, others)
     }
     const first = read(page)
     async function* all(): AsyncGenerator<StoredEntry, void> {
@@ -187,7 +205,7 @@ export class KeyValueStore extends Resource {
    * first page.
    */
   async watch(prefix: string | readonly string[], options: WatchOptions = {}): Promise<Watch> {
-    return new Watch(this.http, this.#routes.watch, prefix, options).open(options)
+    return new Watch(this.http, this.#routes.watch, { ...this.scope, prefix }, options).open(options)
   }
 
   /**
@@ -215,7 +233,7 @@ export class KeyValueStore extends Resource {
   }
 
   async #keysPage(prefix: string, { after, limit, offset, ...options }: KeysPage): Promise<readonly string[]> {
-    return this.http.ask(this.#routes.iterate, { prefix, after, offset, limit }, options)
+    return this.http.ask(this.#routes.iterate, { ...this.scope, prefix, after, offset, limit }, options)
   }
 
   /** The same store with JSON instead of text: `get<Poll>(key)` and `set(key, poll)`. */

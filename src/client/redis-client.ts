@@ -72,11 +72,11 @@ export class RedisClient {
   }
 
   /** Sends all commands at once, and returns their replies. After an error, the client is closed. Its cause can be a RedisReplyError. */
-  async ask(commands: readonly (readonly string[])[]): Promise<Reply[]> {
+  async ask(commands: readonly (readonly (string | Buffer)[])[]): Promise<Reply[]> {
     const replies: Reply[] = []
     try {
       this.#socket.setTimeout(SILENCE_MS_MAX)
-      this.#socket.write(commands.map(encodeCommand).join(''))
+      this.#socket.write(commands.map(encodeCommand).join(''), 'latin1')
       while (replies.length < commands.length) replies.push(await this.#reply())
       this.#socket.setTimeout(0)
       return replies
@@ -93,11 +93,11 @@ export class RedisClient {
   }
 
   /** Sends two commands for each key. Returns each key with its replies. */
-  async askAbout(
-    keys: readonly string[],
+  async askAbout<Key extends string | Buffer>(
+    keys: readonly Key[],
     first: string,
     second: string,
-  ): Promise<[string, Reply | undefined, Reply | undefined][]> {
+  ): Promise<[Key, Reply | undefined, Reply | undefined][]> {
     const replies = await this.ask(
       keys.flatMap((key) => [
         [first, key],
@@ -157,8 +157,10 @@ export class RedisClient {
   }
 }
 
-function encodeCommand(words: readonly string[]): string {
-  return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`
+/** With one character for each byte. */
+function encodeCommand(words: readonly (string | Buffer)[]): string {
+  const texts = words.map((word) => Buffer.from(word).toString('latin1'))
+  return `*${texts.length}\r\n${texts.map((text) => `$${text.length}\r\n${text}\r\n`).join('')}`
 }
 
 function refuse(message: string): null {

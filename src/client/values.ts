@@ -2,6 +2,7 @@
 import { VALUES } from '../contract/key-value-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { KeyValueStore, requireKey } from './key-values.ts'
+import type { KeyScope } from './key-values.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { HttpClient } from './transport/http.ts'
@@ -11,8 +12,12 @@ type BumpOptions = CallOptions & { floor?: bigint | number | null }
 const INTEGER = /^[+-]?\d+$/
 
 export class Values extends KeyValueStore {
-  constructor(http: HttpClient) {
-    super(http, VALUES)
+  constructor(http: HttpClient, scope?: KeyScope) {
+    super(http, VALUES, scope)
+  }
+
+  override in(scope: KeyScope): Values {
+    return new Values(this.http, scope)
   }
 
   /**
@@ -29,7 +34,7 @@ export class Values extends KeyValueStore {
     const value = String(by)
     requireArgument(INTEGER.test(value), `not an integer: ${value}`)
     const min = floor === undefined ? undefined : wireFloor(floor)
-    const { data } = await this.http.ask(VALUES.bump, { key, value, min }, others)
+    const { data } = await this.http.ask(VALUES.bump, { ...this.scope, key, value, min }, others)
     if (!INTEGER.test(data)) {
       throw new ClientError('UNEXPECTED_ANSWER', 'the response does not match the API: not an integer')
     }

@@ -1,6 +1,7 @@
 // Watches all keys with a prefix. If changes were missed while the connection was lost, the watch reports the gap.
 import { WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
+import type { InputOf } from '../contract/route.ts'
 import type { ValueOf } from '../contract/shape.ts'
 import { ClientError, requireKnown } from './errors.ts'
 import type { Connection, StreamRequest } from './transport/event-stream.ts'
@@ -26,11 +27,11 @@ export class Watch extends ResumingStream<WatchFrame> {
   constructor(
     http: HttpClient,
     route: StoreRoutes['watch'],
-    prefix: string | readonly string[],
+    keys: InputOf<StoreRoutes['watch']>,
     options: WatchOptions,
   ) {
     requireKnown(options, STREAM_OPTIONS)
-    const request: StreamRequest = (since, how) => http.open(route, { prefix, since }, how)
+    const request: StreamRequest = (since, how) => http.open(route, { ...keys, since }, how)
     super(http, { request, shape: WATCH_FRAME }, options)
   }
 

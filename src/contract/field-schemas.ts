@@ -51,6 +51,8 @@ export const FIELD_SCHEMAS = {
   revision: { type: 'integer', minimum: 0 },
   size: { type: 'integer', minimum: 0 },
   space: { type: 'string', enum: ['value', 'cache'] },
+  keyEncoding: { type: 'string', enum: ['base64', 'escaped'] },
+  database: DATABASE,
   databases: { type: 'array', items: DATABASE },
   variants: { type: 'array' },
 } as const satisfies JsonObject

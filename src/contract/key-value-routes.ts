@@ -35,6 +35,14 @@ export const ENCODING = optionalField(
   'encoding',
   '`base64` if the values in this object are base64. Needed for values that are not text.',
 )
+const DB = optionalField('db', 'database', 'The database, from 0 to 15. Default: 0 for values, and 1 for the cache.')
+export const KEY_ENCODING = optionalField(
+  'key_encoding',
+  'keyEncoding',
+  '`base64` or `escaped`: how keys and prefixes are written, also in the response. Needed for keys that are not text.',
+)
+/** See "Databases and binary keys" in API.md. */
+export const SCOPE = [DB, KEY_ENCODING] as const
 const META = optionalField(
   'meta',
   'boolean',
@@ -97,7 +105,7 @@ function reads(noun: Noun) {
     get: route('read', of, {
       name: `${noun}.get`,
       path: `${base}/get`,
-      fields: [KEY, META],
+      fields: [KEY, META, ...SCOPE],
       output: object({
         data: string('<value>'),
         encoding: VALUE_ENCODING,
@@ -111,7 +119,7 @@ function reads(noun: Noun) {
     iterate: route('read', of, {
       name: `${noun}.iterate`,
       path: `${base}/iterate/prefix`,
-      fields: [PREFIX, AFTER_KEY, OFFSET, COUNT],
+      fields: [PREFIX, AFTER_KEY, OFFSET, COUNT, ...SCOPE],
       output: KEY_LISTS[noun],
       meaning:
         'Lists keys in byte order. The list is null if there are none. A page ends early at 4 MiB of keys. The `X-Insi-Next-Offset` header then has the next offset.',
@@ -119,7 +127,7 @@ function reads(noun: Noun) {
     entries: route('read', of, {
       name: `${noun}.entries`,
       path: `${base}/iterate/entries`,
-      fields: [PREFIX, AFTER, COUNT, REVERSE],
+      fields: [PREFIX, AFTER, COUNT, REVERSE, ...SCOPE],
       output: object({
         entries: listOf(object({ key: string('<key>'), value: string('<value>'), encoding: VALUE_ENCODING, ...ENTRY })),
         next: nullable(string('<key>')),
@@ -132,14 +140,21 @@ function reads(noun: Noun) {
     count: route('read', of, {
       name: `${noun}.count`,
       path: `${base}/count`,
-      fields: [PREFIX],
+      fields: [PREFIX, ...SCOPE],
       output: object({ count: count() }),
       meaning: 'Counts keys.',
+    }),
+    databases: route('read', of, {
+      name: `${noun}.databases`,
+      path: `${base}/databases`,
+      fields: [PREFIX, KEY_ENCODING],
+      output: object({ databases: listOf(count()) }),
+      meaning: 'Lists the numbers of the databases that have keys.',
     }),
     groups: route('read', of, {
       name: `${noun}.groups`,
       path: `${base}/iterate/groups`,
-      fields: [PREFIX, AFTER_KEY],
+      fields: [PREFIX, AFTER_KEY, ...SCOPE],
       output: object({
         groups: listOf(object({ group: string('session:'), keys: count(2), bytes: count(180) })),
         next: nullable(string('<key>')),
@@ -165,7 +180,7 @@ function writes(noun: Noun) {
       name: `${noun}.set`,
       path: `${base}/set`,
       header: REVISION_HEADER,
-      fields: [KEY, VALUE, ENCODING, TTL],
+      fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
       errors: [FULL[noun]],
       meaning: `Creates or replaces a ${thing}.`,
     }),
@@ -173,7 +188,7 @@ function writes(noun: Noun) {
       name: `${noun}.setnx`,
       path: `${base}/setnx`,
       header: REVISION_HEADER,
-      fields: [KEY, VALUE, ENCODING, TTL],
+      fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
       errors: ['KEY_EXISTS', FULL[noun]],
       meaning: `Creates a ${thing} unless the key exists.`,
     }),
@@ -181,7 +196,7 @@ function writes(noun: Noun) {
       name: `${noun}.cas`,
       path: `${base}/cas`,
       header: REVISION_HEADER,
-      fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL],
+      fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL, ...SCOPE],
       exactlyOneOf: ['old_value', 'revision'],
       errors: ['CAS_MISMATCH', 'CAS_KEY_MISSING', 'REVISION_MISMATCH', FULL[noun]],
       meaning: `Replaces a ${thing} only if it still has the given value or revision. After a revision mismatch (409), the \`X-Insi-Revision\` header has the current revision.`,
@@ -189,7 +204,7 @@ function writes(noun: Noun) {
     getdel: route('write', group(noun, 'read', 'write'), {
       name: `${noun}.getdel`,
       path: `${base}/getdel`,
-      fields: [KEY],
+      fields: [KEY, ...SCOPE],
       output: object({ data: string('<value>'), encoding: VALUE_ENCODING }),
       header: REVISION_HEADER,
       errors: ['KEY_NOT_FOUND'],
@@ -199,7 +214,7 @@ function writes(noun: Noun) {
       name: `${noun}.expire`,
       path: `${base}/expire`,
       header: REVISION_HEADER,
-      fields: [KEY, expiry],
+      fields: [KEY, expiry, ...SCOPE],
       errors: ['KEY_NOT_FOUND'],
       meaning: "Sets or removes a key's TTL. The key gets a new revision.",
     }),
@@ -207,7 +222,7 @@ function writes(noun: Noun) {
       name: `${noun}.delete`,
       path: `${base}/delete`,
       header: REVISION_HEADER,
-      fields: [KEY],
+      fields: [KEY, ...SCOPE],
       meaning: 'Deletes a key. Succeeds even if the key does not exist.',
     }),
   } as const
@@ -228,6 +243,7 @@ function deleteRange(noun: Noun) {
         meaning: 'Prefix of the keys to delete. * means all keys. Otherwise, one trailing * is ignored.',
       },
       optionalField('all', 'boolean', 'Must be true to delete all keys. Does not change what a prefix matches.'),
+      ...SCOPE,
     ],
     output: object({ removed: count(), done: boolean() }),
     header: REVISION_HEADER,
@@ -242,6 +258,8 @@ export const WATCH_FRAME = object({
   changes: listOf(
     object({
       key: string('<key>'),
+      /** Present if the key is not text, and the watch has no encoding. */
+      keyEncoding: VALUE_ENCODING,
       /** Null if the key was deleted, has expired or was evicted. */
       value: nullable(string('<value>')),
       encoding: VALUE_ENCODING,
@@ -263,6 +281,7 @@ function watch(noun: Noun) {
         'revision',
         'Start right after this revision, such as `as_of` from a list. By default, start with the next change.',
       ),
+      ...SCOPE,
     ],
     answer: STREAM_ANSWER,
     errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
@@ -279,7 +298,7 @@ export const VALUES = {
   bump: route('write', group('value', 'read', 'write'), {
     name: 'value.bump',
     path: '/bump',
-    fields: [KEY, INCREMENT, FLOOR],
+    fields: [KEY, INCREMENT, FLOOR, ...SCOPE],
     output: object({ data: string('<new value>') }),
     header: REVISION_HEADER,
     errors: ['NOT_AN_INTEGER', 'INVALID_INCREMENT', 'INTEGER_OVERFLOW', 'DISK_LIMIT_EXCEEDED'],

@@ -238,3 +238,5 @@ export const CHOSEN_KEY_BYTES_MAX = 512
 
 /** The values and the cache each have this many databases, numbered from 0. */
 export const DATABASE_COUNT = 16
+/** What HTTP requests use unless they name a database. */
+export const STANDARD_DATABASE = { value: 0, cache: 1 } as const

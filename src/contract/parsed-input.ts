@@ -22,9 +22,12 @@ type ParsedValue<Of extends RequestField> = Of extends { readonly variants: infe
 /** Fields of these types are never null. If they are absent, they get their value from TYPES in http/input.ts. */
 type DefaultedType = 'boolean' | 'prefix' | 'floor' | 'topic' | 'json' | 'space' | 'spaces' | 'variants'
 
-/** The fields of a request after the server has parsed them. Absent fields are null. Values are bytes, so `encoding` is not included. */
+/** Fields of these types only say how to read others. Values are bytes, and keys are stored keys (see state/database-keys.ts). */
+export type ModifierType = 'encoding' | 'keyEncoding' | 'database'
+
+/** The fields of a request after the server has parsed them. Absent fields are null. */
 export type ParsedInputOf<Of extends Input> = {
-  readonly [One in Exclude<Of['fields'][number], { readonly type: 'encoding' }> as ProgramName<One['name']>]:
+  readonly [One in Exclude<Of['fields'][number], { readonly type: ModifierType }> as ProgramName<One['name']>]:
     ParsedValue<One> | (One extends { readonly required: true } | { readonly type: DefaultedType } ? never : null)
 }
 

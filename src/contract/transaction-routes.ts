@@ -1,6 +1,6 @@
 // The routes that run several operations in one commit, included in routes.ts.
 import { EVENTS } from './event-routes.ts'
-import { DATA, ENCODING, KEY, VALUE, VALUES, VALUE_ENCODING } from './key-value-routes.ts'
+import { DATA, ENCODING, KEY, SCOPE, VALUE, VALUES, VALUE_ENCODING } from './key-value-routes.ts'
 import { BATCH_COMMANDS_MAX, TXN_OPERATIONS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
 import type { Input } from './route.ts'
@@ -22,16 +22,16 @@ export const OPERATIONS = {
   cas: onKey(VALUES.cas),
   bump: onKey(VALUES.bump, '`data`: the new number'),
   expire: onKey(VALUES.expire),
-  get: onKey({ fields: [KEY], needs: READ }, '`data`: the value, if the key exists'),
+  get: onKey({ fields: [KEY, ...SCOPE], needs: READ }, '`data`: the value, if the key exists'),
   delete: onKey(VALUES.delete),
   publish: { fields: EVENTS.publish.fields, needs: EVENTS.publish.needs, returns: '`event_id`', isExact: true },
 } as const
 
 export const COMPARISONS = {
-  exists: onKey({ fields: [KEY], needs: READ }),
-  missing: onKey({ fields: [KEY], needs: READ }),
-  value: onKey({ fields: [KEY, VALUE, ENCODING], needs: READ }),
-  revision: onKey({ fields: [KEY, REVISION], needs: READ }),
+  exists: onKey({ fields: [KEY, ...SCOPE], needs: READ }),
+  missing: onKey({ fields: [KEY, ...SCOPE], needs: READ }),
+  value: onKey({ fields: [KEY, VALUE, ENCODING, ...SCOPE], needs: READ }),
+  revision: onKey({ fields: [KEY, REVISION, ...SCOPE], needs: READ }),
 } as const
 
 /** The result of one operation. If it exceeded a quota, `current` is the usage and `limit` is the quota. */

@@ -22,6 +22,7 @@ import {
   REVISION_MAX,
   TTL_MS_MAX,
 } from '../contract/limits.ts'
+import type { ModifierType } from '../contract/parsed-input.ts'
 import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
 import { arePatternsSmall } from '../services/authorization/grants.ts'
@@ -45,10 +46,15 @@ export function keyField(fields: Fields, name = 'key'): Buffer {
   return keyBytes(text)
 }
 
-/** A key prefix. Empty means all keys. One trailing `*` is removed. */
+/** A key prefix. Empty means all keys. */
 export function prefixField(fields: Fields, name = 'prefix'): Buffer {
+  return keyBytes(prefixText(fields, name))
+}
+
+/** One trailing `*` is removed. */
+export function prefixText(fields: Fields, name: string): string {
   const text = textField(fields, name) ?? ''
-  return keyBytes(text.endsWith('*') ? text.slice(0, -1) : text)
+  return text.endsWith('*') ? text.slice(0, -1) : text
 }
 
 /** A value of at most `bytesMax` bytes: valid text, or base64 if the `encoding` field says so. */
@@ -107,7 +113,7 @@ function textTopicField(fields: Fields, name: string): string {
 }
 
 /** An integer between two bounds. Undefined if it is absent. */
-function rangeField(
+export function rangeField(
   fields: Fields,
   name: string,
   [min, max]: readonly [number, number],
@@ -219,7 +225,7 @@ export function consistencyOf(ctx: RequestContext, fields?: Fields): Consistency
 }
 
 /** Undefined if it is absent. */
-function textField(fields: Fields, name: string): string | undefined {
+export function textField(fields: Fields, name: string): string | undefined {
   const value = fields.get(name)
   if (value === undefined || typeof value === 'string') return value
   throw invalidField(fields, name, 'must be a string')
@@ -338,7 +344,7 @@ export interface TypeRules {
 }
 
 /** All types except lists of objects. */
-export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, 'encoding' | 'variants'>, TypeRules>> = {
+export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'variants'>, TypeRules>> = {
   key: { parse: keyField },
   prefix: { parse: prefixField, absent: Buffer.alloc(0) },
   value: { parse: valueField, mayBeEmpty: true },

@@ -4,16 +4,18 @@ import { unknownMember } from '../base/member-finder.ts'
 import { unknownName } from '../config/spelling.ts'
 import { insiError } from '../contract/errors.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
-import type { ParsedInputOf } from '../contract/parsed-input.ts'
+import type { ModifierType, ParsedInputOf } from '../contract/parsed-input.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { RequestField, Input, Variant } from '../contract/route.ts'
 import { PLAIN_TYPES } from './field-types.ts'
 import type { TypeRules } from './field-types.ts'
+import { PLAIN, keyScopeOf } from './key-scope.ts'
+import type { KeyScope } from './key-scope.ts'
 import { rawElements } from './raw-member.ts'
 import { elementFields, invalidField } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
 
-const TYPES: Readonly<Record<Exclude<FieldType, 'encoding'>, TypeRules>> = {
+const TYPES: Readonly<Record<Exclude<FieldType, ModifierType>, TypeRules>> = {
   ...PLAIN_TYPES,
   variants: { parse: variantsField, absent: [], mayBeEmpty: true },
 }
@@ -25,10 +27,12 @@ export const COMMON_NAMES = ['op', 'explain', 'id', 'comment', 'description', 'n
 export function parseInput<Of extends Input>(source: Fields, input: Of, valueSizeBytesMax = 0): ParsedInputOf<Of> {
   const parsed: Record<string, unknown> = {}
   if (input.isExact === true) rejectUnknown(source, input)
+  const scope = keyScopeOf(source, input)
+  const types = scope === PLAIN[scope.database.space] ? TYPES : typesIn(scope)
   for (const field of input.fields) {
-    // The parser for values reads this field and returns decoded bytes.
-    if (field.type === 'encoding') continue
-    parsed[programNameOf(field.name)] = parse(source, field, TYPES[field.type], valueSizeBytesMax)
+    // The parsers of other fields use these.
+    if (field.type === 'encoding' || field.type === 'keyEncoding' || field.type === 'database') continue
+    parsed[programNameOf(field.name)] = parse(source, field, types[field.type], valueSizeBytesMax)
   }
   if (input.exactlyOneOf !== undefined) {
     const [first, second] = input.exactlyOneOf
@@ -37,6 +41,12 @@ export function parseInput<Of extends Input>(source: Fields, input: Of, valueSiz
     if (one !== null && other !== null) throw invalidField(source, second, `cannot be combined with "${first}"`)
   }
   return parsed as ParsedInputOf<Of>
+}
+
+function typesIn(scope: KeyScope): typeof TYPES {
+  const key: TypeRules = { parse: (fields, name) => scope.key(fields, name) }
+  const prefix: TypeRules = { ...TYPES.prefix, parse: (fields, name) => scope.prefix(fields, name) }
+  return { ...TYPES, prefix, key: scope.encoding === 'base64' ? { ...key, mayBeEmpty: true } : key }
 }
 
 function rejectUnknown(source: Fields, { fields }: Input): void {

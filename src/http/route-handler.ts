@@ -13,7 +13,7 @@ import { parseInput } from './input.ts'
 import { callerOf } from './middleware/authenticate.ts'
 import { RequestAborted } from './middleware/body.ts'
 import { REQUEST_WORDS, bodyFields, readFields } from './request-fields.ts'
-import type { FieldWords } from './request-fields.ts'
+import type { FieldWords, Fields } from './request-fields.ts'
 
 const OK = 200
 
@@ -31,7 +31,7 @@ export function routeHandler<Of extends Route>(
     if (kind === 'write') requireNoIgnored(ctx, source, route)
     const input = parseInput(source, route, ctx.state.node.valueSizeBytesMax)
     if (kind === 'read') ctx.state.trace?.enter('read')
-    const call = new Call(ctx, caller, kind === 'read' ? consistencyOf(ctx, source) : 'linearizable')
+    const call = new Call(ctx, caller, source, kind === 'read' ? consistencyOf(ctx, source) : 'linearizable')
     const result = await handle(input, call)
     ctx.state.trace?.enter('answer')
     if (header !== undefined) {
@@ -49,6 +49,8 @@ export function routeHandler<Of extends Route>(
  */
 class Call {
   readonly caller: Caller
+  /** The request before it was parsed. */
+  readonly fields: Fields
   /** Only reads can be `local`. */
   readonly consistency: Consistency
   /** This node. */
@@ -58,7 +60,8 @@ class Call {
   readonly headers: string[] = []
   readonly #response: RequestContext['res']
 
-  constructor({ res, state }: RequestContext, caller: Caller, consistency: Consistency) {
+  constructor({ res, state }: RequestContext, caller: Caller, fields: Fields, consistency: Consistency) {
+    this.fields = fields
     this.caller = caller
     this.consistency = consistency
     this.nodeId = state.node.nodeId

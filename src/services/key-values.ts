@@ -7,6 +7,7 @@ import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTI
 import type { Consistency, OutputOf } from '../contract/route.ts'
 import { shownKey } from '../state/apply/records.ts'
 import type { RejectionCode, Space } from '../state/commands/commands.ts'
+import { DATABASE_COUNT, storedPrefixesOf } from '../state/database-keys.ts'
 import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { Turns } from './fairness/turns.ts'
@@ -143,6 +144,20 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
       return inTurn(caller, consistency, (lists, nowMs) => lists.count(space, caller.entityId, prefix, nowMs, signal))
     },
 
+    /** The numbers of the databases in which a name begins with `prefix`. */
+    async databases(caller: Caller, prefix: Buffer, consistency: Consistency): Promise<number[]> {
+      const first = { space, entityId: caller.entityId, offset: 0, limit: 1 }
+      return inTurn(caller, consistency, async (lists, nowMs) => {
+        const numbers = new Set<number>()
+        for (let number = 0; number < DATABASE_COUNT; number += 1) {
+          for (const stored of storedPrefixesOf({ space, number }, prefix)) {
+            if ((await lists.listKeys({ ...first, prefix: stored }, nowMs)).length > 0) numbers.add(number)
+          }
+        }
+        return [...numbers]
+      })
+    },
+
     /** What the keys with the prefix use, by group. */
     async groups(
       caller: Caller,
@@ -206,29 +221,31 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
     },
 
     /**
-     * Removes the keys with a prefix in atomic steps of limited size. If a step fails, the previous steps are not undone. If the request is
+     * Removes the keys with one of the prefixes in atomic steps of limited size. If a step fails, the previous steps are not undone. If the request is
      * repeated, it continues after the steps that were already applied.
      */
-    async deleteRange(caller: Caller, prefix: Buffer): Promise<OutputOf<StoreRoutes['deleteRange']>> {
+    async deleteRange(caller: Caller, ...prefixes: Buffer[]): Promise<OutputOf<StoreRoutes['deleteRange']>> {
       let removed = 0
       let firstRevision = 0
       let revision = 0
       for (let step = 0; step < DELETE_RANGE_STEPS_MAX; step += 1) {
         const { audit } = caller
         // All steps share one audit record.
-        const requester = audit === undefined ? caller : { ...caller, audit: audit.continuing(firstRevision) }
+        const requester =
+          audit === undefined ? caller : { ...caller, audit: audit.continuing(removed === 0 ? 0 : firstRevision) }
         let result: AppliedResult
         try {
-          result = await removeSome(stepOf(requester, step), prefix)
+          result = await removeSome(stepOf(requester, step), must(prefixes[0], 'a prefix is left'))
         } catch (error) {
           // Earlier steps have already removed keys, so only an error in the first step can say that nothing was changed.
           if (removed > 0 && isCertainlyUnchanged(error)) return { revision, removed, done: false }
           throw error
         }
         revision = result.revision
-        if (step === 0) firstRevision = revision
+        if (removed === 0) firstRevision = revision
         removed += result.removedCount ?? 0
-        if (result.done === true) return { revision, removed, done: true }
+        if (result.done === true) prefixes.shift()
+        if (prefixes.length === 0) return { revision, removed, done: true }
       }
       return { revision, removed, done: false }
     },

@@ -7,6 +7,11 @@ import { topicOfBytes } from './events/binary-topics.ts'
 /** Throws INVALID_KEY or KEY_TOO_LARGE. */
 export function checkedKey(key: Buffer): Buffer {
   if (key.includes(0)) throw insiError('INVALID_KEY', 'The key contains a NUL character')
+  return checkedKeySize(key)
+}
+
+/** Throws KEY_TOO_LARGE. */
+export function checkedKeySize(key: Buffer): Buffer {
   if (key.length <= KEY_BYTES_MAX) return key
   throw insiError('KEY_TOO_LARGE', `Key is too large: ${key.length} bytes. The limit is ${KEY_BYTES_MAX} bytes`)
 }

@@ -2,8 +2,8 @@
 // begins with a byte that no text has:
 //
 //   0xfe | number of the database u8 | name
-import { isUtf8 } from 'node:buffer'
-import { DATABASE_COUNT } from '../contract/limits.ts'
+import { isTextKey } from '../contract/encoded-key.ts'
+import { DATABASE_COUNT, STANDARD_DATABASE } from '../contract/limits.ts'
 import type { Space } from './commands/commands.ts'
 
 export { DATABASE_COUNT }
@@ -14,10 +14,9 @@ export interface Database {
   readonly number: number
 }
 
-/** What HTTP requests use unless they name a database. */
 export const STANDARD_DATABASES: Readonly<Record<Space, Database>> = {
-  value: { space: 'value', number: 0 },
-  cache: { space: 'cache', number: 1 },
+  value: { space: 'value', number: STANDARD_DATABASE.value },
+  cache: { space: 'cache', number: STANDARD_DATABASE.cache },
 }
 
 /** No text begins with this byte or a greater one. */
@@ -32,8 +31,7 @@ const marked = ({ number }: Database, name: Uint8Array): Buffer => Buffer.concat
 export const isMarked = (storedKey: Uint8Array): boolean => storedKey[0] === MARK
 
 export function storedKeyOf(database: Database, name: Buffer): Buffer {
-  const isText = name.length > 0 && !name.includes(0) && isUtf8(name)
-  return isText && isStandard(database) ? name : marked(database, name)
+  return isStandard(database) && isTextKey(name) ? name : marked(database, name)
 }
 
 /** Also for a stored prefix. */

@@ -7,7 +7,7 @@ import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
 import type { EntityId, Space } from './commands/commands.ts'
-import { TEXT_END_BYTE } from './database-keys.ts'
+import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
@@ -67,7 +67,10 @@ export interface IterateOptions extends KeySet {
   readonly sizeBytesMax?: number
 }
 
-/** What the keys of a group use together. `group` includes the prefix, and is empty for keys that belong to no group. */
+/**
+ * What the keys of a group use together. `group` includes the prefix, and is empty for keys that belong to no group. For marked keys, it has
+ * one character for each byte of their names.
+ */
 interface KeyGroup {
   readonly group: string
   readonly keys: number
@@ -164,7 +167,8 @@ export async function readGroups(state: LoadedState, options: GroupOptions, nowM
 
 function groupOf(key: Buffer, prefixLength: number): string {
   const end = key.findIndex((byte, at) => at >= prefixLength && SEPARATORS.has(byte))
-  return key.toString('utf8', 0, end + 1)
+  const group = key.subarray(0, end + 1)
+  return isMarked(key) ? nameOf(group).toString('latin1') : group.toString('utf8')
 }
 
 /**

@@ -31,7 +31,7 @@ const tried = new Set<string>()
 test('every route that returns JSON declares its schema and responds accordingly', async () => {
   const { key } = (await call('admin.api.create', { key_name: 'a' })).json() as { readonly key: string }
   for (const noun of ['value', 'cache']) {
-    for (const operation of ['iterate', 'entries', 'count']) await call(`${noun}.${operation}`, {}, key)
+    for (const operation of ['iterate', 'entries', 'count', 'databases']) await call(`${noun}.${operation}`, {}, key)
     await call(`${noun}.set`, { key: 'k', value: '"\n' }, key)
     await call(`${noun}.setnx`, { key: 'ttl', value: '', ttl_ms: 60_000 }, key)
     await call(`${noun}.cas`, { key: 'k', old_value: '"\n', new_value: 'v' }, key)

@@ -105,6 +105,8 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   revision: ['1', -1, 1.5, true, {}, 2 ** 60],
   size: ['1', -1, 1.5, true, {}, 2 ** 60],
   space: ['x', '', 1, null],
+  keyEncoding: ['utf8', '', 1, true, {}],
+  database: ['1', 16, -1, 1.5, true, {}],
   databases: [1, '1', '', {}, [16], [-1], ['1'], [1.5], [null]],
   variants: WRONG_LISTS,
 }

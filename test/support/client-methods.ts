@@ -101,6 +101,9 @@ export const METHODS: Readonly<Record<string, Method>> = {
     true,
   ],
   'KeyValueStore.count': [({ insi, key, options }) => insi.values.count(key, options), 1],
+  'KeyValueStore.in': [({ insi, key, options }) => insi.cache.in({ db: 2 }).count(key, options), 0],
+  'Values.in': [({ insi, key, options }) => insi.values.in({ db: 2 }).bump(key, 2, options), 2],
+  'KeyValueStore.databases': [async ({ insi, key, options }) => (await insi.values.databases(key, options))[0], 0],
   'KeyValueStore.groups': [
     async ({ insi, key, options }) => (await first(insi.values.groups(key, options)))?.[0]?.keys,
     1,

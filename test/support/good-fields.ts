@@ -33,6 +33,8 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   revision: 1,
   size: 0,
   space: 'value',
+  keyEncoding: null,
+  database: null,
   databases: [1],
   variants: [],
 }

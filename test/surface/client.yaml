@@ -390,6 +390,12 @@ insi-client:
       - linearizable
       - local
     after?: string
+  KeyScope:
+    db?: number | null
+    keyEncoding?:
+      - 'null'
+      - base64
+      - escaped
   FileContent:
     string: string
     ArrayBuffer: ArrayBuffer
@@ -409,6 +415,11 @@ insi-client:
       op:
         - exists
       key: string
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -417,6 +428,11 @@ insi-client:
       op:
         - missing
       key: string
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -426,6 +442,11 @@ insi-client:
         - revision
       key: string
       revision: number
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -435,9 +456,14 @@ insi-client:
         - value
       key: string
       value: string
+      db?: number | null
       encoding?:
         - 'null'
         - base64
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -448,6 +474,11 @@ insi-client:
         - bump
       key: string
       value: string
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       min?: number | null
       space?:
         - 'null'
@@ -458,9 +489,14 @@ insi-client:
         - cas
       key: string
       newValue: string
+      db?: number | null
       encoding?:
         - 'null'
         - base64
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       oldValue?: string | null
       revision?: number | null
       space?:
@@ -472,6 +508,11 @@ insi-client:
       op:
         - delete
       key: string
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -481,6 +522,11 @@ insi-client:
         - expire
       key: string
       ttlMs: number | null
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -489,6 +535,11 @@ insi-client:
       op:
         - get
       key: string
+      db?: number | null
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -506,9 +557,14 @@ insi-client:
         - set
       key: string
       value: string
+      db?: number | null
       encoding?:
         - 'null'
         - base64
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -519,9 +575,14 @@ insi-client:
         - setnx
       key: string
       value: string
+      db?: number | null
       encoding?:
         - 'null'
         - base64
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
       space?:
         - 'null'
         - cache
@@ -567,6 +628,8 @@ insi-client:
     key: string
     value: string | null
     expiresAt: string | null
+    keyEncoding?:
+      - base64
     encoding?:
       - base64
   WatchFrame:
@@ -932,6 +995,15 @@ insi-client:
     backoffMaxMs: number
     retryAfterMaxMs: number
   KeyValueStore:
+    in:
+      required arguments: '1'
+      argument 1: as KeyScope
+      returns: KeyValueStore
+    databases:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: Promise<readonly number[]>
     get:
       required arguments: '1'
       argument 1: string
@@ -1179,6 +1251,10 @@ insi-client:
       required arguments: '0'
       returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
   Values:
+    in:
+      required arguments: '1'
+      argument 1: as KeyScope
+      returns: Values
     bump:
       required arguments: '1'
       argument 1: string
@@ -1188,6 +1264,11 @@ insi-client:
         timeoutMs?: number
         floor?: number | bigint | null
       returns: Promise<number>
+    databases:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: Promise<readonly number[]>
     get:
       required arguments: '1'
       argument 1: string
@@ -1581,6 +1662,7 @@ insi/client:
   ReadOptions: as in insi-client
   RetryPolicy: as in insi-client
   KeysPage: as in insi-client
+  KeyScope: as in insi-client
   KeyValueStore: as in insi-client
   JsonEntry: as in insi-client
   JsonStore: as in insi-client
@@ -2409,6 +2491,15 @@ insi/client:
       required arguments: '0'
       returns: ScopedStore
   Cache:
+    in:
+      required arguments: '1'
+      argument 1: as KeyScope
+      returns: KeyValueStore
+    databases:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: Promise<readonly number[]>
     get:
       required arguments: '1'
       argument 1: string

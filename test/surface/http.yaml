@@ -11,6 +11,10 @@ routes:
     fields:
       key: string
       meta: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       data: string
@@ -35,6 +39,10 @@ routes:
       after: string
       offset: integer
       limit: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     defaults:
       offset: '0'
       limit: '100'
@@ -55,6 +63,10 @@ routes:
       after: string
       limit: integer
       reverse: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     defaults:
       limit: '100'
     status: '200'
@@ -80,9 +92,30 @@ routes:
     required fields: nothing
     fields:
       prefix: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       count: integer
+  value.databases:
+    path: /db/api/v1/databases
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      key_encoding:
+        - base64
+        - escaped
+    status: '200'
+    response:
+      databases: array of integer
   value.groups:
     path: /db/api/v1/iterate/groups
     methods:
@@ -95,6 +128,10 @@ routes:
     fields:
       prefix: string
       after: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       groups:
@@ -117,6 +154,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -137,6 +178,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -163,6 +208,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -182,6 +231,10 @@ routes:
     required fields: key
     fields:
       key: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -202,6 +255,10 @@ routes:
     fields:
       key: string
       ttl_ms: integer or null
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -218,6 +275,10 @@ routes:
     required fields: key
     fields:
       key: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -233,6 +294,10 @@ routes:
     fields:
       prefix: string
       all: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -250,6 +315,10 @@ routes:
     fields:
       prefix: string
       since: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '101'
     response: not JSON
     errors:
@@ -269,6 +338,10 @@ routes:
       key: string
       value: string
       min: integer or null
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     defaults:
       min: '0'
     Idempotency-Key: accepted
@@ -293,6 +366,10 @@ routes:
     fields:
       key: string
       meta: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       data: string
@@ -317,6 +394,10 @@ routes:
       after: string
       offset: integer
       limit: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     defaults:
       offset: '0'
       limit: '100'
@@ -336,6 +417,10 @@ routes:
       after: string
       limit: integer
       reverse: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     defaults:
       limit: '100'
     status: '200'
@@ -361,9 +446,30 @@ routes:
     required fields: nothing
     fields:
       prefix: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       count: integer
+  cache.databases:
+    path: /db/api/v1/cache/databases
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      key_encoding:
+        - base64
+        - escaped
+    status: '200'
+    response:
+      databases: array of integer
   cache.groups:
     path: /db/api/v1/cache/iterate/groups
     methods:
@@ -376,6 +482,10 @@ routes:
     fields:
       prefix: string
       after: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '200'
     response:
       groups:
@@ -398,6 +508,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -418,6 +532,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -444,6 +562,10 @@ routes:
       encoding:
         - base64
       ttl_ms: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -463,6 +585,10 @@ routes:
     required fields: key
     fields:
       key: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -483,6 +609,10 @@ routes:
     fields:
       key: string
       ttl_ms: integer or null
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -499,6 +629,10 @@ routes:
     required fields: key
     fields:
       key: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -514,6 +648,10 @@ routes:
     fields:
       prefix: string
       all: boolean
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -531,6 +669,10 @@ routes:
     fields:
       prefix: string
       since: integer
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
     status: '101'
     response: not JSON
     errors:
@@ -743,6 +885,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         setnx:
           permissions: write
           required fields: key, value
@@ -755,6 +901,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         cas:
           permissions: read, write
           required fields: key, new_value
@@ -772,6 +922,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         bump:
           permissions: read, write
           required fields: key, value
@@ -782,6 +936,10 @@ routes:
             key: string
             value: string
             min: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
           defaults:
             min: '0'
         expire:
@@ -793,6 +951,10 @@ routes:
               - cache
             key: string
             ttl_ms: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         get:
           permissions: read
           required fields: key
@@ -801,6 +963,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         delete:
           permissions: write
           required fields: key
@@ -809,6 +975,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         publish:
           permissions: publish
           required fields: nothing
@@ -856,6 +1026,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         missing:
           permissions: read
           required fields: key
@@ -864,6 +1038,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         value:
           permissions: read
           required fields: key, value
@@ -875,6 +1053,10 @@ routes:
             value: string
             encoding:
               - base64
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         revision:
           permissions: read
           required fields: key, revision
@@ -884,6 +1066,10 @@ routes:
               - cache
             key: string
             revision: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
       then:
         set:
           permissions: write
@@ -897,6 +1083,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         setnx:
           permissions: write
           required fields: key, value
@@ -909,6 +1099,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         cas:
           permissions: read, write
           required fields: key, new_value
@@ -926,6 +1120,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         bump:
           permissions: read, write
           required fields: key, value
@@ -936,6 +1134,10 @@ routes:
             key: string
             value: string
             min: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
           defaults:
             min: '0'
         expire:
@@ -947,6 +1149,10 @@ routes:
               - cache
             key: string
             ttl_ms: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         get:
           permissions: read
           required fields: key
@@ -955,6 +1161,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         delete:
           permissions: write
           required fields: key
@@ -963,6 +1173,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         publish:
           permissions: publish
           required fields: nothing
@@ -986,6 +1200,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         setnx:
           permissions: write
           required fields: key, value
@@ -998,6 +1216,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         cas:
           permissions: read, write
           required fields: key, new_value
@@ -1015,6 +1237,10 @@ routes:
             encoding:
               - base64
             ttl_ms: integer
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         bump:
           permissions: read, write
           required fields: key, value
@@ -1025,6 +1251,10 @@ routes:
             key: string
             value: string
             min: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
           defaults:
             min: '0'
         expire:
@@ -1036,6 +1266,10 @@ routes:
               - cache
             key: string
             ttl_ms: integer or null
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         get:
           permissions: read
           required fields: key
@@ -1044,6 +1278,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         delete:
           permissions: write
           required fields: key
@@ -1052,6 +1290,10 @@ routes:
               - value
               - cache
             key: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
         publish:
           permissions: publish
           required fields: nothing

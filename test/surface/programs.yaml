@@ -24,39 +24,68 @@ insic:
       requires: <key>
       flags:
         --file: text
+        --db: integer
+        --key-encoding: text
     set:
       requires: <key> <value>
       flags:
         --ttl: text
         --file: text
+        --db: integer
+        --key-encoding: text
     setnx:
       requires: <key> <value>
       flags:
         --ttl: text
         --file: text
+        --db: integer
+        --key-encoding: text
     cas:
       requires: <key> <old> <new>
       flags:
         --ttl: text
         --by-revision: no value
         --file: text
+        --db: integer
+        --key-encoding: text
     bump:
       requires: <key> <int>
+      flags:
+        --db: integer
+        --key-encoding: text
     delete:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     iterate prefix:
       requires: <prefix>
       accepts:
         - '[offset]'
         - '[limit]'
+      flags:
+        --db: integer
+        --key-encoding: text
     getdel:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     ttl:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     expire:
       requires: <key> <duration>
+      flags:
+        --db: integer
+        --key-encoding: text
     persist:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     iterate entries:
       requires: <prefix>
       flags:
@@ -66,21 +95,39 @@ insic:
           default: '100'
         --reverse: no value
         --all: no value
+        --db: integer
+        --key-encoding: text
     count:
       requires: <prefix>
+      flags:
+        --db: integer
+        --key-encoding: text
+    databases:
+      requires: nothing
+      accepts:
+        - '[prefix]'
+      flags:
+        --key-encoding: text
     groups:
       requires: nothing
       accepts:
         - '[prefix]'
+      flags:
+        --db: integer
+        --key-encoding: text
     delete-range:
       requires: <prefix>
       flags:
         --yes: no value
         --all: no value
+        --db: integer
+        --key-encoding: text
     watch:
       requires: <prefix>
       flags:
         --since: integer
+        --db: integer
+        --key-encoding: text
     export:
       requires: nothing
       accepts:
@@ -89,6 +136,9 @@ insic:
         --prefix: text
         --resume: no value
         --after: text
+        --after-db: integer
+        --db: integer
+        --key-encoding: text
     import:
       requires: nothing
       accepts:
@@ -98,41 +148,68 @@ insic:
         --skip:
           type: integer
           default: '0'
+        --db: integer
     cache get:
       requires: <key>
       flags:
         --file: text
+        --db: integer
+        --key-encoding: text
     cache set:
       requires: <key> <value>
       flags:
         --ttl: text
         --file: text
+        --db: integer
+        --key-encoding: text
     cache delete:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     cache setnx:
       requires: <key> <value>
       flags:
         --ttl: text
         --file: text
+        --db: integer
+        --key-encoding: text
     cache cas:
       requires: <key> <old> <new>
       flags:
         --ttl: text
         --by-revision: no value
         --file: text
+        --db: integer
+        --key-encoding: text
     cache iterate prefix:
       requires: <prefix>
       accepts:
         - '[offset]'
         - '[limit]'
+      flags:
+        --db: integer
+        --key-encoding: text
     cache getdel:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     cache ttl:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     cache expire:
       requires: <key> <duration>
+      flags:
+        --db: integer
+        --key-encoding: text
     cache persist:
       requires: <key>
+      flags:
+        --db: integer
+        --key-encoding: text
     cache iterate entries:
       requires: <prefix>
       flags:
@@ -142,21 +219,39 @@ insic:
           default: '100'
         --reverse: no value
         --all: no value
+        --db: integer
+        --key-encoding: text
     cache count:
       requires: <prefix>
+      flags:
+        --db: integer
+        --key-encoding: text
+    cache databases:
+      requires: nothing
+      accepts:
+        - '[prefix]'
+      flags:
+        --key-encoding: text
     cache groups:
       requires: nothing
       accepts:
         - '[prefix]'
+      flags:
+        --db: integer
+        --key-encoding: text
     cache delete-range:
       requires: <prefix>
       flags:
         --yes: no value
         --all: no value
+        --db: integer
+        --key-encoding: text
     cache watch:
       requires: <prefix>
       flags:
         --since: integer
+        --db: integer
+        --key-encoding: text
     cache export:
       requires: nothing
       accepts:
@@ -165,6 +260,9 @@ insic:
         --prefix: text
         --resume: no value
         --after: text
+        --after-db: integer
+        --db: integer
+        --key-encoding: text
     cache import:
       requires: nothing
       accepts:
@@ -174,6 +272,7 @@ insic:
         --skip:
           type: integer
           default: '0'
+        --db: integer
     blob upload:
       requires: <key> <file>
       flags:

@@ -1,14 +1,17 @@
-// export: writes all keys with a prefix as one JSON object per line. Memory usage does not depend on their number.
+// export: writes all keys with a prefix, in all databases, as one JSON object per line. Memory usage does not depend on their number.
 import { open, rm } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
+import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { ClientError } from '../../client/errors.ts'
 import type { KeyValueStore } from '../../client/key-values.ts'
 import { Keys } from '../../client/keys.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
-import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
-import { textFlag } from '../arguments.ts'
+import { decodeKey, encodeKey, isTextKey, keyFields } from '../../contract/encoded-key.ts'
+import type { KeyEncoding } from '../../contract/encoded-key.ts'
+import { ITERATE_LIMIT_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
+import { integerFlag, scopeFlags, textFlag } from '../arguments.ts'
 import { CommandFailure, invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
@@ -21,35 +24,54 @@ const FILE_MODE = 0o600
 const TAIL_BYTES = 64 * 1024
 const LINE_START = '{"key":"'
 
+/** A key, and its database unless that is the one that the export begins with. */
+interface Place {
+  readonly db: number | undefined
+  readonly key: Buffer
+}
+
 export async function exportEntries(context: CommandContext, store: KeyValueStore): Promise<void> {
   const { output } = context
   const [path = STDIO] = context.args
   const isResumed = context.flags.resume === true
-  const written = textFlag(context, 'prefix')
+  const { db: onlyDb, keyEncoding = null } = scopeFlags(context)
+  const written = keyOf(textFlag(context, 'prefix')?.replace(/\*$/, ''), keyEncoding)
+  const after = keyOf(textFlag(context, 'after') || undefined, keyEncoding)
+  const standard = STANDARD_DATABASE[context.command.path[0] === 'cache' ? 'cache' : 'value']
   const file = path === STDIO ? undefined : await openTarget(path, isResumed)
-  let last = file?.lastKey ?? textFlag(context, 'after')
+  const afterDb = integerFlag(context, 'after-db')
+  let last = file?.last ?? (after && { db: afterDb === standard ? undefined : afterDb, key: after })
   let count = 0
   const signal = context.interruption()
-  const writeAll = async (prefix: string): Promise<void> => {
+  const writeAll = async (db: number | undefined, prefix: Buffer, encoding: KeyEncoding | null): Promise<void> => {
+    const keys = store.in({ db: db ?? onlyDb, keyEncoding: encoding ?? undefined })
     for (;;) {
-      // The last key can belong to an earlier prefix.
-      const after = written === undefined && last?.startsWith(prefix) === false ? undefined : last
-      const page = await store.entries(prefix, { after, limit: ITERATE_LIMIT_MAX, signal })
-      const lines = Buffer.from(page.entries.map(lineOf).join(''))
+      // The last key can belong to an earlier prefix or database.
+      const from = last !== undefined && last.db === db && startsWith(last.key, prefix) ? last.key : undefined
+      const options = { after: from && encodeKey(from, encoding), limit: ITERATE_LIMIT_MAX, signal }
+      const page = await keys.entries(`${encodeKey(prefix, encoding)}*`, options)
+      const lines = Buffer.from(page.entries.map((entry) => lineOf(entry, db, encoding)).join(''))
       if (file === undefined) output.write(lines)
       else await file.handle.appendFile(lines)
       await output.drained()
       count += page.entries.length
-      last = page.entries.at(-1)?.key ?? last
+      const key = keyOf(page.entries.at(-1)?.key, encoding)
+      if (key !== undefined) last = { db, key }
       if (page.next === null) return
     }
   }
   const work = async (): Promise<void> => {
+    if (written !== undefined && last !== undefined && !startsWith(last.key, written)) {
+      throw invalidArgument('the key to continue after must begin with the prefix')
+    }
     const prefixes = written === undefined ? await readablePrefixes(context, signal) : [written]
-    for (const prefix of prefixes) {
-      const isDone =
-        written === undefined && last !== undefined && !last.startsWith(prefix) && compare(prefix, last) < 0
-      if (!isDone) await writeAll(prefix)
+    const numbers = await databasesOf(store, prefixes, signal)
+    if (numbers === null && onlyDb !== undefined) throw invalidArgument('--db needs a newer version of the server')
+    const others = onlyDb === undefined ? (numbers ?? []).filter((number) => number !== standard) : []
+    for (const db of [undefined, ...others]) {
+      for (const prefix of prefixes) {
+        if (!isDone(db, prefix, last)) await writeAll(db, prefix, numbers === null ? null : 'escaped')
+      }
     }
   }
   try {
@@ -60,7 +82,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
       if (file !== undefined) await rm(path)
       throw error
     }
-    const rest = file === undefined ? `--after ${shellQuoted(last ?? '')}` : '--resume'
+    const rest = file === undefined ? flagsAfter(last, keyEncoding) : '--resume'
     const reason = signal.aborted ? 'interrupted' : errorText(error)
     const lines = [`Error: ${reason}`, `Exported ${entriesText(count)}. To continue, run the same command with ${rest}`]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
@@ -71,38 +93,85 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   context.result([{ text: `Exported ${entriesText(count)} to ${path}.`, color: 'bright-green' }], { entries: count })
 }
 
+function keyOf(text: string | undefined, encoding: KeyEncoding | null): Buffer | undefined {
+  if (text === undefined) return undefined
+  const key = decodeKey(text, encoding)
+  if (key === undefined) throw invalidArgument(`'${text}' is not base64`)
+  return key
+}
+
+const startsWith = (key: Buffer, prefix: Buffer): boolean => key.subarray(0, prefix.length).equals(prefix)
+
+/** Whether all keys with the prefix come before `last`. */
+function isDone(db: number | undefined, prefix: Buffer, last: Place | undefined): boolean {
+  if (last === undefined) return false
+  if (db !== last.db) return (db ?? -1) < (last.db ?? -1)
+  return !startsWith(last.key, prefix) && prefix.compare(last.key) < 0
+}
+
+/** The flags that continue an export after `last`. */
+function flagsAfter(last: Place | undefined, encoding: KeyEncoding | null): string {
+  if (last === undefined) return "--after ''"
+  const needed = encoding ?? (isTextKey(last.key) ? null : 'escaped')
+  const flags = [`--after ${shellQuoted(encodeKey(last.key, needed))}`]
+  if (needed !== encoding) flags.push(`--key-encoding ${needed}`)
+  if (last.db !== undefined) flags.push(`--after-db ${last.db}`)
+  return flags.join(' ')
+}
+
+/** The databases that have keys with one of the prefixes, in order. Null if the node is too old to have databases. */
+async function databasesOf(
+  store: KeyValueStore,
+  prefixes: readonly Buffer[],
+  signal: AbortSignal,
+): Promise<number[] | null> {
+  const encoded = store.in({ keyEncoding: 'base64' })
+  const numbers = new Set<number>()
+  try {
+    for (const prefix of prefixes) {
+      for (const number of await encoded.databases(prefix.toString('base64'), { signal })) numbers.add(number)
+    }
+  } catch (error) {
+    if (error instanceof ClientError && error.facts.status === 404) return null
+    throw error
+  }
+  return [...numbers].toSorted((one, other) => one - other)
+}
+
 /** What the API key can read, in the order of the keys. An empty prefix means all keys. */
-async function readablePrefixes(context: CommandContext, signal: AbortSignal): Promise<readonly string[]> {
+async function readablePrefixes(context: CommandContext, signal: AbortSignal): Promise<readonly Buffer[]> {
   const own = new Keys(context.http()).own({ signal })
   const { keyPrefixes } = await own.catch((error: unknown) => {
     // An older node may not know this request.
     if (error instanceof ClientError && error.facts.status !== undefined) return { keyPrefixes: null }
     throw error
   })
-  if (keyPrefixes === null) return ['']
+  if (keyPrefixes === null) return [Buffer.alloc(0)]
   context.inform('The API key can only read some of the keys', { prefixes: keyPrefixes.join(' ') })
   const isCovered = (prefix: string): boolean => keyPrefixes.some((one) => one !== prefix && prefix.startsWith(one))
-  return [...new Set(keyPrefixes)].filter((prefix) => !isCovered(prefix)).toSorted(compare)
+  return [...new Set(keyPrefixes)]
+    .filter((prefix) => !isCovered(prefix))
+    .map((prefix) => Buffer.from(prefix))
+    .toSorted(Buffer.compare)
 }
 
-/** Compares keys like the server, byte by byte. */
-const compare = (one: string, other: string): number => Buffer.compare(Buffer.from(one), Buffer.from(other))
-
-function lineOf({ key, value, encoding, expiresAt }: StoredEntry): string {
-  return `${JSON.stringify({ key, value, encoding, expires_at: expiresAt ?? undefined })}\n`
+function lineOf(entry: StoredEntry, db: number | undefined, listedAs: KeyEncoding | null): string {
+  const { value, encoding, expiresAt } = entry
+  const { key, keyEncoding } = keyFields(must(keyOf(entry.key, listedAs), 'an entry has a key'))
+  return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, expires_at: expiresAt ?? undefined })}\n`
 }
 
 interface Target {
   readonly handle: FileHandle
   /** The last key that an earlier export wrote. */
-  readonly lastKey: string | undefined
+  readonly last: Place | undefined
 }
 
 /** Creates a file, or opens it after its last complete line. Never overwrites anything. */
 async function openTarget(path: string, isResumed: boolean): Promise<Target> {
   try {
-    const lastKey = isResumed ? await lastKeyOf(path) : undefined
-    return { handle: await open(path, isResumed ? 'a' : 'ax', FILE_MODE), lastKey }
+    const last = isResumed ? await lastKeyOf(path) : undefined
+    return { handle: await open(path, isResumed ? 'a' : 'ax', FILE_MODE), last }
   } catch (error) {
     const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST'
     const reason = isThere ? 'it exists. To continue an interrupted export, add --resume' : messageOf(error)
@@ -111,15 +180,16 @@ async function openTarget(path: string, isResumed: boolean): Promise<Target> {
 }
 
 /** The last key in an earlier export. Deletes an incomplete line after it, but nothing from any other file. */
-async function lastKeyOf(path: string): Promise<string | undefined> {
+async function lastKeyOf(path: string): Promise<Place | undefined> {
   const handle = await open(path, 'r+')
   try {
     const { line, end, rest } = await lastLine(handle)
     const isExport = line === '' || line.startsWith(LINE_START)
     if (!isExport || !LINE_START.startsWith(rest)) throw new Error('it is not an export')
-    const lastKey = line === '' ? undefined : (JSON.parse(line) as { readonly key: string }).key
+    const last = JSON.parse(line || '{}') as { key?: string; key_encoding?: KeyEncoding; db?: number }
+    const key = keyOf(last.key, last.key_encoding ?? null)
     await handle.truncate(end)
-    return lastKey
+    return key && { db: last.db, key }
   } finally {
     await handle.close()
   }

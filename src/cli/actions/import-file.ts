@@ -2,8 +2,20 @@
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
+import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
-import { anything, integer, listOf, mapOf, nullable, object, optional, string, time } from '../../contract/shape.ts'
+import {
+  anything,
+  choice,
+  integer,
+  listOf,
+  mapOf,
+  nullable,
+  object,
+  optional,
+  string,
+  time,
+} from '../../contract/shape.ts'
 import type { ValueOf } from '../../contract/shape.ts'
 import { invalidArgument } from '../command.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
@@ -21,6 +33,8 @@ const TIME = /^(\d{4}-\d\d-(\d\d))[T ][\d:.]+(?:Z|[+-]\d\d:?\d\d)$/
 /** An entry in the file. */
 const ENTRY = object({
   key: string(),
+  keyEncoding: optional(nullable(choice('base64', 'escaped'))),
+  db: optional(nullable(integer())),
   value: string(),
   encoding: optional(nullable(string())),
   ttlMs: optional(nullable(integer())),
@@ -40,6 +54,8 @@ export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
   /** Its line and key, for errors. */
   readonly place: string
   readonly key: string
+  readonly keyEncoding?: KeyEncoding | undefined
+  readonly db?: number | undefined
   readonly value: string
   readonly encoding: 'base64' | undefined
   readonly ttlMs: number | undefined
@@ -80,8 +96,14 @@ function parseObject(bytes: Buffer, line: number): readonly Members[] {
 /** Undefined if the entry has expired. */
 function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' | 'linesBefore'> | undefined {
   try {
-    const { key, value, encoding, ttlMs, expiresAt } = parseMembers(json)
-    const entry = { key, value, encoding: parseEncoding(encoding, value) }
+    const { key, keyEncoding, db, value, encoding, ttlMs, expiresAt } = parseMembers(json)
+    const entry = {
+      key,
+      keyEncoding: keyEncoding ?? undefined,
+      db: db ?? undefined,
+      value,
+      encoding: parseEncoding(encoding, value),
+    }
     if (typeof expiresAt !== 'string')
       return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : (ttlMs ?? undefined) }
     const leftMs = leftUntil(expiresAt)

@@ -1,7 +1,8 @@
 // Reads the strings of a Redis or Valkey server for `import`, and counts the keys that Insi cannot store.
-import { isUtf8 } from 'node:buffer'
+import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RedisClient } from '../../client/redis-client.ts'
+import { keyFields } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { KEY_BYTES_MAX, TTL_MS_MAX } from '../../contract/limits.ts'
 import type { CommandContext } from '../command.ts'
@@ -13,14 +14,16 @@ const KEYS_PER_PAGE = '1000'
 const VALUES_BYTES_MAX = 4 * 1024 * 1024
 const EXAMPLES_MAX = 3
 
+const shownName = (name: string | Buffer): string => shortKey(typeof name === 'string' ? name : escapeBytes(name))
+
 /** What was not imported, by reason. */
 export class LeftOut {
   readonly #reasons = new Map<string, { count: number; readonly examples: string[] }>()
 
-  add(reason: string, name: string): void {
+  add(reason: string, name: string | Buffer): void {
     const found = this.#reasons.get(reason) ?? { count: 0, examples: [] }
     found.count += 1
-    if (found.count <= EXAMPLES_MAX) found.examples.push(shortKey(name))
+    if (found.count <= EXAMPLES_MAX) found.examples.push(shownName(name))
     this.#reasons.set(reason, found)
   }
 
@@ -48,17 +51,15 @@ export async function* entriesInRedis(
   leftOut: LeftOut,
 ): AsyncGenerator<ImportedEntry, void> {
   const redis = await RedisClient.connect(address, environment.REDISCLI_AUTH ?? '', signal)
-  const starts = prefixes.length === 0 ? [''] : prefixes.map((prefix) => prefix.replace(/\*$/, ''))
+  const starts = (prefixes.length === 0 ? [''] : prefixes).map((prefix) => Buffer.from(prefix.replace(/\*$/, '')))
   let cursor = '0'
   try {
     do {
       const [page] = (await redis.ask([['SCAN', cursor, 'COUNT', KEYS_PER_PAGE]])) as [[Buffer, Buffer[]]]
-      const keys: string[] = []
-      for (const bytes of page[1]) {
-        const key = bytes.toString()
-        if (!starts.some((start) => key.startsWith(start))) continue
-        const isValid = isUtf8(bytes) && bytes.length > 0 && bytes.length <= KEY_BYTES_MAX && !bytes.includes(0)
-        if (isValid) keys.push(key)
+      const keys: Buffer[] = []
+      for (const key of page[1]) {
+        if (!starts.some((start) => start.equals(key.subarray(0, start.length)))) continue
+        if (key.length <= KEY_BYTES_MAX) keys.push(key)
         else leftOut.add('invalid_key', key)
       }
       for (const group of await stringGroups(redis, keys, leftOut)) yield* entriesOf(redis, group, leftOut)
@@ -71,8 +72,8 @@ export async function* entriesInRedis(
 }
 
 /** The keys of strings, in groups that can be requested together. */
-async function stringGroups(redis: RedisClient, keys: readonly string[], leftOut: LeftOut): Promise<string[][]> {
-  const groups: string[][] = [[]]
+async function stringGroups(redis: RedisClient, keys: readonly Buffer[], leftOut: LeftOut): Promise<Buffer[][]> {
+  const groups: Buffer[][] = [[]]
   let bytes = 0
   for (const [key, type, length] of await redis.askAbout(keys, 'TYPE', 'STRLEN')) {
     const [kind, size] = [String(type), Number(length)]
@@ -93,7 +94,7 @@ async function stringGroups(redis: RedisClient, keys: readonly string[], leftOut
 
 async function* entriesOf(
   redis: RedisClient,
-  keys: readonly string[],
+  keys: readonly Buffer[],
   leftOut: LeftOut,
 ): AsyncGenerator<ImportedEntry, void> {
   for (const [key, value, left] of await redis.askAbout(keys, 'GET', 'PTTL')) {
@@ -102,11 +103,11 @@ async function* entriesOf(
     if (!(value instanceof Buffer) || isExpired) continue
     const { text, encoding } = encodeValue(value)
     yield {
-      key,
+      ...keyFields(key),
       value: text,
       encoding,
       ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : Math.min(ttlMs, TTL_MS_MAX),
-      place: `key ${JSON.stringify(shortKey(key))}`,
+      place: `key ${JSON.stringify(shownName(key))}`,
       linesBefore: 0,
       leaveOut: () => leftOut.add('value_too_large', key),
     }

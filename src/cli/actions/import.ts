@@ -4,6 +4,7 @@ import { ClientError } from '../../client/errors.ts'
 import type { KeyValueStore } from '../../client/key-values.ts'
 import { Transactions } from '../../client/transactions.ts'
 import { BATCH_COMMANDS_MAX } from '../../contract/limits.ts'
+import { integerFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
@@ -69,10 +70,12 @@ async function send(
   const [first, ...others] = entries
   if (first === undefined) return 0
   try {
-    const { key, value, encoding, ttlMs } = first
-    // A value can be too large for a batch.
-    if (others.length > 0) await sendBatch(context, entries, signal)
-    else await store.set(key, encoding === undefined ? value : bytesOf(first), { signal, ttlMs })
+    const { key, keyEncoding, db = integerFlag(context, 'db'), value, encoding, ttlMs } = first
+    // A value can be too large for a batch. But older nodes would ignore the database and the encoding, which they reject in a batch.
+    if (others.length > 0 || (isSmall(first) && (db ?? keyEncoding) !== undefined))
+      await sendBatch(context, entries, signal)
+    else
+      await store.in({ db, keyEncoding }).set(key, encoding === undefined ? value : bytesOf(first), { signal, ttlMs })
     return entries.length
   } catch (error) {
     if (!(error instanceof ClientError) || !ENTRY_ERRORS.has(error.facts.status ?? error.code)) throw error
@@ -91,6 +94,8 @@ async function send(
   }
 }
 
+const isSmall = ({ key, value }: ImportedEntry): boolean => key.length + value.length <= BATCH_CHARS_MAX
+
 async function sendBatch(
   context: CommandContext,
   entries: readonly ImportedEntry[],
@@ -98,7 +103,8 @@ async function sendBatch(
 ): Promise<void> {
   const space = context.command.path[0] === 'cache' ? 'cache' : 'value'
   const operations = entries.map(
-    ({ key, value, encoding, ttlMs }) => ({ op: 'set', space, key, value, encoding, ttlMs }) as const,
+    ({ key, keyEncoding, db = integerFlag(context, 'db'), value, encoding, ttlMs }) =>
+      ({ op: 'set', space, db, key, keyEncoding, value, encoding, ttlMs }) as const,
   )
   const results = await new Transactions(context.http()).batch(operations, { signal })
   const at = results.findIndex(({ ok }) => !ok)

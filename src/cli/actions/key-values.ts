@@ -15,7 +15,7 @@ import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
-import { durationFlag, parseDuration, textFlag, integerFlag, pageOf } from '../arguments.ts'
+import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags } from '../arguments.ts'
 import { row, tableLines } from '../columns.ts'
 import { CommandFailure, argument, succeed, invalidArgument } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
@@ -60,6 +60,10 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   'iterate prefix': printKeys,
   'iterate entries': printEntries,
   'delete-range': deleteRange,
+  async databases(context, store) {
+    const databases = await store.databases(context.args[0] ?? '')
+    context.result(databases.map(String), { databases })
+  },
   groups: printGroups,
   watch: watchKeys,
   export: async (context, store) => (await import('./export.ts')).exportEntries(context, store),
@@ -73,7 +77,7 @@ function storeCommands(routes: StoreRoutes, texts: StoreTexts): (name: string) =
     const routeName = programNameOf(name.replaceAll('-', '_'))
     const command = SPECIAL_COMMANDS[name] ?? operation(must(routesByName[routeName], `${name} is in the contract`))
     try {
-      await command(context, new KeyValueStore(context.http(), routes))
+      await command(context, new KeyValueStore(context.http(), routes, scopeFlags(context)))
     } catch (error) {
       throw error instanceof InsiError ? explained(error, context, texts) : error
     }
@@ -91,7 +95,7 @@ function operation(route: Route): Run {
       else others[programNameOf(name)] = context.args[at]
       if (type === 'key') requireKey(argument(context, at))
     }
-    const input = { ...others, ...valueFields(values), ttlMs: durationFlag(context, 'ttl') }
+    const input = { ...others, ...valueFields(values), ...scopeFlags(context), ttlMs: durationFlag(context, 'ttl') }
     const output = await context.http().ask(route, input)
     if (route.output === undefined) return succeed(context)
     const json = route.output.toWire(output) as { data: string | number; encoding?: 'base64' }
@@ -170,7 +174,7 @@ export const valueCommand = (name: string): Run => (name === 'bump' ? bump : com
 
 async function bump(context: CommandContext): Promise<void> {
   const key = argument(context, 0)
-  const sum = await new Values(context.http()).bump(key, parseIncrement(argument(context, 1)))
+  const sum = await new Values(context.http(), scopeFlags(context)).bump(key, parseIncrement(argument(context, 1)))
   // Scripts expect OK.
   const line = context.output.isTerminal ? String(sum) : OK_LINE
   context.result([line], { key, value: String(sum) })
@@ -195,13 +199,18 @@ function parseIncrement(text: string): bigint {
 /** Maximum number of requests per `delete-range`. Each deletes up to a million keys. */
 const RANGE_REQUESTS_MAX = 1_000
 
+/** Encoded keys are printed unchanged, so that they can be used as arguments. */
+function keyText(context: CommandContext, key: string): string {
+  return context.flags['key-encoding'] === undefined ? row(key) : key
+}
+
 /** Prints keys. A list of more than 10,000 keys takes several requests. */
 async function printKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
   const prefix = argument(context, 0)
   if (prefix === '') throw new InsiError('INVALID_ARGUMENT', "prefix cannot be empty: '*' lists all keys")
   for await (const keys of store.pages(prefix, pageOf(context.args.slice(1)))) {
     context.result(
-      keys.map((key) => row(key)),
+      keys.map((key) => keyText(context, key)),
       { keys },
     )
     await context.output.drained()
@@ -215,8 +224,9 @@ async function printEntries(context: CommandContext, store: KeyValueStore): Prom
   for (;;) {
     const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
     const { entries, next, asOf } = await store.entries(argument(context, 0), page)
-    const lines = entries.map((entry) => row(entry.key, entry))
-    context.result(lines, { entries: entries.map(entryToWire), next, as_of: asOf })
+    const { keyEncoding } = scopeFlags(context)
+    const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${row(entry)}`)
+    context.result(lines, { entries: entries.map((entry) => entryToWire(entry, keyEncoding)), next, as_of: asOf })
     if (next === null) return
     if (all !== true) {
       context.inform('There are more keys', { after: next })
@@ -259,9 +269,9 @@ async function confirm(context: CommandContext, count: number): Promise<void> {
 }
 
 /** An entry or a change with the field names of the API. */
-function entryToWire(entry: KeyChange & { readonly revision?: number }): Record<string, unknown> {
-  const { key, value, encoding, revision, expiresAt } = entry
-  return { key, value, encoding, revision, expires_at: expiresAt }
+function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: string): Record<string, unknown> {
+  const { key, keyEncoding, value, encoding, revision, expiresAt } = entry
+  return { key, key_encoding: keyEncoding ?? ofAll, value, encoding, revision, expires_at: expiresAt }
 }
 
 async function printGroups(context: CommandContext, store: KeyValueStore): Promise<void> {
@@ -270,7 +280,7 @@ async function printGroups(context: CommandContext, store: KeyValueStore): Promi
     context.output.progress(`${groups.reduce((sum, { keys }) => sum + keys, 0)} keys …`)
   }
   context.output.progress('')
-  const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), row(group)])
+  const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), keyText(context, group)])
   context.result(tableLines(['KEYS', 'BYTES', 'GROUP'], rows, context.output.columns), { groups })
 }
 
@@ -295,20 +305,21 @@ function printChanges(context: CommandContext, { revision, changes, gap }: Watch
     if (format === 'json') output.complain(JSON.stringify({ gap: fields }))
     else output.log('WARN', 'Some changes were missed. List the keys again', fields)
   } else if (format === 'json') {
-    output.print(JSON.stringify({ revision, changes: changes.map(entryToWire) }))
+    output.print(JSON.stringify({ revision, changes: changes.map((change) => entryToWire(change)) }))
   } else {
     const time = timeText(new Date(context.http().clock.nowMs()))
-    for (const { key, value, encoding } of changes) {
+    for (const { key, keyEncoding, value, encoding } of changes) {
+      const name = keyEncoding === undefined ? keyText(context, key) : row({ value: key, encoding: keyEncoding })
       if (output.isTerminal) {
         output.print(
           value === null
-            ? { text: `${time}  ${row(key)} was deleted`, color: 'yellow' }
-            : `${time}  ${row(key)} = ${row({ value, encoding })}`,
+            ? { text: `${time}  ${name} was deleted`, color: 'yellow' }
+            : `${time}  ${name} = ${row({ value, encoding })}`,
         )
         continue
       }
-      const what = value === null ? ['delete', key] : ['set', key, { value, encoding }]
-      output.print(row(String(revision), ...what))
+      const what = value === null ? ['delete', name] : ['set', name, row({ value, encoding })]
+      output.print([revision, ...what].join('\t'))
     }
   }
 }

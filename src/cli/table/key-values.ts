@@ -19,9 +19,18 @@ const TARGET = flag(
 )
 const BY_REVISION = flag('--by-revision', 'OLD is a revision instead of a value. 0 means that the key must not exist.')
 
+const DB = flag('--db <n>', 'The database, from 0 to 15. Default: 0 for values, and 1 for the cache.', {
+  type: 'integer',
+})
+const KEY_ENCODING = flag('--key-encoding <name>', 'For keys that are not text: escaped, as in a\\xff, or base64.')
+/** Nearly all commands have both. */
+const SCOPE = [DB, KEY_ENCODING]
+
 /** A command without the parts that are derived from its name. `insic` and `cache` are added to its examples. */
 type StoreDefinition = Pick<CliCommand, 'summary' | 'details' | 'args' | 'flags' | 'isPatient' | 'examples'> & {
   readonly failure?: string
+  /** Instead of SCOPE. */
+  readonly scope?: typeof SCOPE
 }
 
 const VALUES = {
@@ -140,6 +149,12 @@ const VALUES = {
     args: [PREFIX],
     examples: { 'count user:': 'prints a number' },
   },
+  databases: {
+    summary: 'List the numbers of the databases that have keys.',
+    args: [parameter('[prefix]', 'Only keys with this prefix.', { content: 'key' })],
+    scope: [KEY_ENCODING],
+    examples: { databases: 'prints one number per line' },
+  },
   groups: {
     summary: 'Show what uses the space.',
     details:
@@ -183,13 +198,15 @@ const VALUES = {
   export: {
     summary: 'Write all keys, values and expirations to a file.',
     details:
-      'Each line is a JSON object with key, value and, if needed, encoding and expires_at. If a key changes during the export, the file may contain its old or its new state.',
+      'Each line is a JSON object with key, value and, if needed, encoding, expires_at, db and key_encoding. If a key changes during the export, the file may contain its old or its new state.',
     args: [parameter('[file]', 'The file to create. Writes to stdout if omitted or -.', { content: 'path' })],
     flags: [
       flag('--prefix <text>', 'Only keys with this prefix.'),
       flag('--resume', 'Continue an interrupted export after the last key in the file.'),
       flag('--after <key>', 'Start after this key.'),
+      flag('--after-db <n>', 'The database of that key.', { type: 'integer' }),
     ],
+    scope: [flag('--db <n>', 'Only this database. Default: all.', { type: 'integer' }), KEY_ENCODING],
     isPatient: true,
     examples: {
       'export app.ndjson': 'everything that the API key can read',
@@ -200,7 +217,7 @@ const VALUES = {
   import: {
     summary: 'Import keys and values from an export or another database.',
     details:
-      'The file contains JSON objects with key and value, and optionally encoding (base64), ttl_ms or expires_at. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
@@ -208,6 +225,7 @@ const VALUES = {
       parameter('[prefix...]', 'Import only keys with these prefixes. Only for Redis.'),
     ],
     flags: [flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' })],
+    scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],
     isPatient: true,
     examples: {
       'import app.ndjson': 'prints how many entries were imported',
@@ -274,11 +292,12 @@ function storeCommands(
   definitions: Readonly<Record<string, StoreDefinition>>,
   load: (name: string) => Promise<Run>,
 ): readonly CliCommand[] {
-  const entries = Object.entries(definitions).map(([name, { examples, ...definition }]) => {
+  const entries = Object.entries(definitions).map(([name, { examples, flags = [], scope = SCOPE, ...definition }]) => {
     const lines = Object.entries(examples).map(([line, meaning]) => [`insic ${prefix}${line}`, meaning])
     const entry: CommandDefinition = {
       failure: failureText(`${prefix}${name.replace(/ .*/, '')}`),
       ...definition,
+      flags: [...flags, ...scope],
       flagsAround: true,
       examples: Object.fromEntries(lines) as CliCommand['examples'],
       load: () => load(name),

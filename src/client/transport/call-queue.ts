@@ -99,14 +99,14 @@ export function operationOf(
   canShare: boolean,
 ): Operation | undefined {
   const operation = OPERATIONS.get(route)
-  const { key = fields['topic'], meta } = fields
+  const { db = '', key = fields['topic'], meta } = fields
   if (operation === undefined || key === undefined) return undefined
   const { op, space } = operation
   const [reads, writes] = space === undefined ? [READS, WRITES] : [CACHE_READS, CACHE_WRITES]
   const isPossible = canShare && op !== 'getdel' && meta === undefined
   const text = isPossible ? JSON.stringify({ ...operation, ...fields }, requireFinite) : ''
   return {
-    target: `${key as string}\0${space ?? op === 'publish'}`,
+    target: `${key as string}\0${space ?? op === 'publish'}${db as string}`,
     batchRoute: op === 'publish' ? EVENT_WRITES : op === 'get' ? reads : writes,
     text: isPossible && text.length <= OPERATION_CHARS_MAX ? text : undefined,
   }

@@ -4,8 +4,10 @@ import type { RequestField, Route } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireSpace, requireTopic } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { Middleware, RequestContext } from '../context.ts'
-import { keyField, prefixField, spaceField, topicField } from '../field-types.ts'
+import { spaceField, topicField } from '../field-types.ts'
 import { eachVariant, locating } from '../input.ts'
+import { keyScopeOf } from '../key-scope.ts'
+import type { KeyScope } from '../key-scope.ts'
 import { REQUEST_WORDS, bodyFields, eachValue, readFields } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 
@@ -21,25 +23,28 @@ function check(ctx: RequestContext, caller: Caller, route: Route): void {
   // For uploads, the key is checked when it arrives.
   if (fields.length === 0 || upload === true) return
   const source = kind === 'write' ? bodyFields(ctx, REQUEST_WORDS) : readFields(ctx, REQUEST_WORDS)
+  const scope = keyScopeOf(source, route)
   for (const field of fields) {
     // Streams can have several topics or prefixes.
-    if (stream === true) eachValue(ctx, field.name, (one) => checkField(caller, one, field))
-    else checkField(caller, source, field)
+    if (stream === true) eachValue(ctx, field.name, (one) => checkField(caller, one, field, scope))
+    else checkField(caller, source, field, scope)
   }
 }
 
-function checkField(caller: Caller, source: Fields, field: RequestField): void {
+function checkField(caller: Caller, source: Fields, field: RequestField, scope: KeyScope): void {
   const { name, required, type } = field
-  if (type === 'prefix') requireKeys(caller, prefixField(source, name))
-  else if (type === 'topic') requireTopic(caller, topicField(source, name))
+  if (type === 'prefix') {
+    for (const stored of scope.storedPrefixes(scope.prefix(source, name))) requireKeys(caller, stored)
+  } else if (type === 'topic') requireTopic(caller, topicField(source, name))
   else if (type === 'space') requireSpace(caller, spaceField(source, name))
   else if (type === 'key') {
-    if (required || (source.get(name) ?? '') !== '') requireKeys(caller, keyField(source, name))
+    if (required || (source.get(name) ?? '') !== '') requireKeys(caller, scope.key(source, name))
   } else if (type === 'variants' && source.get(name) !== undefined) {
     for (const { place, source: element, variant } of eachVariant(source, field, name)) {
       locating(place, () => {
         requireAccess(caller, variant)
-        for (const one of variant.fields) checkField(caller, element, one)
+        const own = keyScopeOf(element, variant)
+        for (const one of variant.fields) checkField(caller, element, one, own)
       })
     }
   }

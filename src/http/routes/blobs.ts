@@ -29,7 +29,7 @@ import {
 import type { Fields } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 import { readForm } from '../upload-form.ts'
-import { keysHandler } from './key-values.ts'
+import { keysHandler } from './key-lists.ts'
 
 const OK = 200
 const ACCEPTED = 202

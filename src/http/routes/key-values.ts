@@ -1,19 +1,18 @@
 // The routes of the value store and the cache.
-import type { BLOBS } from '../../contract/blob-routes.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
-import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import type { KeyValueService } from '../../services/key-values.ts'
-import type { Space } from '../../state/commands/commands.ts'
 import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { booleanField, consistencyOf, keyField, prefixField, uint48Field } from '../field-types.ts'
+import { booleanField, consistencyOf, uint48Field } from '../field-types.ts'
+import { keyScopeOf } from '../key-scope.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import { PARAMETER_WORDS, eachValue, payloadWords, queryFields, readFields } from '../request-fields.ts'
+import { eachValue, payloadWords, queryFields, readFields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
+import { listHandlers, timeOf } from './key-lists.ts'
 
 /** The name of each write in error messages. Fixed for compatibility with the Go client. */
 const VALUE_WRITES = {
@@ -42,80 +41,22 @@ const PREFIX_BYTES = 128
 export function dataHandlers(deps: HttpDeps): Handlers {
   const { cache, values } = deps.services
   return {
-    ...readHandlers(VALUES, values),
+    ...listHandlers(VALUES, values),
+    [VALUES.get.name]: (ctx) => get(ctx, VALUES, values),
     ...writeHandlers(VALUES, values, VALUE_WRITES),
-    ...readHandlers(CACHE, cache),
+    ...listHandlers(CACHE, cache),
+    [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache),
     ...writeHandlers(CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),
-    'value.watch': (ctx) => watch(ctx, deps, 'value'),
-    'cache.watch': (ctx) => watch(ctx, deps, 'cache'),
+    'value.watch': (ctx) => watch(ctx, deps, VALUES),
+    'cache.watch': (ctx) => watch(ctx, deps, CACHE),
   }
-}
-
-function readHandlers(routes: StoreRoutes, store: KeyValueService): Handlers {
-  return {
-    [routes.get.name]: (ctx) => get(ctx, routes, store),
-    ...keysHandler(routes.iterate, store),
-    ...routeHandler(
-      routes.entries,
-      async ({ after, limit, prefix, reverse }, { caller, consistency, signal }) => {
-        checkCursor(after, prefix)
-        const request = { prefix, after, limit: limit ?? ITERATE_LIMIT_DEFAULT, reverse, signal }
-        const { asOf, hasMore, records } = await store.entries(caller, request, consistency)
-        const entries = records.map(({ expiresAtMs, key, revision, value }) => {
-          const { text, encoding } = encodeValue(value)
-          return { key: String(key), value: text, encoding, revision, expiresAt: timeOf(expiresAtMs) }
-        })
-        return { entries, next: hasMore ? (entries.at(-1)?.key ?? null) : null, asOf }
-      },
-      PARAMETER_WORDS,
-    ),
-    ...routeHandler(
-      routes.groups,
-      async ({ after, prefix }, { caller, consistency, signal }) => {
-        checkCursor(after, prefix)
-        const { groups, next } = await store.groups(caller, { prefix, after, signal }, consistency)
-        return { groups, next: next === null ? null : String(next) }
-      },
-      PARAMETER_WORDS,
-    ),
-    ...routeHandler(
-      routes.count,
-      async ({ prefix }, { caller, consistency, signal }) => ({
-        count: await store.count(caller, prefix, consistency, signal),
-      }),
-      PARAMETER_WORDS,
-    ),
-  }
-}
-
-/** Lists keys without their values. */
-export function keysHandler(
-  route: StoreRoutes['iterate'] | typeof BLOBS.iterate,
-  store: Pick<KeyValueService, 'list'>,
-): Handlers {
-  return routeHandler(
-    route,
-    async ({ after, limit, offset, prefix }, { caller, consistency, headers, signal }) => {
-      checkCursor(after, prefix)
-      const request = { prefix, after, offset: offset ?? 0, limit: limit ?? ITERATE_LIMIT_DEFAULT, signal }
-      const { keys, nextOffset } = await store.list(caller, request, consistency)
-      if (nextOffset !== null) headers.push('X-Insi-Next-Offset', String(nextOffset))
-      return keys.map(String)
-    },
-    PARAMETER_WORDS,
-  )
-}
-
-function checkCursor(after: Buffer | null, prefix: Buffer): void {
-  if (after === null || after.subarray(0, prefix.length).equals(prefix)) return
-  throw insiError('INVALID_PARAMETER', 'Invalid after parameter: must begin with the prefix')
 }
 
 /** By far the most frequent request. It does not use `routeHandler`, which makes it 7% faster. */
 async function get(ctx: RequestContext, { get: route }: StoreRoutes, store: KeyValueService): Promise<void> {
   const fields = readFields(ctx)
-  const key = keyField(fields)
+  const key = keyScopeOf(fields, route).key(fields)
   const meta = booleanField(fields, 'meta')
   const record = await store.get(callerOf(ctx), { key }, consistencyOf(ctx, fields))
   const { text: data, encoding } = encodeValue(record.value)
@@ -146,28 +87,25 @@ function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeo
     ...routeHandler(routes.delete, (request, { caller }) => store.delete(caller, request), payloadWords(names.delete)),
     ...routeHandler(
       routes.deleteRange,
-      async ({ all, prefix }, { caller }) => {
+      async ({ all, prefix }, { caller, fields }) => {
         if (prefix.length === 0 && !all) {
           throw insiError('MISSING_FIELD', 'This would delete all keys. If you want that, also send "all": true')
         }
-        return store.deleteRange(caller, prefix)
+        return store.deleteRange(caller, ...keyScopeOf(fields, routes.deleteRange).storedPrefixes(prefix))
       },
       payloadWords(names.deleteRange),
     ),
   }
 }
 
-/** RFC 3339, or null if the key never expires. */
-function timeOf(expiresAtMs: number): string | null {
-  return expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString()
-}
-
 /** Watches keys, over a WebSocket or an event stream. */
-function watch(ctx: RequestContext, deps: HttpDeps, space: Space): Promise<void> {
+function watch(ctx: RequestContext, deps: HttpDeps, routes: StoreRoutes): Promise<void> {
   checkStream(ctx, deps)
   const since = sinceOf(ctx)
   return serveStream(ctx, deps, () => {
-    const request = { space, prefixes: eachValue(ctx, 'prefix', prefixField), since }
+    const scope = keyScopeOf(queryFields(ctx.req), routes.watch)
+    const prefixes = eachValue(ctx, 'prefix', (fields) => scope.storedPrefixes(scope.prefix(fields))).flat()
+    const request = { space: scope.database.space, prefixes, since, keyEncoding: scope.encoding }
     const filtersBytes = request.prefixes.length * PREFIX_BYTES
     return { filtersBytes, admit: () => deps.services.watches.admit(callerOf(ctx), request) }
   })

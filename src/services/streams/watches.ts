@@ -2,6 +2,8 @@
 //
 // Watchers do not have their own queues. They all read from the window of recent changes, as fast as their connection allows. A watcher is
 // closed if the window has dropped changes that it had not read yet.
+import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
+import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
@@ -9,6 +11,7 @@ import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
+import { isMarked, nameOf } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../caller.ts'
 import { EventFrame, FramesInFlight, UnsentFrames } from '../events/frame.ts'
@@ -37,6 +40,7 @@ export interface WatchRequest {
   readonly prefixes: readonly Buffer[]
   /** Start after this revision. Null means start with the next change. */
   readonly since: number | null
+  readonly keyEncoding?: KeyEncoding | null
 }
 
 interface Watcher {
@@ -44,6 +48,7 @@ interface Watcher {
   readonly keyUuid: string
   readonly space: Space
   readonly prefixes: readonly Buffer[]
+  readonly keyEncoding: KeyEncoding | null
   readonly sink: EventSink
   /** The newest revision that has been checked for this watcher. */
   revision: number
@@ -56,6 +61,7 @@ interface Watcher {
 
 interface SharedFrame {
   readonly changes: readonly RecordedChange[]
+  readonly keyEncoding: KeyEncoding | null
   readonly frame: EventFrame
 }
 
@@ -179,7 +185,7 @@ export class WatchService {
     throw insiError('WATCH_TOO_OLD', message, { oldest })
   }
 
-  #attach(caller: Caller, { prefixes, space }: WatchRequest, revision: number, sink: EventSink) {
+  #attach(caller: Caller, { keyEncoding = null, prefixes, space }: WatchRequest, revision: number, sink: EventSink) {
     const { entityId, presentedKeyUuid: keyUuid } = caller
     const unsent = this.#unsent.get(entityId) ?? new UnsentFrames(this.#deps.memory.streams.begin(caller, 'lasting'))
     this.#unsent.set(entityId, unsent)
@@ -188,6 +194,7 @@ export class WatchService {
       keyUuid,
       space,
       prefixes,
+      keyEncoding,
       sink,
       revision,
       position: 0,
@@ -197,7 +204,7 @@ export class WatchService {
     const watchers = this.#watchers.get(entityId) ?? new Set()
     this.#watchers.set(entityId, watchers.add(watcher))
     // Tell the client where the watch starts before there are any changes.
-    this.#send(watcher, frameOf(revision, []))
+    this.#send(watcher, frameOf(revision, [], null))
     const end = this.#isStopping ? STREAM_ENDS.stopping : refusalOfStream(this.#deps.reader, caller)
     if (end === null) this.#wake(entityId, [watcher])
     else this.#close(watcher, end)
@@ -243,7 +250,7 @@ export class WatchService {
         return true
       watcher.position += 1
       watcher.revision = recorded.revision
-      if (wanted.length > 0) this.#send(watcher, this.#sharedFrame(recorded, wanted))
+      if (wanted.length > 0) this.#send(watcher, this.#sharedFrame(recorded, wanted, watcher))
       if (this.#deps.clock.monotonicMs() >= endMs) return false
     }
     return true
@@ -263,15 +270,18 @@ export class WatchService {
     this.#framesBytes = 0
   }
 
-  #sharedFrame(recorded: RecordedRevision, changes: readonly RecordedChange[]): EventFrame {
+  #sharedFrame(recorded: RecordedRevision, changes: readonly RecordedChange[], { keyEncoding }: Watcher): EventFrame {
     const frames = this.#frames.get(recorded) ?? []
     const known = frames.find(
-      (shared) => shared.changes.length === changes.length && shared.changes.every((one, at) => one === changes[at]),
+      (shared) =>
+        shared.keyEncoding === keyEncoding &&
+        shared.changes.length === changes.length &&
+        shared.changes.every((one, at) => one === changes[at]),
     )
     if (known !== undefined) return known.frame
-    const frame = frameOf(recorded.revision, changes)
+    const frame = frameOf(recorded.revision, changes, keyEncoding)
     this.#framesBytes += frame.json.length
-    this.#frames.set(recorded, [...frames, { changes, frame }])
+    this.#frames.set(recorded, [...frames, { changes, keyEncoding, frame }])
     return frame
   }
 
@@ -345,14 +355,18 @@ export class WatchService {
 }
 
 /** The changes of one revision can be too large for a string in the heap. */
-function frameOf(revision: number, changes: readonly RecordedChange[]): EventFrame {
-  const parts = changes.map((change, at) => Buffer.from(`${at === 0 ? '' : ','}${changeJson(change)}`))
+function frameOf(revision: number, changes: readonly RecordedChange[], keyEncoding: KeyEncoding | null): EventFrame {
+  const parts = changes.map((change, at) => Buffer.from(`${at === 0 ? '' : ','}${changeJson(change, keyEncoding)}`))
   const head = Buffer.from(`{"revision":${revision},"changes":[`)
   return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
 }
 
-function changeJson({ key, value, expiresAtMs }: RecordedChange): string {
-  const keyJson = JSON.stringify(key.toString('utf8'))
+function changeJson({ key, value, expiresAtMs }: RecordedChange, keyEncoding: KeyEncoding | null): string {
+  const name = nameOf(key)
+  const isExact = keyEncoding !== null || !isMarked(key) || isTextKey(name)
+  const keyJson = isExact
+    ? JSON.stringify(encodeKey(name, keyEncoding))
+    : `"${encodeKey(name, 'base64')}","key_encoding":"base64"`
   if (value === null) return `{"key":${keyJson},"value":null}`
   const expiryJson = expiresAtMs === 0 ? 'null' : `"${new Date(expiresAtMs).toISOString()}"`
   const { text, encoding } = encodeValue(value)

@@ -2,14 +2,14 @@
 // change together.
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
-import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { isExpired } from '../../base/expiry.ts'
+import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
-import { isMarked, nameOf } from '../database-keys.ts'
+import { nameOf } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 
@@ -46,7 +46,8 @@ export function liveRecord(tx: EntryContext, { stored }: Cell): RecordContent | 
 
 /** Formats a stored key for error messages. */
 export function shownKey(key: Uint8Array): string {
-  const text = isMarked(key) ? escapeBytes(nameOf(key)) : Buffer.from(key).toString('utf8')
+  const name = Buffer.from(nameOf(key))
+  const text = encodeKey(name, name.length === 0 || isTextKey(name) ? null : 'escaped')
   return text.length > KEY_CHARS_SHOWN_MAX ? `${text.slice(0, KEY_CHARS_SHOWN_MAX)}…` : text
 }
 

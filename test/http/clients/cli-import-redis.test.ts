@@ -77,14 +77,15 @@ test('whatever cannot be imported is listed', async () => {
   expect(stdout.split('\n').toSorted()).toEqual([
     '',
     '  hash: 4 ("hash1", "hash2", "hash3", ...)',
-    `  invalid key: 3 ("", "caf\uFFFD", "${'x'.repeat(100)}")`,
+    `  invalid key: 1 ("${'x'.repeat(100)}")`,
     '  other cluster node: 1 ("h:2")',
     '  value too large: 2 ("size4000000", "size1100000")',
-    'Imported 1 entry.',
+    'Imported 3 entries.',
     'Not imported:',
   ])
+  expect((await insic('iterate prefix * --key-encoding escaped')).stdout).toBe('\\x\na\ncaf\\xe9\n')
   expect(JSON.parse((await insic(`-o json import redis://${host}`)).stdout)).toMatchObject({
-    entries: 1,
+    entries: 3,
     left_out: { hash: { count: 4, examples: ['hash1', 'hash2', 'hash3'] } },
   })
 })

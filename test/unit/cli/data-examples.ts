@@ -76,6 +76,13 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
     stdout: 'KEYS  BYTES  GROUP\n2     180    u:a:\n',
     json: { groups: [{ group: 'u:a:', keys: 2, bytes: 180 }] },
   })),
+  ...[[], ['cache']].map((space) => ({
+    words: [...space, 'databases'],
+    answer: json({ databases: [0, 2] }),
+    sent: [[...space, 'databases'].join('/'), { prefix: '' }] as const,
+    stdout: '0\n2\n',
+    json: { databases: [0, 2] },
+  })),
   {
     words: ['cache', 'get', 'k'],
     answer: json({ data: '' }),

@@ -72,6 +72,13 @@ export const DATA_CALLS: readonly ClientCall[] = [
         result: 7,
       },
       {
+        name: `${noun} databases`,
+        call: (client) => client[noun].databases('k'),
+        answer: json({ databases: [0, 2] }),
+        sent: { method: 'GET', path: `${path}/databases`, query: { prefix: 'k' } },
+        result: [0, 2],
+      },
+      {
         name: `${noun} groups`,
         call: async (client) => (await client[noun].groups('k').next()).value,
         answer: json({ groups: [{ group: 'k:', keys: 2, bytes: 9 }], next: null }),

@@ -1,0 +1,149 @@
+// The routes that list and count keys. A standard database stores its text apart from its other keys, so a request can need two lists.
+import type { BLOBS } from '../../contract/blob-routes.ts'
+import { encodeValue } from '../../contract/encoded-value.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import type { KeyValueService } from '../../services/key-values.ts'
+import { TEXT_END_BYTE, isMarked, nameOf, storedKeyOf } from '../../state/database-keys.ts'
+import type { GroupsPage } from '../../state/state-reader.ts'
+import type { Handlers } from '../context.ts'
+import { keyScopeOf } from '../key-scope.ts'
+import type { KeyScope } from '../key-scope.ts'
+import { PARAMETER_WORDS, invalidField } from '../request-fields.ts'
+import { routeHandler } from '../route-handler.ts'
+
+export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handlers {
+  return {
+    ...keysHandler(routes.iterate, store),
+    ...routeHandler(
+      routes.entries,
+      async ({ after, limit: wanted, prefix, reverse }, { caller, consistency, fields, signal }) => {
+        const [scope, limit] = [keyScopeOf(fields, routes.entries), wanted ?? ITERATE_LIMIT_DEFAULT]
+        const pages = []
+        for (const range of rangesOf(scope, prefix, after)) {
+          pages.push(await store.entries(caller, { ...range, limit, reverse, signal }, consistency))
+        }
+        const { hasMore, records } = merged(pages, limit, reverse)
+        const entries = records.map(({ expiresAtMs, key, revision, value }) => {
+          const { text, encoding } = encodeValue(value)
+          return { key: scope.shown(key), value: text, encoding, revision, expiresAt: timeOf(expiresAtMs) }
+        })
+        const next = hasMore ? (entries.at(-1)?.key ?? null) : null
+        return { entries, next, asOf: Math.min(...pages.map(({ asOf }) => asOf)) }
+      },
+      PARAMETER_WORDS,
+    ),
+    ...routeHandler(
+      routes.groups,
+      async ({ after, prefix }, { caller, consistency, fields, signal }) => {
+        const scope = keyScopeOf(fields, routes.groups)
+        checkCursor(after, prefix)
+        const groups = new Map<string, GroupsPage['groups'][number]>()
+        let next: Buffer | null = null
+        // Text comes first, and the cursor says which part the previous page ended in.
+        for (const stored of scope.storedPrefixes(prefix)) {
+          const isInside = after !== null && isMarked(after) === isMarked(stored)
+          if (next !== null || (after !== null && !isInside && isMarked(after))) continue
+          const page = await store.groups(
+            caller,
+            { prefix: stored, after: isInside ? after : null, signal },
+            consistency,
+          )
+          for (const { bytes, group: text, keys } of page.groups) {
+            const name = Buffer.from(text, isMarked(stored) ? 'latin1' : 'utf8')
+            const group = text === '' ? '' : scope.shown(storedKeyOf(scope.database, name))
+            const before = groups.get(group) ?? { keys: 0, bytes: 0 }
+            groups.set(group, { group, keys: before.keys + keys, bytes: before.bytes + bytes })
+          }
+          next = page.next
+        }
+        return { groups: [...groups.values()], next: next === null ? null : scope.shown(next) }
+      },
+      PARAMETER_WORDS,
+    ),
+    ...routeHandler(
+      routes.count,
+      async ({ prefix }, { caller, consistency, fields, signal }) => {
+        let count = 0
+        for (const stored of keyScopeOf(fields, routes.count).storedPrefixes(prefix)) {
+          count += await store.count(caller, stored, consistency, signal)
+        }
+        return { count }
+      },
+      PARAMETER_WORDS,
+    ),
+    ...routeHandler(
+      routes.databases,
+      async ({ prefix }, { caller, consistency }) => ({
+        databases: await store.databases(caller, prefix, consistency),
+      }),
+      PARAMETER_WORDS,
+    ),
+  }
+}
+
+/** Lists keys without their values. */
+export function keysHandler(
+  route: StoreRoutes['iterate'] | typeof BLOBS.iterate,
+  store: Pick<KeyValueService, 'list'>,
+): Handlers {
+  return routeHandler(
+    route,
+    async ({ after, limit: wanted, offset: skipped, prefix }, { caller, consistency, fields, headers, signal }) => {
+      const [scope, limit, offset] = [keyScopeOf(fields, route), wanted ?? ITERATE_LIMIT_DEFAULT, skipped ?? 0]
+      if (offset > 0 && scope.encoding !== null) {
+        throw invalidField(fields, 'offset', 'cannot be combined with key_encoding. Use after')
+      }
+      const pages = []
+      for (const range of rangesOf(scope, prefix, after)) {
+        const { keys, nextOffset } = await store.list(caller, { ...range, offset, limit, signal }, consistency)
+        pages.push({ records: keys.map((key) => ({ key })), hasMore: nextOffset !== null })
+      }
+      const { hasMore, records } = merged(pages, limit, false)
+      if (hasMore && records.length < limit) headers.push('X-Insi-Next-Offset', String(offset + records.length))
+      return records.map(({ key }) => scope.shown(key))
+    },
+    PARAMETER_WORDS,
+  )
+}
+
+/** Each stored prefix, with the place that the key `after` would have there. */
+function rangesOf(scope: KeyScope, prefix: Buffer, after: Buffer | null) {
+  checkCursor(after, prefix)
+  const rest = after && nameOf(after).subarray(prefix.length)
+  return scope.storedPrefixes(prefix).map((stored) => {
+    const isAfterText = stored.length === 0 && (rest?.[0] ?? 0) >= TEXT_END_BYTE
+    // This is after all text as well, and still in its range.
+    const cursor = isAfterText ? Buffer.of(TEXT_END_BYTE - 1, 0xff) : rest && Buffer.concat([stored, rest])
+    return { prefix: stored, after: cursor }
+  })
+}
+
+function checkCursor(after: Buffer | null, prefix: Buffer): void {
+  if (after === null || nameOf(after).subarray(0, prefix.length).equals(prefix)) return
+  throw insiError('INVALID_PARAMETER', 'Invalid after parameter: must begin with the prefix')
+}
+
+interface Page<Item> {
+  readonly records: readonly Item[]
+  readonly hasMore: boolean
+}
+
+/** One page in the order of the names. It ends where the first incomplete page ends, because that one may continue before the others do. */
+function merged<Item extends { readonly key: Buffer }>(
+  pages: readonly Page<Item>[],
+  limit: number,
+  reverse: boolean,
+): Page<Item> {
+  if (pages.length === 1 && pages[0] !== undefined) return pages[0]
+  const all = pages.flatMap(({ records }) => records)
+  all.sort((one, other) => nameOf(one.key).compare(nameOf(other.key)) * (reverse ? -1 : 1))
+  const ends = pages.flatMap(({ hasMore, records }) => (hasMore ? all.indexOf(records.at(-1) as Item) + 1 : []))
+  return { records: all.slice(0, Math.min(limit, ...ends)), hasMore: ends.length > 0 || all.length > limit }
+}
+
+/** RFC 3339, or null if the key never expires. */
+export function timeOf(expiresAtMs: number): string | null {
+  return expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString()
+}
