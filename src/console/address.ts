@@ -4,10 +4,15 @@ import { useListener } from './parts.tsx'
 
 export type View = Readonly<Record<string, string>>
 
-/** Creates a link to a view of the same tenant, unless it names another one. Empty values are left out. */
+/** Creates a link to a view of the same tenant, and on the same page of the same database, unless it names others. Empty values are left out. */
 export function linkTo(view: View): string {
-  const { tenant = '' } = viewOf(location.hash)
-  const members = Object.entries({ ...view, tenant: view['tenant'] ?? tenant })
+  const { db = '', page, tenant = '' } = viewOf(location.hash)
+  const isSamePlace = view['page'] === page && view['tenant'] === undefined
+  const members = Object.entries({
+    ...view,
+    db: view['db'] ?? (isSamePlace ? db : ''),
+    tenant: view['tenant'] ?? tenant,
+  })
   return `#${new URLSearchParams(members.filter(([, value]) => value !== '')).toString()}`
 }
 

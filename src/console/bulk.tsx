@@ -1,13 +1,13 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
 import { useState } from 'preact/hooks'
-import type { KeyValueStore } from '../client/key-values.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
+import { scopeOf, spaceOf, storeOf } from './databases.tsx'
+import type { Place } from './databases.tsx'
 import { number, ttlOf } from './format.ts'
 import { keysUnder } from './key-tree.ts'
 import type { ListKeys } from './key-tree.ts'
 import { LabeledInput, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
 import { insi } from './session.ts'
-import type { StoreName } from './session.ts'
 
 const BATCH_KEYS = Math.min(1_000, BATCH_COMMANDS_MAX)
 
@@ -92,14 +92,13 @@ function Count({ onCounted, ...props }: BulkProps & { readonly onCounted: (keys:
   )
 }
 
-interface StoreActionsProps extends BulkProps {
-  readonly page: StoreName
+interface StoreActionsProps extends BulkProps, Place {
   readonly mayWrite: boolean
 }
 
 /** What can be done with many values or cache entries. */
-export function StoreActions({ mayWrite, page, ...props }: StoreActionsProps) {
-  const space = page === 'cache' ? 'cache' : 'value'
+export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps) {
+  const scope = { ...scopeOf({ page, db }), space: spaceOf(page) } as const
   const [lines] = useState<string[]>([])
   return (
     <>
@@ -110,7 +109,7 @@ export function StoreActions({ mayWrite, page, ...props }: StoreActionsProps) {
             label="Delete"
             isDangerous
             step={async (keys) => {
-              await insi.transactions.batch(keys.map((key) => ({ op: 'delete', space, key }) as const))
+              await insi.transactions.batch(keys.map((key) => ({ op: 'delete', ...scope, key }) as const))
             }}
           />
           <BulkAction
@@ -119,7 +118,7 @@ export function StoreActions({ mayWrite, page, ...props }: StoreActionsProps) {
             field={{ label: 'Expire in', name: 'ttl', placeholder: '30m, 12h, 7d' }}
             step={async (keys, field) => {
               const ttlMs = ttlOf(field('ttl'))
-              await insi.transactions.batch(keys.map((key) => ({ op: 'expire', space, key, ttlMs }) as const))
+              await insi.transactions.batch(keys.map((key) => ({ op: 'expire', ...scope, key, ttlMs }) as const))
             }}
           />
         </>
@@ -128,7 +127,7 @@ export function StoreActions({ mayWrite, page, ...props }: StoreActionsProps) {
         {...props}
         label="Export"
         step={async (keys) => {
-          lines.push(...(await exportLines(insi[page], keys)))
+          lines.push(...(await exportLines({ page, db }, keys)))
         }}
         finish={() => saveFile(`${page}.ndjson`, ...lines.splice(0))}
       />
@@ -137,11 +136,13 @@ export function StoreActions({ mayWrite, page, ...props }: StoreActionsProps) {
 }
 
 /** In the format of `insic export`, so that `insic import` can read it. */
-async function exportLines(store: KeyValueStore, keys: readonly string[]): Promise<string[]> {
+async function exportLines(place: Place, keys: readonly string[]): Promise<string[]> {
+  const [store, { db }] = [storeOf(place), scopeOf(place)]
   const entries = await Promise.all(keys.map((key) => store.getEntry(key)))
   return entries.flatMap((entry) => {
     if (entry === undefined) return []
     const { encoding, expiresAt, key, value } = entry
-    return `${JSON.stringify({ key, value, encoding, ...(expiresAt === null ? {} : { expires_at: expiresAt }) })}\n`
+    const keyEncoding = key.includes('\\x') ? 'escaped' : undefined
+    return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, ...(expiresAt === null ? {} : { expires_at: expiresAt }) })}\n`
   })
 }

@@ -1,10 +1,11 @@
 // Shows and changes a single key. Saves a change only if the key has not changed in the meantime.
 import { useEffect, useState } from 'preact/hooks'
 import { bytesOf } from '../client/bytes.ts'
-import type { KeyValueStore } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { closeKey, linkTo, open } from './address.ts'
+import { storeOf } from './databases.tsx'
+import type { Place } from './databases.tsx'
 import { Editor } from './editor.tsx'
 import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
 import { folderOf } from './key-tree.ts'
@@ -21,25 +22,26 @@ import {
   saveFile,
 } from './parts.tsx'
 import type { Facts } from './parts.tsx'
-import { insi, may } from './session.ts'
-import type { Identity, StoreName } from './session.ts'
+import { may } from './session.ts'
+import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
 import { offerUndo } from './undo.tsx'
 import { BinaryValue, drafts, ValueField, jsonProblem, valueOf } from './value-field.tsx'
 import type { FormDraft } from './value-field.tsx'
 
-interface DetailProps {
-  readonly page: StoreName
+interface DetailProps extends Place {
   readonly name: string
   /** Increases when the key changes. */
   readonly version: number
   readonly identity: Identity
 }
 
-export function KeyDetail({ identity, name, page, version }: DetailProps) {
-  const { error, reload, value: found } = useLoaded(async () => (await insi[page].getEntry(name)) ?? null, [page, name])
+export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
+  const place = { page, db }
+  const store = storeOf(place)
+  const { error, reload, value: found } = useLoaded(async () => (await store.getEntry(name)) ?? null, [page, name])
   useEffect(reload, [version])
-  const draft = `${identity.entity} ${page} ${name}`
+  const draft = `${identity.entity} ${page}${db} ${name}`
   const mayWrite = may(identity, 'write')
   const [isEditing, setEditing] = useState(drafts.has(draft))
   const [failure, setFailure] = useState<unknown>()
@@ -56,7 +58,7 @@ export function KeyDetail({ identity, name, page, version }: DetailProps) {
       <h2>{nameText(name)}</h2>
       <Problem error={failure ?? error} />
       {found === undefined ? null : isEditing ? (
-        <KeyEditor store={insi[page]} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
+        <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
       ) : found === null ? (
         <Empty title="This key does not exist. It may have been deleted." />
       ) : (
@@ -74,29 +76,32 @@ export function KeyDetail({ identity, name, page, version }: DetailProps) {
               <Button
                 label="Delete"
                 class="secondary outline"
-                onClick={() => void remove(page, found).catch(setFailure)}
+                onClick={() => void remove(place, found).catch(setFailure)}
               />
             ) : null}
           </div>
         </>
       )}
-      <Snippets snippets={snippetsOf(page, name)} />
+      <Snippets snippets={snippetsOf(place, name)} />
     </>
   )
 }
 
 /** Deletes the key, and offers to restore the value that it had at that moment, which can be newer than the one on the page. */
-async function remove(page: StoreName, { expiresAt, key }: StoredValue): Promise<void> {
-  const store = insi[page]
+async function remove(place: Place, { expiresAt, key }: StoredValue): Promise<void> {
+  const store = storeOf(place)
   const value = await store.getdelBytes(key)
-  closeKey(page, key)
+  closeKey(place.page, key)
   if (value === undefined) return
-  offerUndo(`Deleted ${key}.`, key, async () => {
+  offerUndo(`Deleted ${key}.`, targetOf(place, key), async () => {
     const ttlMs = expiresAt === null ? undefined : Date.parse(expiresAt) - Date.now()
     if (ttlMs === undefined || ttlMs > 0) await store.setnx(key, value, { ttlMs })
-    open({ page, key })
+    open({ ...place, key })
   })
 }
+
+/** What an offer to undo something changes. */
+const targetOf = ({ db, page }: Place, key: string): string => `${page}${db} ${key}`
 
 function Value({ entry }: { readonly entry: StoredValue }) {
   if (!isText(entry)) return <BinaryValue bytes={bytesOf(entry)} />
@@ -132,7 +137,7 @@ function remainingTtlMs({ expiresAt }: StoredValue): number | undefined {
 }
 
 interface EditorProps {
-  readonly store: KeyValueStore
+  readonly place: Place
   /** The name of the draft. */
   readonly draft: string
   /** Null if the key has been deleted in the meantime. */
@@ -141,7 +146,8 @@ interface EditorProps {
   readonly onConflict: () => void
 }
 
-function KeyEditor({ draft, entry, onConflict, onDone, store }: EditorProps) {
+function KeyEditor({ draft, entry, onConflict, onDone, place }: EditorProps) {
+  const store = storeOf(place)
   const [{ fields, start }] = useState<Partial<FormDraft>>(() => drafts.get(draft) ?? { start: entry ?? undefined })
   // The newest value that the user has seen. Saving replaces only this one.
   const [seen, setSeen] = useState(start)
@@ -160,7 +166,7 @@ function KeyEditor({ draft, entry, onConflict, onDone, store }: EditorProps) {
     })
     onDone()
     if (entry === null) return
-    offerUndo(`Saved ${start.key}.`, start.key, () =>
+    offerUndo(`Saved ${start.key}.`, targetOf(place, start.key), () =>
       store.cas(start.key, { revision: saved, newValue: bytesOf(seen) }, { ttlMs: remainingTtlMs(seen) }),
     )
   }

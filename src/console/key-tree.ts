@@ -51,7 +51,9 @@ export async function listLevel(list: ListKeys, prefix: string, rowsMin: number)
     }
     const last = rows.at(-1)
     if (keys.length < limit || last === undefined) return { rows: inOrder(rows), hasMore: false }
-    after = last.isFolder ? last.path + LAST_CHARACTER : last.path
+    const lastKey = keys.at(-1) ?? ''
+    // An escaped byte can sort after all characters.
+    after = last.isFolder && !lastKey.startsWith(`${last.path}\\xf`) ? last.path + LAST_CHARACTER : lastKey
     // Large pages are only worth it if few of their keys are in the same folder.
     limit = rows.length - countBefore > limit / 2 ? PAGE_KEYS_MAX : PAGE_KEYS_MIN
   }

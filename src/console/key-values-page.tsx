@@ -1,8 +1,10 @@
 // Shows the values or the cache: a tree of keys, and the selected key.
-import { useCallback, useEffect, useState } from 'preact/hooks'
+import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { useView, open } from './address.ts'
 import { StoreActions } from './bulk.tsx'
+import { DatabaseChoice, storeOf } from './databases.tsx'
+import type { Place } from './databases.tsx'
 import { ttlOf } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
 import { KeyBrowser, useLevel } from './key-list.tsx'
@@ -24,12 +26,19 @@ interface PageProps {
   readonly identity: Identity
 }
 
-export const ValuesPage = (props: PageProps) => <StorePage page="values" {...props} />
-export const CachePage = (props: PageProps) => <StorePage page="cache" {...props} />
+export const ValuesPage = (props: PageProps) => <DatabasePage page="values" {...props} />
+export const CachePage = (props: PageProps) => <DatabasePage page="cache" {...props} />
 
-function StorePage({ identity, page }: PageProps & { readonly page: StoreName }) {
-  const store = insi[page]
-  const { key, prefix = identity.keyPrefixes?.[0] ?? '' } = useView()
+/** Keeps nothing of the previous database. */
+function DatabasePage(props: PageProps & { readonly page: StoreName }) {
+  const { db = '' } = useView()
+  return <StorePage key={db} db={db} {...props} />
+}
+
+function StorePage({ db, identity, page }: PageProps & Place) {
+  const store = useMemo(() => storeOf({ page, db }), [insi, page, db])
+  const readable = identity.keyPrefixes?.[0] ?? ''
+  const { key, prefix = readable } = useView()
   const list: ListKeys = (start, options) => store.iterate(start, options)
   const source = { page, list, listKind: (kind: ValueKind, start: string) => keysOfKind(store, kind, start) }
   const level = useLevel(source, prefix)
@@ -54,15 +63,20 @@ function StorePage({ identity, page }: PageProps & { readonly page: StoreName })
       level={level}
       sizes={sizes}
       create={
-        mayWrite ? <NewKey page={page} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} /> : null
+        <>
+          <DatabaseChoice page={page} db={db} start={readable} />
+          {mayWrite ? (
+            <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} />
+          ) : null}
+        </>
       }
       actions={(chosen, onDone) => (
-        <StoreActions page={page} list={list} chosen={chosen} mayWrite={mayWrite} onDone={onDone} />
+        <StoreActions page={page} db={db} list={list} chosen={chosen} mayWrite={mayWrite} onDone={onDone} />
       )}
       empty={<NothingHere page={page} prefix={prefix} />}
     >
       {key === undefined ? null : (
-        <KeyDetail key={`${page} ${key}`} page={page} name={key} version={keyVersion} identity={identity} />
+        <KeyDetail key={`${page} ${key}`} page={page} db={db} name={key} version={keyVersion} identity={identity} />
       )}
     </KeyBrowser>
   )
@@ -143,19 +157,18 @@ function NothingHere({ page, prefix }: { readonly page: string; readonly prefix:
   )
 }
 
-interface NewKeyProps {
-  readonly page: StoreName
+interface NewKeyProps extends Place {
   readonly prefix: string
   readonly entity: string
   readonly onDone: () => void
 }
 
-function NewKey({ entity, onDone, page, prefix }: NewKeyProps) {
-  const draft = `${entity} ${page}`
+function NewKey({ db, entity, onDone, page, prefix }: NewKeyProps) {
+  const draft = `${entity} ${page}${db}`
   const create = async (field: (name: string) => string): Promise<void> => {
     const key = field('key')
     const ttlMs = ttlOf(field('ttl'))
-    await insi[page].setnx(key, valueOf(field), { ttlMs: ttlMs ?? undefined })
+    await storeOf({ page, db }).setnx(key, valueOf(field), { ttlMs: ttlMs ?? undefined })
     onDone()
     open({ page, prefix, key })
   }

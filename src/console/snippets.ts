@@ -1,18 +1,28 @@
 // Ready-to-run code for what is on the screen.
 import { shellQuoted } from '../base/shell-quoted.ts'
+import { scopeOf } from './databases.tsx'
+import type { Place } from './databases.tsx'
 import { API_URL } from './session.ts'
 
 const PATHS = { values: 'get', cache: 'cache/get' } as const
 
-export function snippetsOf(page: keyof typeof PATHS, key: string): Readonly<Record<string, string>> {
-  const url = `${API_URL}/db/api/v1/${PATHS[page]}?key=${encodeURIComponent(key)}`
+export function snippetsOf(place: Place, key: string): Readonly<Record<string, string>> {
+  const { page } = place
+  // The address can contain any text, which must not end up in code.
+  const { db } = scopeOf(place)
+  const isEscaped = key.includes('\\x')
+  const query = (db === undefined ? '' : `&db=${db}`) + (isEscaped ? '&key_encoding=escaped' : '')
+  const scope = [...(db === undefined ? [] : [`db: ${db}`]), ...(isEscaped ? ["keyEncoding: 'escaped'"] : [])].join(
+    ', ',
+  )
+  const url = `${API_URL}/db/api/v1/${PATHS[page]}?key=${encodeURIComponent(key)}${query}`
   const text = JSON.stringify(key)
   return {
     curl: `curl -H "Authorization: Bearer $INSI_API_KEY" ${shellQuoted(url)}`,
     TypeScript: `import { connect } from 'insi-client'
 
 const insi = connect('${API_URL}', process.env.INSI_API_KEY)
-console.log(await insi.${page}.get(${text}))`,
+console.log(await insi.${page}${scope && `.in({ ${scope} })`}.get(${text}))`,
     Python: `import json, os, urllib.request
 
 request = urllib.request.Request(

@@ -2,6 +2,8 @@
 import type { KeyGroup } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, useView } from './address.ts'
+import { placeOf, storeOf, useDatabases } from './databases.tsx'
+import type { Place } from './databases.tsx'
 import { nameText, number } from './format.ts'
 import { Problem, Table, UsageMeter, useInterval, useLoaded } from './parts.tsx'
 import { insi, may, mayList } from './session.ts'
@@ -45,7 +47,7 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
       )}
       {STORES.map(([page, space, title]) =>
         mayList(identity, space) ? (
-          <Groups key={page} page={page} title={title} start={identity.keyPrefixes?.[0] ?? ''} />
+          <Databases key={page} page={page} title={title} start={identity.keyPrefixes?.[0] ?? ''} />
         ) : null,
       )}
     </>
@@ -63,13 +65,20 @@ interface GroupsProps {
   readonly start: string
 }
 
-/** The groups of keys in a store, largest first. */
-function Groups({ page, start, title }: GroupsProps) {
-  const { [page]: prefix = start } = useView()
+function Databases({ page, start, title }: GroupsProps) {
+  const others = useDatabases(page, start).filter((number) => placeOf(page, number).db !== '')
+  return ['', ...others.map(String)].map((db) => (
+    <Groups key={db} page={page} db={db} start={start} title={db === '' ? title : `${title} of database ${db}`} />
+  ))
+}
+
+/** The groups of keys in a database, largest first. */
+function Groups({ db, page, start, title }: GroupsProps & Place) {
+  const { [page + db]: prefix = start } = useView()
   const { error, value } = useLoaded(
     async (signal, show: (groups: readonly KeyGroup[]) => void) => {
       let found: readonly KeyGroup[] = []
-      for await (found of insi[page].groups(prefix, { signal })) show(found)
+      for await (found of storeOf({ page, db }).groups(prefix, { signal })) show(found)
       return found
     },
     [prefix],
@@ -89,12 +98,16 @@ function Groups({ page, start, title }: GroupsProps) {
         {groups.slice(0, GROUPS_SHOWN).map(({ bytes, group, keys }) => (
           <tr key={group}>
             <td>
-              {group === '' ? 'Keys without a group' : <a href={linkTo({ page, prefix: group })}>{nameText(group)}</a>}
+              {group === '' ? (
+                'Keys without a group'
+              ) : (
+                <a href={linkTo({ page, db, prefix: group })}>{nameText(group)}</a>
+              )}
             </td>
             <td>{number(keys)}</td>
             <td>{sizeText(bytes)}</td>
             <td>
-              {group === '' ? null : <a href={linkTo({ page: 'usage', [page]: group })}>Break down</a>}
+              {group === '' ? null : <a href={linkTo({ page: 'usage', [page + db]: group })}>Break down</a>}
               <meter aria-label={`Share of ${nameText(group)}`} min={0} max={Math.max(1, total)} value={bytes} />
             </td>
           </tr>

@@ -423,3 +423,23 @@ test('many keys can get a TTL at once', async () => {
   await submit(page, { ttl: '2h' })
   await becomes('they expire', async () => ((await insi.values.getEntry('temporary:3'))?.ttlMs ?? null) !== null)
 })
+
+test('a key that is not text can be found in its database, opened and deleted', async () => {
+  const store = insi.values.in({ db: 3, keyEncoding: 'escaped' })
+  await store.set(String.raw`job\xff`, 'a binary job')
+  await insi.values.set(String.raw`job\xff`, 'text in the standard database')
+  const page = await opened('#page=usage')
+  await shows(page, 'Values of database 3')
+  await page.run(`location.hash = '#page=values'`)
+  await shows(page, String.raw`job\x5cxff`)
+  await page.run(`
+    const choice = document.querySelector('select[aria-label=Database]')
+    choice.value = '3'
+    choice.dispatchEvent(new Event('change', { bubbles: true }))`)
+  await shows(page, String.raw`job\xff`)
+  await page.run(`document.querySelector('ul.keys a').click()`)
+  await shows(page, 'a binary job')
+  await press(page, 'Delete')
+  await shows(page, 'Deleted')
+  expect([await store.count(''), await insi.values.count('job')]).toEqual([0, 1])
+})
