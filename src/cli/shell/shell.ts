@@ -147,9 +147,9 @@ export class Shell {
     })
     input.on('keypress', () => {
       const { line } = this.#lines
-      const hint = isAtEnd() ? hintFor(line) : ''
       const roomChars = output.columns - this.#lines.getCursorPos().cols - 1
-      if (hint === '' || hint.length > roomChars) return
+      const hint = isAtEnd() ? hintFor(line, roomChars) : ''
+      if (hint === '') return
       output.write(SAVE_CURSOR + GRAY + hint + COLOR_END + RESTORE_CURSOR)
     })
   }

@@ -75,11 +75,13 @@ interface Page {
   readonly entries?: readonly { readonly key: string }[]
 }
 
-/** The arguments and flags that can follow, if `line` ends with a space. */
-export function hintFor(line: string): string {
+/** The arguments and flags that can follow, if `line` ends with a space. Leaves out the last ones if there is no room. */
+export function hintFor(line: string, roomChars: number): string {
   const found = commandIn(line)
   if (found.type !== 'command' || !line.endsWith(' ')) return ''
   const { args, flags = [] } = found.command
   const missing = argumentsText({ args: args.slice(found.rest.length) })
-  return [missing, ...flags.map((flag) => `[${flagUsage(flag)}]`)].filter(Boolean).join(' ')
+  const parts = [missing, ...flags.map((flag) => `[${flagUsage(flag)}]`)].filter(Boolean)
+  while (parts.length > 0 && parts.join(' ').length > roomChars) parts.pop()
+  return parts.join(' ')
 }
