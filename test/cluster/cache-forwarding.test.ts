@@ -22,6 +22,7 @@ beforeAll(async () => {
   for (const key of ['a:1', 'a:2', 'b:1']) {
     expect(await ask(FIRST, 'cache/set', { key, value: `é ${key}` })).toEqual([200, expect.any(String)])
   }
+  await ask(FIRST, 'cache/set', { key: String.raw`\xff:1`, value: 'binary', db: 3, key_encoding: 'escaped' })
   await ask(FIRST, 'set', { key: 'a:1', value: 'durable' })
   cluster.nodeProgram = path.join(ROOT, 'src/bin/insid.ts')
   cluster.start(BARE, { TEST_REFUSES_CACHE: 'true' })
@@ -44,6 +45,9 @@ test.each([
   'iterate/entries?prefix=a&after=a:1',
   'count?prefix=a:',
   'iterate/groups',
+  'databases',
+  'iterate/entries?db=3&key_encoding=base64',
+  'iterate/groups?db=3&key_encoding=escaped',
 ])('cache/%s', async (route) => {
   const expected = await ask(FIRST, `cache/${route}`)
   expect(expected[0]).toBe(200)

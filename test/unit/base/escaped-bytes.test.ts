@@ -1,5 +1,5 @@
 // Any bytes as readable text.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { escapeBytes, unescapeBytes } from '../../../src/base/escaped-bytes.ts'
 
 test.each([

@@ -2,7 +2,8 @@
 import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import type { Services } from '../../../src/services/services.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
+import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { storedKeyOf } from '../../../src/state/database-keys.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
@@ -66,6 +67,21 @@ test('an upgrade keeps all entries, and no deleted one comes back after a rollba
 
   await supportOnly(node, COMMAND_VERSION)
   expect([await valueOf(services, 'kept'), await valueOf(services, 'deleted')]).toEqual(['new', undefined])
+})
+
+test('the entries of other databases move as well', async () => {
+  const node = await serviceNode({ commandVersion: EARLIER_VERSION })
+  const { replicator, services, state } = node
+  await during(node, services.entities.create('shop'))
+  const key = storedKeyOf({ space: 'cache', number: 3 }, Buffer.of(0xff))
+  for (const entityId of [0, 1]) {
+    const entry = { space: 'cache', entityId, key, value: Buffer.from('old'), ttlMs: 0 } as const
+    await replicator.propose(encodeCommand({ type: 'kv.set', timeMs: 1, ...entry }))
+  }
+  await supportOnly(node, COMMAND_VERSION)
+  await allMoved(node)
+  expect([0, 1].map((entityId) => String(state.reader.get('cache', entityId, key, 0)?.value))).toEqual(['old', 'old'])
+  expect(state.loaded.tables.usage.committed(1).memoryBytes).toBe(0)
 })
 
 test('entries stay in the replicated state if the memory is too small and none may be evicted', async () => {

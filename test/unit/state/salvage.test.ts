@@ -108,6 +108,17 @@ describe('a damaged value', () => {
     expect(state.reader.lostValueCount).toBe(1)
   })
 
+  test('is named with its database if its key is not text', async () => {
+    const key = Buffer.of(0xfe, 3, 0xff)
+    await (
+      await StateDriver.open(stores)
+    ).apply({ type: 'kv.set', timeMs: 1, space: 'value', entityId: ENTITY, key, value: key, ttlMs: 0 })
+    await damage(dataKey(PREFIXES.value, ENTITY, key))
+    const { report } = await salvaged()
+    expect(report.losses).toEqual([String.raw`name-of-tenant's value for the key '\xff' in database 3`])
+    expect(report.isIncomplete).toBe(false)
+  })
+
   test('does not affect any decisions, and can be written or deleted', async () => {
     await damage(valueKey('a'))
     await damage(valueKey('c'))

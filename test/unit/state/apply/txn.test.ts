@@ -79,6 +79,13 @@ describe('delete-range', () => {
     expect(state.reader.usage(0)).toMatchObject({ diskBytes: 4, memoryBytes: 3 })
     expect(await state.apply(deleteRange('', 9, { entityId: 5 }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
   })
+
+  test('an empty prefix leaves only the marked keys, so that it removes the same as in earlier releases', async () => {
+    const keys = [Buffer.from('a'), Buffer.of(0xfe, 3, 0x61), Buffer.of(0xff)]
+    await state.applyAll(...keys.map((key) => ({ ...set('', 'v'), key })))
+    expect(await state.apply(deleteRange('', 9))).toMatchObject({ removedCount: 2, done: true })
+    expect(keys.map((key) => state.reader.get('value', 0, key, 0) !== undefined)).toEqual([false, true, false])
+  })
 })
 
 describe('txn', () => {
