@@ -119,6 +119,7 @@ module.exports = {
         'tls/',
         'state/state-reader.ts',
         'state/commands/commands.ts',
+        'state/database-keys.ts',
       ],
       'http/ only parses requests and sends responses. Put the logic in services/.',
     ),

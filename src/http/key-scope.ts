@@ -5,7 +5,6 @@ import { insiError } from '../contract/errors.ts'
 import { KEY_ENCODING } from '../contract/key-value-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
 import { checkedKeySize } from '../services/names.ts'
-import { shownKey } from '../state/apply/records.ts'
 import type { Space } from '../state/commands/commands.ts'
 import {
   DATABASE_COUNT,
@@ -57,7 +56,7 @@ export class KeyScope {
   shown(storedKey: Buffer): string {
     const name = nameOf(storedKey)
     if (this.encoding !== null || !isMarked(storedKey) || isTextKey(name)) return encodeKey(name, this.encoding)
-    throw insiError('INVALID_PARAMETER', `The key '${shownKey(storedKey)}' is not text. To list it, set key_encoding`)
+    throw insiError('INVALID_PARAMETER', 'The list has a key that is not text. Set key_encoding to base64 or escaped')
   }
 }
 

@@ -101,7 +101,7 @@ test('a list without an encoding fails instead of altering a key', async () => {
   await fill(insi.values, 3)
   const store = insi.values.in({ db: 3 })
   expect(await store.iterate('c')).toEqual(['c'])
-  await expect(store.iterate('b')).rejects.toMatchObject(refusal('INVALID_PARAMETER', String.raw`'b\x00' is not text`))
+  await expect(store.iterate('b')).rejects.toMatchObject(refusal('INVALID_PARAMETER', 'not text'))
   await expect(store.entries('b')).rejects.toMatchObject(refusal('INVALID_PARAMETER', 'key_encoding'))
 })
 
