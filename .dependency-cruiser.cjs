@@ -137,6 +137,8 @@ module.exports = {
         'state/state-reader.ts',
         'state/commands/',
         'state/apply/updated.ts',
+        'state/database-keys.ts',
+        'cache/claims.ts',
       ],
       'redis/ only speaks the protocol. Put what HTTP needs as well in services/.',
     ),

@@ -1,10 +1,11 @@
-// Keeps commands on the cache out of the log while the cache is in memory.
+// Keeps commands on the cache out of the log while the cache is in memory, and also those on claimed keys.
 import { mayUseCache, decodeCommand } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
 import { SEND_AGAIN, rejected } from '../state/commands/commands.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CommandGate } from '../state/state-machine.ts'
 import type { StateReader } from '../state/state-reader.ts'
+import { Claims } from './claims.ts'
 import type { StoredCacheReader } from './stored-cache-reader.ts'
 
 export class CacheGate implements CommandGate {
@@ -12,6 +13,7 @@ export class CacheGate implements CommandGate {
   isClosed = false
   /** The cache's own commands, which write its record and remove what was left. */
   readonly purges = new WeakSet<Uint8Array>()
+  readonly claims = new Claims()
   readonly #reader: StateReader
   readonly #storedCache: StoredCacheReader
 
@@ -21,6 +23,8 @@ export class CacheGate implements CommandGate {
   }
 
   refuse(data: Uint8Array): CommandResult | undefined {
+    // Its sender waits, because a forwarded command that waited here would hold up those of other entities.
+    if (!this.purges.has(data) && this.claims.waitOf(data) !== undefined) return rejected(SEND_AGAIN, { claimed: 1 })
     if (!mayUseCache(data) || this.purges.has(data)) return undefined
     const command = this.isClosed || this.#storedCache.hasRecord ? decodeCommand(data) : undefined
     if (command === undefined || !placesUsedBy(command).cache || this.#reader.remembers(data)) return undefined

@@ -82,7 +82,7 @@ export class CacheGroup {
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
     this.#writes = new ForwardedWrites(deps, {
       runTracked: (write) => this.#runTracked(write),
-      runUntracked: (command) => this.#proposeHere(command),
+      runUntracked: (command) => this.proposeHere(command),
       addressOfPrimary: () => this.#addressOfPrimary(),
       commonIndex: () => this.#commonIndex,
     })
@@ -337,7 +337,15 @@ export class CacheGroup {
     return mixed === null ? primary.proposeOnce(write) : this.#succession.mixed.runOnce(primary, mixed, write)
   }
 
-  async #proposeHere(command: Uint8Array): Promise<CommandResult | null> {
+  /** Resolves when the writes that the primary on this node has accepted have been applied, and can no longer be lost. */
+  async settle(entityId: EntityId): Promise<void> {
+    if (this.#succession.isSupported && this.#succession.primary === null) throw noPrimary()
+    await this.#succession.primary?.try({ type: 'txn', timeMs: 0, entityId, compare: [], then: [], else: [] })
+    await this.readBarrier({ entityId })
+  }
+
+  /** Like propose(), but rejects with NO_LEADER unless this node is the primary. */
+  async proposeHere(command: Uint8Array): Promise<CommandResult | null> {
     const route = this.#routeOf(command)
     if (route === null) return null
     const { mixed, primary } = route

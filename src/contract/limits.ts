@@ -86,7 +86,7 @@ export const TXN_OPERATIONS_MAX = 128
 export const BATCH_COMMANDS_MAX = 1024
 
 /** Operations in one commit, for protocols that allow larger transactions than HTTP, and comparisons before them. */
-export const GUARDED_COMMANDS_MAX = 16_384
+export const GUARDED_COMMANDS_MAX = 32_768
 
 /** Operations and comparisons that a node processes at a time for one entity, so that others do not wait. A larger request runs alone. */
 export const PROCESSED_OPERATIONS_PER_ENTITY_MAX = 256

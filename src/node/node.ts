@@ -22,6 +22,7 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { freeSpace, openData } from '../recovery/recovery.ts'
+import { createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
 import { FIXED_OPTIONS } from '../replication/replica-options.ts'
@@ -199,7 +200,9 @@ async function start(context: StartContext): Promise<RunningNode> {
     runtimeVersion: process.version,
   })
   const { redisBinding } = node
-  const redisDeps = { ...shared, log: log.child({ part: 'redis' }), metrics: metrics.redis }
+  const redisService = createRedisService(shared)
+  parts.add('scripts', async () => redisService.close())
+  const redisDeps = { ...shared, ...redisService, log: log.child({ part: 'redis' }), metrics: metrics.redis }
   const redis = redisBinding === null ? null : new RedisServer(redisDeps, redisBinding, tls)
   if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))

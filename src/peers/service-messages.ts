@@ -132,6 +132,20 @@ export const SERVICE_REQUESTS = {
     afterIndex: uint,
     command: bytes,
   }),
+  /**
+   * Asks the leader of `term` to run scripts and transactions for an API key, which is null for root. A lane has one request at a time, and
+   * `sequence` grows. See redis/executor.
+   */
+  jobs: struct({
+    laneId: bytes,
+    sequence: uint,
+    term: uint,
+    isRepeated: boolean,
+    entityId: uint,
+    keyUuid: nullable(string),
+    space: choice(['value', 'cache']),
+    work: bytes,
+  }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -179,6 +193,8 @@ export const SERVICE_RESPONSES = {
     errorCode: string,
     commonIndex: uint,
   }),
+  /** `errorCode` is empty unless the request has failed, and `forgotten` if the outcome of an earlier attempt is no longer known. */
+  jobs: struct({ outcomes: list(bytes), isAlone: boolean, errorCode: string }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

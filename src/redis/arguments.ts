@@ -1,17 +1,16 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { must } from '../base/assert.ts'
-import { isUtf8 } from 'node:buffer'
 import { isInt64, parseInt64 } from '../base/int64.ts'
-import { insiError } from '../contract/errors.ts'
-import { checkedKey } from '../services/names.ts'
-import type { Space } from '../state/commands/commands.ts'
+import { checkedKeySize } from '../services/names.ts'
+import { STRICT_INTEGER_TEXT } from '../state/apply/updated.ts'
 import type { Update } from '../state/commands/update-codec.ts'
+import { DATABASE_COUNT, storedKeyOf } from '../state/database-keys.ts'
+import type { Database } from '../state/database-keys.ts'
 import { NOT_AN_INTEGER, RedisError, SYNTAX_ERROR } from './errors.ts'
 
 /** Latest expiration: the end of the year 9999, which every date format can represent. */
 const EXPIRES_AT_MS_MAX = Date.UTC(10_000, 0) - 1
 
-const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const MS_PER_SECOND = 1_000
 const WORD_BYTES_MAX = 64
 
@@ -36,17 +35,19 @@ export function word(bytes: Buffer | undefined): string {
   return recent.upper
 }
 
-/** Keys are the same as over HTTP, so they must be text. */
-export function keyOf(bytes: Buffer | undefined): Buffer {
-  if (bytes === undefined) throw new RedisError(SYNTAX_ERROR)
-  if (bytes.length === 0) throw insiError('INVALID_KEY', 'The key is empty')
-  if (!isUtf8(bytes)) throw insiError('INVALID_KEY', 'The key is not valid UTF-8')
-  return checkedKey(bytes)
+/** The stored key for a name, which can be any bytes. */
+export function keyOf(name: Buffer | undefined, database: Database): Buffer {
+  if (name === undefined) throw new RedisError(SYNTAX_ERROR)
+  return storedKeyOf(database, checkedKeySize(name))
 }
+
+/** `arity` includes the command's name. If it is negative, there can be more arguments. */
+export const isArityMet = (arity: number, args: readonly Buffer[]): boolean =>
+  arity < 0 ? args.length >= -arity : args.length === arity
 
 export function int64Of(bytes: Buffer | undefined, message = NOT_AN_INTEGER): bigint {
   if (bytes === undefined) throw new RedisError(SYNTAX_ERROR)
-  const value = parseInt64(bytes.toString('latin1', 0, 32), INTEGER)
+  const value = parseInt64(bytes.toString('latin1', 0, 32), STRICT_INTEGER_TEXT)
   if (value === undefined) throw new RedisError(message)
   return value
 }
@@ -54,13 +55,10 @@ export function int64Of(bytes: Buffer | undefined, message = NOT_AN_INTEGER): bi
 /** Numbers too large to be exact are only compared with limits. */
 export const integerOf = (bytes: Buffer | undefined, message?: string): number => Number(int64Of(bytes, message))
 
-/** By their numbers. */
-export const DATABASES: readonly Space[] = ['value', 'cache']
-
-export function databaseOf(index: Buffer | undefined): Space {
-  const space = DATABASES[integerOf(index)]
-  if (space === undefined) throw new RedisError('ERR DB index is out of range: 0 has the values, and 1 the cache')
-  return space
+export function databaseNumberOf(text: Buffer | undefined): number {
+  const number = integerOf(text)
+  if (number < 0 || number >= DATABASE_COUNT) throw new RedisError('ERR DB index is out of range')
+  return number
 }
 
 /** Options that name a time, as SET and GETEX have them. */

@@ -30,6 +30,7 @@ export interface ChannelCounts {
   readonly patternCount: number
 }
 
+/** Sent as JSON, because earlier releases only know that. */
 type Question =
   | { readonly cursor: number }
   | { readonly channelsOf: EntityId }
@@ -37,10 +38,21 @@ type Question =
   | { readonly forgetScriptsOf: EntityId }
   | { readonly runScripts: string }
 
-/** How this node answers questions about its connections and scripts. */
-interface OwnAnswers {
-  readonly countsOf: (entityId: EntityId) => ChannelCounts
-  readonly runScripts: (question: string) => Promise<string>
+/** The members of each question, with their types. */
+const QUESTION_SHAPES: ReadonlySet<string> = new Set([
+  'cursor number',
+  'channelsOf number',
+  'script string,entityId number',
+  'forgetScriptsOf number',
+  'runScripts string',
+])
+
+/** Throws unless it is a question. */
+function questionOf(json: string): Question {
+  const value: unknown = JSON.parse(json)
+  const shape = Object.entries(value ?? {}).map(([name, member]) => `${name} ${typeof member}`)
+  if (!QUESTION_SHAPES.has(shape.join())) throw new Error('the question is unknown')
+  return value as Question
 }
 
 type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
@@ -52,16 +64,22 @@ export class ClusterQuestions {
   readonly #places = new RecentMap<number, ScanPlace>(REDIS_CURSORS_MAX, (_, { after }) =>
     Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR),
   )
-  readonly #own: OwnAnswers
+  /** The listener replaces this. */
+  countsOf = (_entityId: EntityId): ChannelCounts => ({ channels: {}, patternCount: 0 })
+  /** The executor replaces this. See executor/legacy-scripts.ts. */
+  runScripts = async (_question: string): Promise<string> => 'null'
   /** The counts contain all channels of an entity. */
   readonly #counting = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
-  constructor(deps: QuestionsDeps, own: OwnAnswers) {
+  constructor(deps: QuestionsDeps) {
     this.#deps = deps
     this.#channel = deps.replicator.channel
-    this.#own = own
     this.#channel.respond('redis', async ({ json }) => {
-      return { type: 'redis', json: await this.#answer(JSON.parse(json) as Question) }
+      try {
+        return { type: 'redis', json: await this.#answer(questionOf(json)) }
+      } catch {
+        return null
+      }
     })
   }
 
@@ -95,9 +113,8 @@ export class ClusterQuestions {
     if (own !== undefined) return own
     const found = (await this.#askAll({ script: hash, entityId })).find((answer) => typeof answer === 'string')
     if (found === undefined) return undefined
-    const text = Buffer.from(found, 'base64')
-    this.#scripts.add(entityId, text)
-    return text
+    this.#scripts.add(entityId, Buffer.from(found, 'base64'))
+    return this.#scripts.get(entityId, hash)
   }
 
   async forgetScripts(entityId: EntityId): Promise<void> {
@@ -127,10 +144,7 @@ export class ClusterQuestions {
   }
 
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    const counts = [
-      this.#own.countsOf(entityId),
-      ...((await this.#askAll({ channelsOf: entityId })) as ChannelCounts[]),
-    ]
+    const counts = [this.countsOf(entityId), ...((await this.#askAll({ channelsOf: entityId })) as ChannelCounts[])]
     const channels = new Map<string, number>()
     for (const [name, count] of counts.flatMap((one) => Object.entries(one.channels))) {
       channels.set(name, (channels.get(name) ?? 0) + count)
@@ -142,8 +156,8 @@ export class ClusterQuestions {
   }
 
   #answer(question: Question): string | Promise<string> {
-    if ('runScripts' in question) return this.#own.runScripts(question.runScripts)
-    if ('channelsOf' in question) return JSON.stringify(this.#own.countsOf(question.channelsOf))
+    if ('runScripts' in question) return this.runScripts(question.runScripts)
+    if ('channelsOf' in question) return JSON.stringify(this.countsOf(question.channelsOf))
     if ('script' in question) {
       return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)
     }

@@ -1,23 +1,17 @@
 // One client: receives commands, runs them one after the other, and sends the replies.
 import type { Socket } from 'node:net'
+import { must } from '../base/assert.ts'
 import { delay } from '../base/clock.ts'
 import { InsiError, asError } from '../base/errors.ts'
 import { plainAddress } from '../base/network-list.ts'
-import { VALUES } from '../contract/key-value-routes.ts'
-import {
-  GUARDED_COMMANDS_MAX,
-  OPERATIONS_BODY_BYTES_MAX,
-  OPERATIONS_BYTES_MAX,
-  REDIS_COMMANDS_AT_ONCE_MAX,
-  WAITING_MS_MAX,
-} from '../contract/limits.ts'
+import { OPERATIONS_BODY_BYTES_MAX, REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
 import { requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
 import { hasLostAccess } from '../services/streams/stream-access.ts'
-import type { Compare, Space } from '../state/commands/commands.ts'
-import { DATABASES, word } from './arguments.ts'
+import type { Database } from '../state/database-keys.ts'
+import { isArityMet, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
@@ -25,15 +19,19 @@ import { DataRunner } from './data-runner.ts'
 import type { Prepared } from './data-runner.ts'
 import type { RedisDeps } from './deps.ts'
 import { NO_AUTH, NO_DATABASE, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, wrongCount } from './errors.ts'
-import type { CommandPlan, PlanContext } from './plan.ts'
+import type { Seen } from './executor/formats.ts'
+import type { JobSender } from './executor/job-sender.ts'
+import { planContextOf } from './plan.ts'
+import type { PlanContext } from './plan.ts'
 import { ReplySender } from './reply-sender.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { ProtocolError, RequestParser } from './request-parser.ts'
 import type { Admit, ReceivedCommand } from './request-parser.ts'
-import type { Scripts } from './scripts/scripts.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { Tenant } from './tenants.ts'
 import type { Tenants } from './tenants.ts'
+import { usesData } from './transaction.ts'
+import type { Transaction } from './transaction.ts'
 
 /** Size of a command before the login. */
 const REDIS_LOGIN_BYTES_MAX = 16 * 1024
@@ -69,36 +67,29 @@ const TRANSACTION_MEMORY_BYTES_MAX = 64 * 1024 * 1024
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
 
-/** A command that needs more than the store, such as the connection's own state. */
-export interface SessionCommand {
-  /** See DataCommand. */
-  readonly arity: number
-  readonly run: (connection: RedisConnection, args: readonly Buffer[]) => void | Promise<void>
-}
+type Run<More extends unknown[]> = (
+  connection: RedisConnection,
+  args: readonly Buffer[],
+  ...more: More
+) => void | Promise<void>
+
+/**
+ * A command that needs more than the store, such as the connection's own state. It only runs when the permissions and rate limits of the route
+ * that it `needs` allow it. See DataCommand for `arity`.
+ */
+export type SessionCommand = { readonly arity: number } & (
+  | { readonly needs: 'nothing'; readonly run: Run<[]> }
+  | { readonly needs: (connection: RedisConnection) => Route; readonly run: Run<[caller: Caller]> }
+)
 
 /** What the connections of a node share. */
 export interface ConnectionDeps extends RedisDeps {
   readonly questions: ClusterQuestions
-  readonly scripts: Scripts
+  readonly jobs: JobSender
   readonly sessionCommands: Readonly<Record<string, SessionCommand>>
   readonly tenants: Tenants<RedisConnection>
   /** When the listener was created, in monotonic time. */
   readonly startedMs: number
-}
-
-interface Transaction {
-  readonly commands: Prepared[]
-  sizeBytes: number
-  /** A command could not be queued, so none will run. */
-  isBroken: boolean
-}
-
-/** Clients check their connection at any time, also after MULTI. */
-function queuedEcho(name: 'ECHO' | 'PING', args: readonly Buffer[]): Prepared {
-  if (name === 'ECHO') requireArity(name, 2, args)
-  const message = args[1] === undefined ? undefined : Buffer.from(args[1])
-  const reply: CommandPlan['reply'] = (out) => (message === undefined ? out.status('PONG') : out.bytes(message))
-  return { name, route: VALUES.get, plan: { operations: [], reply } }
 }
 
 /** Counts what clients do before their login. It is never shown. */
@@ -115,11 +106,12 @@ export class RedisConnection {
   name = ''
   tenant = NO_TENANT
   transaction: Transaction | null = null
-  watched: Compare[] = []
+  watched: Seen[] = []
   readonly #socket: Socket
   readonly #sender: ReplySender
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
-  #space: Space = 'value'
+  /** Of the selected database. */
+  #number = 0
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
   #hasDatabase = true
   #token: string | null = null
@@ -135,6 +127,7 @@ export class RedisConnection {
   #refusedAtMs = Number.NEGATIVE_INFINITY
   readonly #countEffort = { left: 0 }
   #isBusy = false
+  #isInReply = false
   #hasQuit = false
   #isEnding = false
   /** Later commands are ignored. Infinity until `finish` is called. */
@@ -183,7 +176,7 @@ export class RedisConnection {
       addr: this.address,
       name: this.name,
       age: Math.floor((this.deps.clock.monotonicMs() - this.#startedMs) / 1000),
-      db: DATABASES.indexOf(this.#space),
+      db: this.#number,
       sub: channels.size,
       psub: patterns.size,
       multi: this.transaction?.commands.length ?? -1,
@@ -195,9 +188,13 @@ export class RedisConnection {
   }
 
   /** The selected database. Throws if the last SELECT has failed. */
-  get space(): Space {
+  get database(): Database {
     this.requireDatabase()
-    return this.#space
+    return this.#databaseOf(this.#number)
+  }
+
+  #databaseOf(number: number): Database {
+    return this.deps.reader.databaseOf(this.#caller?.entityId ?? 0, number)
   }
 
   /** Throws if the last SELECT has failed, unless the command is PUBLISH. Channels belong to no database. */
@@ -205,8 +202,8 @@ export class RedisConnection {
     if (!this.#hasDatabase && name !== 'PUBLISH') throw new RedisError(NO_DATABASE)
   }
 
-  select(space: Space): void {
-    this.#space = space
+  select(number: number): void {
+    this.#number = number
     this.#hasDatabase = true
   }
 
@@ -300,7 +297,7 @@ export class RedisConnection {
   reset(): void {
     this.subscriptions.end()
     this.endTransaction()
-    this.#space = 'value'
+    this.#number = 0
     this.name = ''
     this.out.version = 2
     this.#leaveTenant()
@@ -318,22 +315,26 @@ export class RedisConnection {
   }
 
   /** Resolves with the caller when its permissions and rate limits allow a request to `route`. */
-  async admittedTo(route: Route): Promise<Caller> {
+  async #admittedTo(route: Route): Promise<Caller> {
     const caller = await this.authenticated()
     requireAccess(caller, route)
-    await this.runner.admit(caller, [{ route }])
+    await this.runner.admitMany(caller, route, 1)
     return caller
   }
 
   get context(): PlanContext {
+    return this.contextOf(this.#number)
+  }
+
+  contextOf(number: number): PlanContext {
     const { config, services } = this.deps
-    return {
-      space: this.#space,
+    return planContextOf(number, {
+      spaceOf: (one) => this.#databaseOf(one).space,
       nowMs: () => services.clock.nowMs(),
       valueBytesMax: config.limits.valueSizeBytesMax,
-      standardTtlMs: this.#space === 'cache' ? config.cache.standardTtlMs : 0,
+      cacheTtlMs: config.cache.standardTtlMs,
       receiverCount: (topic) => services.events.hub.countFor(this.#caller?.entityId ?? 0, topic, this.#countEffort),
-    }
+    })
   }
 
   /** Takes the commands that have already arrived after this one, up to the first with another name. With it, there are at most `countMax`. */
@@ -470,14 +471,17 @@ export class RedisConnection {
       }
       this.#require(name)
       if (this.transaction !== null && !TRANSACTION_COMMANDS.has(name)) this.#queue(this.transaction, name, request)
-      else await this.#runSession(name, request)
+      else await this.#runSession(request)
     } catch (error) {
-      // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
-      if (name === 'SELECT' && DATABASES[Number(word(request?.[1]) || Number.NaN)] !== this.#space)
-        this.#hasDatabase = false
-      this.out.error(errorReplyText(error))
-      if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
+      this.#refuse(request ?? [], error)
     }
+  }
+
+  #refuse([name, number]: readonly Buffer[], error: unknown): void {
+    // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
+    if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== this.#number) this.#hasDatabase = false
+    this.out.error(errorReplyText(error))
+    if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
   }
 
   #canRun(name: string): boolean {
@@ -498,7 +502,7 @@ export class RedisConnection {
   async #runData(first: readonly Buffer[]): Promise<void> {
     const { context } = this
     const all = [first, ...this.following((name) => Object.hasOwn(DATA_COMMANDS, name))]
-    const commands = all.map((args) => this.#prepare(args, context))
+    const commands = all.map((args) => this.prepare(args, context))
     try {
       const caller = this.authenticated()
       await this.runner.run(caller instanceof Promise ? await caller : caller, commands)
@@ -508,7 +512,8 @@ export class RedisConnection {
     }
   }
 
-  #prepare(args: readonly Buffer[], context: PlanContext): Prepared {
+  /** Plans a data command. */
+  prepare(args: readonly Buffer[], context: PlanContext): Prepared {
     const name = word(args[0])
     const command = DATA_COMMANDS[name]
     if (command === undefined) throw new RedisError(unknownCommand(args))
@@ -524,10 +529,11 @@ export class RedisConnection {
 
   #queue(transaction: Transaction, name: string, args: readonly Buffer[]): void {
     try {
+      const isData = Object.hasOwn(DATA_COMMANDS, name)
+      requireArity(name, (isData ? must(DATA_COMMANDS[name], 'it is known') : this.#sessionCommandOf(args)).arity, args)
       if (!transaction.isBroken) this.keepForTransaction(args)
-      const prepared =
-        name === 'PING' || name === 'ECHO' ? queuedEcho(name, args) : this.#prepareQueued(transaction, name, args)
-      if (!transaction.isBroken) transaction.commands.push(prepared)
+      if (!this.#hasDatabase && !transaction.hasSelect && (isData || usesData(name))) this.requireDatabase(name)
+      transaction.add(name, args)
       this.out.status('QUEUED')
     } catch (error) {
       this.#break(transaction)
@@ -538,55 +544,47 @@ export class RedisConnection {
   /** None of its commands will run, so they need no memory. */
   #break(transaction: Transaction): void {
     this.endTransaction()
-    this.transaction = { ...transaction, commands: [], isBroken: true }
+    this.transaction = transaction
+    transaction.break()
   }
 
-  /** The arguments are copied, because they are kept for longer than the data that they arrived with. */
-  #prepareQueued(transaction: Transaction, name: string, args: readonly Buffer[]): Prepared {
-    if (!Object.hasOwn(DATA_COMMANDS, name)) {
-      const isKnown = Object.hasOwn(this.deps.sessionCommands, name)
-      throw new RedisError(isKnown ? `ERR ${name} is not possible between MULTI and EXEC` : unknownCommand(args))
-    }
-    if (transaction.commands.length >= GUARDED_COMMANDS_MAX) {
-      throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
-    }
-    transaction.sizeBytes += args.reduce((sum, one) => sum + one.length, 0)
-    if (transaction.sizeBytes > OPERATIONS_BYTES_MAX) {
-      throw new RedisError(`ERR the transaction is too large. The limit is ${OPERATIONS_BYTES_MAX} bytes`)
-    }
-    this.requireDatabase(name)
-    requireArity(name, DATA_COMMANDS[name]?.arity ?? 0, args)
-    // If another argument is wrong, only this command will fail.
-    const prepared = this.#prepare(
-      args.map((one) => Buffer.from(one)),
-      this.context,
-    )
-    if (!(prepared.plan instanceof Error) && (prepared.plan.together?.compare.length ?? 0) > 0) {
-      throw new RedisError(`ERR ${name} is not possible between MULTI and EXEC`)
-    }
-    return prepared
+  #sessionCommandOf(args: readonly Buffer[]): SessionCommand {
+    const [all, name] = [this.deps.sessionCommands, word(args[0])]
+    const command = Object.hasOwn(all, name) ? all[name] : undefined
+    if (command === undefined) throw new RedisError(unknownCommand(args))
+    return command
   }
 
-  async #runSession(name: string, args: readonly Buffer[]): Promise<void> {
-    const command = this.deps.sessionCommands[name]
-    if (command === undefined || !Object.hasOwn(this.deps.sessionCommands, name))
-      throw new RedisError(unknownCommand(args))
+  /** Runs a command that is not a data command, and writes its reply. */
+  async runSession(args: readonly Buffer[]): Promise<void> {
+    await this.#runSession(args).catch((error: unknown) => this.#refuse(args, error))
+  }
+
+  async #runSession(args: readonly Buffer[]): Promise<void> {
+    const [name, command] = [word(args[0]), this.#sessionCommandOf(args)]
     const { clock, metrics } = this.deps
     const startedMs = clock.monotonicMs()
     let result: 'ok' | 'error' = 'error'
     try {
       requireArity(name, command.arity, args)
-      await command.run(this, args)
+      if (command.needs === 'nothing') await command.run(this, args)
+      else await command.run(this, args, await this.#admittedTo(command.needs(this)))
       result = 'ok'
     } finally {
       metrics.onCommand(name, result, clock.monotonicMs() - startedMs)
     }
   }
 
+  /** Sends nothing while `write` runs, so that no message arrives in the middle of its reply. */
+  async inOneReply(write: () => Promise<void>): Promise<void> {
+    this.#isInReply = true
+    await write().finally(() => (this.#isInReply = false))
+  }
+
   /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
   async #flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
-    const waiting = this.out.sizeBytes === 0 ? undefined : this.#sender.send(this.out)
+    const waiting = this.out.sizeBytes === 0 || this.#isInReply ? undefined : this.#sender.send(this.out)
     if (waiting !== undefined) await waiting
   }
 
@@ -608,8 +606,7 @@ export class RedisConnection {
 }
 
 function requireArity(name: string, arity: number, args: readonly Buffer[]): void {
-  if (arity < 0 ? args.length >= -arity : args.length === arity) return
-  throw new RedisError(wrongCount(name))
+  if (!isArityMet(arity, args)) throw new RedisError(wrongCount(name))
 }
 
 function unknownCommand([name, ...args]: readonly Buffer[]): string {

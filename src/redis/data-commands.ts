@@ -6,8 +6,11 @@ import { EVENTS } from '../contract/event-routes.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { checkedValue } from '../services/names.ts'
-import type { UpdateCondition } from '../state/commands/update-codec.ts'
-import { DATABASES, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
+import type { Space } from '../state/commands/commands.ts'
+import type { Copy, UpdateCondition } from '../state/commands/update-codec.ts'
+import { nameOf } from '../state/database-keys.ts'
+import type { Database } from '../state/database-keys.ts'
+import { databaseNumberOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
 import type { Expiry, TimeOption } from './arguments.ts'
 import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, wrongCount } from './errors.ts'
 import { channelOf, toEventData } from './messages.ts'
@@ -33,11 +36,11 @@ const command = (arity: number, route: RouteOf, plan: DataCommand['plan']): Data
 
 export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   GET: command(2, READ, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context, { withValue: true })],
+    operations: [updateOf(keyOf(key, context), context, { withValue: true })],
     reply: replyValue,
   })),
   MGET: command(-2, READ, ([, ...keys], context) => ({
-    operations: keys.map((key) => updateOf(keyOf(key), context, { withValue: true })),
+    operations: keys.map((key) => updateOf(keyOf(key, context), context, { withValue: true })),
     reply: (out, results) => {
       const values = results.map((found) => foundRecord(found)?.value)
       out.array(values.length)
@@ -45,7 +48,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     },
   })),
   STRLEN: command(2, READ, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context)],
+    operations: [updateOf(keyOf(key, context), context)],
     reply: (out, [found]) => out.integer(foundRecord(found)?.sizeBytes ?? 0),
   })),
   GETRANGE: command(4, READ, rangeOf),
@@ -53,20 +56,20 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   EXISTS: command(-2, READ, countOf),
   TOUCH: command(-2, READ, countOf),
   TYPE: command(2, READ, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context)],
+    operations: [updateOf(keyOf(key, context), context)],
     reply: (out, [found]) => out.status(foundRecord(found) === undefined ? 'none' : 'string'),
   })),
   MEMORY: command(-2, READ, ([, kind, key, ...options], context) => {
     if (word(kind) !== 'USAGE') throw new RedisError('ERR unknown subcommand. Try MEMORY USAGE.')
     if (options.length > 0 && (options.length !== 2 || word(options[0]) !== 'SAMPLES'))
       throw new RedisError(SYNTAX_ERROR)
-    const name = keyOf(key)
+    const name = keyOf(key, context)
     return {
       operations: [updateOf(name, context)],
       reply: (out, [found]) => {
         const record = foundRecord(found)
         if (record === undefined) out.null()
-        else out.integer(name.length + record.sizeBytes)
+        else out.integer(nameOf(name).length + record.sizeBytes)
       },
     }
   }),
@@ -92,13 +95,15 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     const pairs = pairsOf(args)
     return {
       operations: pairs.map(([key, value]) => ({ ...stored(key, value, context), op: 'set' })),
-      together: { compare: pairs.map(([key]) => ({ type: 'missing', space: context.space, key: keyOf(key) })) },
+      together: {
+        compare: pairs.map(([key]) => ({ type: 'missing', space: context.space, key: keyOf(key, context) })),
+      },
       reply: (out, results) => out.integer(results.length === 0 ? 0 : 1),
     }
   }),
   GETSET: command(3, CHANGE, ([, key, value], context) => ({
     operations: [
-      updateOf(keyOf(key), context, {
+      updateOf(keyOf(key, context), context, {
         change: { type: 'set', value: valueOf(value, context) },
         expiry: { type: 'after', ms: context.standardTtlMs },
         withValue: true,
@@ -107,14 +112,14 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     reply: replyValue,
   })),
   GETDEL: command(2, TAKE, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context, { change: { type: 'delete' }, withValue: true })],
+    operations: [updateOf(keyOf(key, context), context, { change: { type: 'delete' }, withValue: true })],
     reply: replyValue,
   })),
   GETEX: command(-2, CHANGE, planGetEx),
   APPEND: command(3, WRITE, ([, key, value], context) => {
     const added = valueOf(value, context)
     return {
-      operations: [updateOf(keyOf(key), context, { change: { type: 'append', value: added } })],
+      operations: [updateOf(keyOf(key, context), context, { change: { type: 'append', value: added } })],
       reply: (out, [found]) => out.integer((foundRecord(found)?.sizeBytes ?? 0) + added.length),
     }
   }),
@@ -125,7 +130,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     if (added.length > 0 && offset + added.length > context.valueBytesMax) throw insiError('VALUE_TOO_LARGE')
     const change = added.length === 0 ? { type: 'none' as const } : { type: 'splice' as const, offset, value: added }
     return {
-      operations: [updateOf(keyOf(key), context, { change })],
+      operations: [updateOf(keyOf(key, context), context, { change })],
       reply: (out, [found]) => {
         const sizeBytes = foundRecord(found)?.sizeBytes ?? 0
         out.integer(added.length === 0 ? sizeBytes : Math.max(sizeBytes, offset + added.length))
@@ -146,7 +151,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     if (addDecimals('0', delta) === undefined) throw new RedisError(NOT_A_FLOAT)
     return {
       operations: [
-        updateOf(keyOf(key), context, {
+        updateOf(keyOf(key, context), context, {
           change: { type: 'add', value: Buffer.from(delta, 'latin1') },
           withValue: true,
         }),
@@ -161,12 +166,21 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   DEL: command(-2, REMOVE, planDelete),
   UNLINK: command(-2, REMOVE, planDelete),
   DELIFEQ: command(3, CHANGE, ([, key, value = Buffer.alloc(0)], context) => ({
-    operations: [updateOf(keyOf(key), context, { conditions: [{ type: 'equal', value }], change: { type: 'delete' } })],
+    operations: [
+      updateOf(keyOf(key, context), context, { conditions: [{ type: 'equal', value }], change: { type: 'delete' } }),
+    ],
     reply: replySuccess,
   })),
   RENAME: command(3, CHANGE, ([, key, target], context) => ({
     operations: [
-      { op: 'copy', space: context.space, key: keyOf(key), target: keyOf(target), isMove: true, isNew: false },
+      {
+        op: 'copy',
+        space: context.space,
+        key: keyOf(key, context),
+        target: keyOf(target, context),
+        isMove: true,
+        isNew: false,
+      },
     ],
     reply: (out, [result]) => {
       if (applied(result).succeeded !== true) throw new RedisError('ERR no such key')
@@ -175,8 +189,15 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   })),
   RENAMENX: command(3, CHANGE, ([, key, target], context) => ({
     operations: [
-      updateOf(keyOf(key), context),
-      { op: 'copy', space: context.space, key: keyOf(key), target: keyOf(target), isMove: true, isNew: true },
+      updateOf(keyOf(key, context), context),
+      {
+        op: 'copy',
+        space: context.space,
+        key: keyOf(key, context),
+        target: keyOf(target, context),
+        isMove: true,
+        isNew: true,
+      },
     ],
     reply: (out, [found, result]) => {
       if (foundRecord(found) === undefined) throw new RedisError('ERR no such key')
@@ -185,28 +206,34 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   })),
   COPY: command(-3, CHANGE, ([, key, target, ...options], context) => {
     let isReplace = false
+    let database: Database = context
     for (let at = 0; at < options.length; at += 1) {
       if (word(options[at]) === 'REPLACE') isReplace = true
       else if (word(options[at]) === 'DB') {
         at += 1
-        if (DATABASES[integerOf(options[at])] !== context.space)
-          throw new RedisError('ERR COPY between databases is not supported')
+        database = targetOf(options[at], context)
       } else throw new RedisError(SYNTAX_ERROR)
     }
-    if (keyOf(key).equals(keyOf(target))) throw new RedisError('ERR source and destination objects are the same')
-    const copied = { key: keyOf(key), target: keyOf(target), isMove: false, isNew: !isReplace }
-    return {
-      operations: [{ op: 'copy', space: context.space, ...copied }],
-      reply: replySuccess,
-    }
+    return planCopy(keyOf(key, context), keyOf(target, database), {
+      space: context.space,
+      isMove: false,
+      isNew: !isReplace,
+    })
   }),
+  MOVE: command(3, CHANGE, ([, key, number], context) =>
+    planCopy(keyOf(key, context), keyOf(key, targetOf(number, context)), {
+      space: context.space,
+      isMove: true,
+      isNew: true,
+    }),
+  ),
 
   EXPIRE: expireCommand('EX'),
   PEXPIRE: expireCommand('PX'),
   EXPIREAT: expireCommand('EXAT'),
   PEXPIREAT: expireCommand('PXAT'),
   PERSIST: command(2, EXPIRE, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context, { conditions: [TEMPORARY], expiry: NEVER })],
+    operations: [updateOf(keyOf(key, context), context, { conditions: [TEMPORARY], expiry: NEVER })],
     reply: replySuccess,
   })),
 
@@ -229,6 +256,18 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   },
 }
 
+/** The database that COPY or MOVE names. */
+function targetOf(text: Buffer | undefined, { space, spaceOf }: PlanContext): Database {
+  const number = databaseNumberOf(text)
+  if (spaceOf(number) === space) return { space, number }
+  throw new RedisError('ERR keys cannot be copied or moved between a cache and a durable database')
+}
+
+function planCopy(key: Buffer, target: Buffer, how: { readonly space: Space } & Omit<Copy, 'target'>): CommandPlan {
+  if (key.equals(target)) throw new RedisError('ERR source and destination objects are the same')
+  return { operations: [{ op: 'copy', key, target, ...how }], reply: replySuccess }
+}
+
 function valueOf(value: Buffer | undefined, { valueBytesMax }: PlanContext): Buffer {
   if (value === undefined) throw new RedisError(SYNTAX_ERROR)
   return checkedValue(value, valueBytesMax)
@@ -236,7 +275,7 @@ function valueOf(value: Buffer | undefined, { valueBytesMax }: PlanContext): Buf
 
 /** The fields of a set operation. */
 function stored(key: Buffer | undefined, value: Buffer | undefined, context: PlanContext) {
-  return { space: context.space, key: keyOf(key), value: valueOf(value, context), ttlMs: null } as const
+  return { space: context.space, key: keyOf(key, context), value: valueOf(value, context), ttlMs: null } as const
 }
 
 function pairsOf([name, ...words]: readonly Buffer[]): [Buffer | undefined, Buffer | undefined][] {
@@ -326,28 +365,32 @@ function planGetEx([, key, ...options]: readonly Buffer[], context: PlanContext)
   const conditions = expiry === NEVER ? [TEMPORARY] : []
   return {
     operations: [
-      updateOf(keyOf(key), context, { conditions, withValue: true, ...(expiry === undefined ? {} : { expiry }) }),
+      updateOf(keyOf(key, context), context, {
+        conditions,
+        withValue: true,
+        ...(expiry === undefined ? {} : { expiry }),
+      }),
     ],
     reply: replyValue,
   }
 }
 
-function planBump(key: Buffer | undefined, value: bigint, { space }: PlanContext): CommandPlan {
+function planBump(key: Buffer | undefined, delta: bigint, context: PlanContext): CommandPlan {
   return {
-    operations: [{ op: 'bump', space, key: keyOf(key), value, min: null }],
+    operations: [{ op: 'count', space: context.space, key: keyOf(key, context), delta }],
     reply: (out, [result]) => out.integer(String(applied(result).value)),
   }
 }
 
 function planDelete([, ...keys]: readonly Buffer[], context: PlanContext): CommandPlan {
   return {
-    operations: keys.map((key) => updateOf(keyOf(key), context, { change: { type: 'delete' } })),
+    operations: keys.map((key) => updateOf(keyOf(key, context), context, { change: { type: 'delete' } })),
     reply: replyCount,
   }
 }
 
 function countOf([, ...keys]: readonly Buffer[], context: PlanContext): CommandPlan {
-  return { operations: keys.map((key) => updateOf(keyOf(key), context)), reply: replyCount }
+  return { operations: keys.map((key) => updateOf(keyOf(key, context), context)), reply: replyCount }
 }
 
 type Results = Parameters<CommandPlan['reply']>[1]
@@ -375,7 +418,7 @@ function replyValue(out: Replies, [found]: Results): void {
 function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanContext): CommandPlan {
   const [start, end] = [integerOf(startText), integerOf(endText)]
   return {
-    operations: [updateOf(keyOf(key), context, { withValue: true })],
+    operations: [updateOf(keyOf(key, context), context, { withValue: true })],
     reply: (out, [found]) => {
       const value = foundRecord(found)?.value ?? Buffer.alloc(0)
       const from = start < 0 ? Math.max(0, value.length + start) : start
@@ -389,7 +432,7 @@ function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanCo
 /** Replies -2 if the key does not exist, and -1 if it never expires. */
 function timeOf(convert: (atMs: number, nowMs: number) => number): DataCommand {
   return command(2, READ, ([, key], context) => ({
-    operations: [updateOf(keyOf(key), context)],
+    operations: [updateOf(keyOf(key, context), context)],
     reply: (out, [found]) => {
       const record = foundRecord(found)
       if (record === undefined) out.integer(-2)
@@ -418,7 +461,7 @@ function expireCommand(option: TimeOption): DataCommand {
     const conditions = [...names].flatMap((one) => EXPIRE_CONDITIONS[one] ?? [])
     const expiry = requestedExpiry(option, time, { command: word(name), mayBeOver: true, nowMs: context.nowMs() })
     return {
-      operations: [updateOf(keyOf(key), context, { conditions: [EXISTS, ...conditions], expiry })],
+      operations: [updateOf(keyOf(key, context), context, { conditions: [EXISTS, ...conditions], expiry })],
       reply: replySuccess,
     }
   })

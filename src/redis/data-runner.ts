@@ -40,6 +40,10 @@ const RETURNED_VALUES_MAX = 16
 /** Keys and values of commands that share a commit. The rest of it is for what each operation adds. */
 const GROUP_BYTES_MAX = OPERATIONS_BYTES_MAX / 2
 
+/** All releases can apply this many. */
+const COMMIT_OPERATIONS_MAX = 16_384
+const OPERATION_OVERHEAD_BYTES = 64
+
 /** The connection whose commands are run. */
 interface Client {
   readonly address: string
@@ -76,7 +80,7 @@ export class DataRunner {
   /** Runs the commands of a transaction. Returns false, and has written no reply, if a watched key has changed. */
   async transact(caller: Caller, commands: readonly Prepared[], compare: readonly Compare[]): Promise<boolean> {
     const startedMs = this.#deps.clock.monotonicMs()
-    const operations = commands.flatMap(({ plan, route }) => {
+    const operations = commands.flatMap(({ plan, route }): readonly StoreOperation[] => {
       if (plan instanceof Error) return []
       authorize(caller, route, plan)
       return plan.operations
@@ -116,6 +120,14 @@ export class DataRunner {
       if (counts[rateClass] > 0) await this.#admitAll(caller, rateClass, counts[rateClass])
     }
     this.#requireValid(caller)
+  }
+
+  /** The same for `count` requests to one route. */
+  admitMany(caller: Caller, route: Route, count: number): Promise<void> {
+    return this.admit(
+      caller,
+      Array.from({ length: count }, () => ({ route })),
+    )
   }
 
   #requireValid(caller: Caller): void {
@@ -181,7 +193,7 @@ export class DataRunner {
     let results: readonly CommandResult[] = []
     try {
       while (results.length < operations.length) {
-        const next = await this.#deps.services.transactions.run(caller, operations.slice(results.length))
+        const next = await this.#deps.services.transactions.run(caller, nextCommit(operations, results.length))
         const last = next.results.findLastIndex((one) => one.ok || one.code !== 'TOO_MUCH_STORED_DATA')
         results = results.concat(next.results.slice(0, Math.max(0, last) + 1))
       }
@@ -306,6 +318,18 @@ function endOfGroup(commands: readonly Prepared[], start: number): number {
     if (end > start && (isFull || kind === 'alone' || kindOf(command) !== kind)) break
   }
   return end
+}
+
+/** The operations from `start` on that share a commit. Only a DEL of many keys needs more than one. */
+function nextCommit(operations: readonly StoreOperation[], start: number): readonly StoreOperation[] {
+  let sizeBytes = 0
+  let end = start
+  for (const operation of operations.slice(start, start + COMMIT_OPERATIONS_MAX)) {
+    sizeBytes += sizeOf(operation) + OPERATION_OVERHEAD_BYTES
+    if (end > start && sizeBytes > OPERATIONS_BYTES_MAX) break
+    end += 1
+  }
+  return operations.slice(start, end)
 }
 
 /** Of its keys and values. */

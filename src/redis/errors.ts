@@ -12,8 +12,7 @@ export const SYNTAX_ERROR = 'ERR syntax error'
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'
 export const NOT_A_FLOAT = 'ERR value is not a valid float'
 export const NO_AUTH = 'NOAUTH Authentication required.'
-export const NO_DATABASE =
-  'ERR no database is selected, because SELECT has failed. Use database 0 for values, or 1 for the cache'
+export const NO_DATABASE = 'ERR no database is selected, because SELECT has failed. Use a database from 0 to 15'
 export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
 export const WRONG_PASS = 'WRONGPASS invalid username-password pair or user is disabled.'
 

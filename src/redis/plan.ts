@@ -8,18 +8,34 @@ import type { StoreOperation } from '../services/operation-commands.ts'
 import type { AppliedResult } from '../services/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands/commands.ts'
 import type { Update } from '../state/commands/update-codec.ts'
+import type { Database } from '../state/database-keys.ts'
 import { RedisError, codeText } from './errors.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
+const MS_PER_SECOND = 1_000
+
 /** What commands depend on besides their arguments. */
-export interface PlanContext {
-  readonly space: Space
+interface Surroundings {
+  /** By the number of a database. */
+  readonly spaceOf: (number: number) => Space
   readonly nowMs: () => number
   readonly valueBytesMax: number
-  /** For entries without a TTL. 0 means that they never expire. */
-  readonly standardTtlMs: number
+  /** For cache entries without a TTL. 0 means that they never expire. */
+  readonly cacheTtlMs: number
   /** How many messages the subscribers of this node receive for an event on a topic. */
   readonly receiverCount: (topic: string) => number
+}
+
+export interface PlanContext extends Surroundings, Database {
+  /** For keys without a TTL in this database. */
+  readonly standardTtlMs: number
+}
+
+export function planContextOf(number: number, surroundings: Surroundings): PlanContext {
+  const { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
+  const space = spaceOf(number)
+  const standardTtlMs = space === 'cache' ? cacheTtlMs : 0
+  return { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax, number, space, standardTtlMs }
 }
 
 /** The routes whose rules apply to the data in a database. */
@@ -28,9 +44,15 @@ export const routesOf = (space: Space): StoreRoutes => (space === 'value' ? VALU
 /** What the replies to data commands consist of. */
 export type Replies = Pick<ReplyWriter, 'array' | 'bytes' | 'integer' | 'null' | 'status'>
 
+/** What all data commands consist of. */
+export type PlannedOperation = Extract<
+  StoreOperation,
+  { readonly op: 'copy' | 'count' | 'publish' | 'set' | 'setnx' | 'update' }
+>
+
 export interface CommandPlan {
-  readonly operations: readonly StoreOperation[]
-  /** All operations take effect, or none, and only if the comparisons are true. Not possible within a transaction. */
+  readonly operations: readonly PlannedOperation[]
+  /** All operations take effect, or none, and only if the comparisons are true. */
   readonly together?: { readonly compare: readonly Compare[] }
   /** `results` are those of the operations. Empty if a comparison was false. */
   readonly reply: (out: Replies, results: readonly CommandResult[]) => void
@@ -95,4 +117,24 @@ export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operat
     else requireKeys(caller, operation.key)
     if (operation.op === 'copy') requireKeys(caller, operation.target)
   }
+}
+
+/** The comparison that is true while a key has this revision. That of a missing key is 0. */
+export function compareOf({
+  key,
+  revision,
+  space,
+}: {
+  readonly space: Space
+  readonly key: Buffer
+  readonly revision: number
+}): Compare {
+  return revision === 0 ? { type: 'missing', space, key } : { type: 'revision', space, key, revision }
+}
+
+/** The reply to TIME. */
+export function writeTime(out: Replies, nowMs: number): void {
+  out.array(2)
+  out.bytes(String(Math.floor(nowMs / MS_PER_SECOND)))
+  out.bytes(String((nowMs % MS_PER_SECOND) * MS_PER_SECOND))
 }

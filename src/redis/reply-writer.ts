@@ -7,6 +7,9 @@ const COPIED_BYTES_MAX = 4 * 1024
 const TEXT_BYTES_MAX = 16 * 1024
 const LINE_BREAKS = /[\r\n]+/g
 
+/** Of an encoded reply. */
+export const isError = (reply: Buffer): boolean => reply.toString('latin1', 0, 1) === '-'
+
 export class ReplyWriter {
   version: 2 | 3 = 2
   /** Small replies together, with one character per byte. */
@@ -42,13 +45,27 @@ export class ReplyWriter {
     }
     const bytes = typeof value === 'string' ? Buffer.from(value) : value
     this.#add(`$${bytes.length}\r\n`)
+    this.raw(bytes)
+    this.#add('\r\n')
+  }
+
+  /** Adds what another writer has encoded. */
+  raw(bytes: Buffer): void {
     if (bytes.length <= COPIED_BYTES_MAX) this.#add(bytes.toString('latin1'))
     else {
       this.#endText()
       this.#parts.push(bytes)
       this.#partsBytes += bytes.length
     }
-    this.#add('\r\n')
+  }
+
+  /** Removes everything written so far, and returns it. */
+  take(): Buffer {
+    const last = Buffer.from(this.#text, 'latin1')
+    const all = this.#parts.length === 0 ? last : Buffer.concat([...this.#parts.splice(0), last])
+    this.#text = ''
+    this.#partsBytes = 0
+    return all
   }
 
   #add(text: string): void {

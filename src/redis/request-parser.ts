@@ -3,7 +3,7 @@
 import { addChunk } from '../base/chunks.ts'
 
 /** Arguments per command, and length of a command that is sent as a line of text. */
-const REDIS_ARGUMENTS_MAX = 65_536
+const REDIS_ARGUMENTS_MAX = 262_144
 const REDIS_LINE_BYTES_MAX = 64 * 1024
 
 /** The client does not follow the protocol, so nothing after this can be understood. */

@@ -1,34 +1,37 @@
-// The commands that describe the server. To a client, the server is its own tenant, so they reveal nothing about others.
+// The commands that describe the server. To a client, the server is its own tenant, so they reveal nothing about others. Any
+// API key can send them, and sees only what its permissions allow.
 import { LIMIT_ROUTES } from '../contract/entity-routes.ts'
 import { REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
 import { requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
-import { DATABASES, integerOf, word } from './arguments.ts'
+import { DATABASE_COUNT } from '../state/database-keys.ts'
+import { integerOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import { RedisError, wrongCount } from './errors.ts'
 import { globOf } from './glob.ts'
-import { routesOf } from './plan.ts'
+import { databasesOf, keyListsOf, permittedKeyCount } from './key-lists.ts'
+import { routesOf, writeTime } from './plan.ts'
 import { COMPATIBLE_VERSION } from './version.ts'
 
 const MS_PER_SECOND = 1_000
-const NO_BYTES = Buffer.alloc(0)
 
 /** Those that are undefined are left out. */
 type Facts = Readonly<Record<string, number | string | undefined>>
 
-const ACCEPT: SessionCommand = { arity: 1, run: ({ out }) => out.status('OK') }
+const ACCEPT: SessionCommand = { arity: 1, needs: 'nothing', run: ({ out }) => out.status('OK') }
 
 export const SERVER_COMMANDS: Readonly<Record<string, SessionCommand>> = {
-  INFO: { arity: -1, run: info },
-  CONFIG: { arity: -2, run: config },
-  COMMAND: { arity: -1, run: describeCommands },
+  INFO: { arity: -1, needs: 'nothing', run: info },
+  CONFIG: { arity: -2, needs: 'nothing', run: config },
+  COMMAND: { arity: -1, needs: 'nothing', run: describeCommands },
   // Every node serves reads and writes.
   READONLY: ACCEPT,
   READWRITE: ACCEPT,
   ROLE: {
     arity: 1,
+    needs: 'nothing',
     run: ({ out }) => {
       out.array(3)
       out.bytes('master')
@@ -39,6 +42,7 @@ export const SERVER_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   // A majority already has every acknowledged write. How large that is, is not the tenant's business.
   WAIT: {
     arity: 3,
+    needs: 'nothing',
     run: ({ deps, out }, [, replicaCount, timeout]) => {
       integerOf(replicaCount)
       if (integerOf(timeout) < 0) throw new RedisError('ERR timeout is negative')
@@ -47,10 +51,8 @@ export const SERVER_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   },
   TIME: {
     arity: 1,
-    run: ({ deps, out }) => {
-      const nowMs = deps.services.clock.nowMs()
-      out.list([String(Math.floor(nowMs / MS_PER_SECOND)), String((nowMs % MS_PER_SECOND) * MS_PER_SECOND)])
-    },
+    needs: 'nothing',
+    run: ({ deps, out }) => writeTime(out, deps.services.clock.nowMs()),
   },
 }
 
@@ -81,12 +83,11 @@ function memoryOf({ context: { space }, deps }: RedisConnection, caller: Caller)
 
 async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Promise<Facts> {
   if (caller.grants.some(({ keyPrefixes }) => keyPrefixes !== null)) return {}
-  const lines = DATABASES.map(async (space, index) => {
-    const store = space === 'value' ? deps.services.values : deps.services.cache
-    const count = mayUse(caller, routesOf(space).count)
-      ? await tenant.keyCount(deps.clock, space, () => store.count(caller, NO_BYTES, 'linearizable'))
+  const lines = databasesOf(deps, caller).map(async (database) => {
+    const count = mayUse(caller, routesOf(database.space).count)
+      ? await tenant.keyCount(deps.clock, database, () => permittedKeyCount(keyListsOf(deps, caller, database)))
       : 0
-    return [`db${index}`, count === 0 ? undefined : `keys=${count},expires=0,avg_ttl=0`] as const
+    return [`db${database.number}`, count === 0 ? undefined : `keys=${count},expires=0,avg_ttl=0`] as const
   })
   return Object.fromEntries(await Promise.all(lines))
 }
@@ -143,7 +144,7 @@ async function config(connection: RedisConnection, [, kind, ...patterns]: readon
   const { maxmemory, maxmemory_policy: policy } = memoryOf(connection, await connection.authenticated())
   const matchers = patterns.map((pattern) => globOf(pattern.toString().toLowerCase()))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-  const found = Object.entries({ databases: DATABASES.length, maxmemory, 'maxmemory-policy': policy }).filter(
+  const found = Object.entries({ databases: DATABASE_COUNT, maxmemory, 'maxmemory-policy': policy }).filter(
     ([name, value]) => value !== undefined && matchers.some((matches) => matches(name, effort)),
   )
   connection.out.map(found.length)

@@ -10,13 +10,12 @@ import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
-import { ClusterQuestions } from './cluster-questions.ts'
 import type { ChannelCounts } from './cluster-questions.ts'
 import { RedisConnection } from './connection.ts'
 import type { ConnectionDeps } from './connection.ts'
 import type { RedisDeps } from './deps.ts'
 import { TOO_MANY_CLIENTS } from './errors.ts'
-import { Scripts } from './scripts/scripts.ts'
+import type { RedisService } from './redis-service.ts'
 import { SESSION_COMMANDS } from './session-commands.ts'
 import { Tenants } from './tenants.ts'
 
@@ -32,16 +31,14 @@ export class RedisServer {
   #checks: Timer | undefined
 
   /** Uses TLS if there is a certificate. */
-  constructor(deps: RedisDeps, address: Address, certificate: TlsMaterial | null) {
-    const questions = new ClusterQuestions(deps, {
-      countsOf: (entityId) => this.#channelsOf(entityId),
-      runScripts: (question) => scripts.answer(question),
-    })
-    const scripts = new Scripts(deps, (question) => questions.runOnLeader(question))
+  constructor(
+    deps: RedisDeps & Pick<RedisService, 'jobs' | 'questions'>,
+    address: Address,
+    certificate: TlsMaterial | null,
+  ) {
+    deps.questions.countsOf = (entityId) => this.#channelsOf(entityId)
     this.#deps = {
       ...deps,
-      scripts,
-      questions,
       sessionCommands: SESSION_COMMANDS,
       tenants: new Tenants(),
       startedMs: deps.clock.monotonicMs(),
@@ -91,7 +88,6 @@ export class RedisServer {
     })
     await closed
     cut.cancel()
-    this.#deps.scripts.close()
   }
 
   #accept(socket: Socket): void {

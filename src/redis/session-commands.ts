@@ -1,20 +1,65 @@
 // The commands about the connection itself, transactions and lists of keys.
-import { InsiError } from '../base/errors.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { GUARDED_COMMANDS_MAX, NAME_CHARS_MAX } from '../contract/limits.ts'
+import type { Route } from '../contract/route.ts'
 import { requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
-import { DATABASES, databaseOf, integerOf, keyOf, word } from './arguments.ts'
+import { nameOf } from '../state/database-keys.ts'
+import { databaseNumberOf, integerOf, keyOf, word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from './errors.ts'
-import { flush, keysMatching, permittedKeyCount, randomKey, scan } from './key-lists.ts'
+import { runTransaction } from './exec.ts'
+import {
+  ALL_KEYS,
+  checkFlushOptions,
+  databasesOf,
+  flush,
+  keyListsOf,
+  keysMatching,
+  permittedKeyCount,
+  randomKey,
+  replyKeys,
+  replyScan,
+  scanOptionsOf,
+  scanPage,
+} from './key-lists.ts'
+import type { KeyLists } from './key-lists.ts'
 import { routesOf } from './plan.ts'
 import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
 import { SERVER_COMMANDS } from './server-commands.ts'
 import { SUBSCRIPTION_COMMANDS } from './subscription-commands.ts'
+import { Transaction } from './transaction.ts'
 import { COMPATIBLE_VERSION } from './version.ts'
 
-const command = (arity: number, run: SessionCommand['run']): SessionCommand => ({ arity, run })
+type Run = Extract<SessionCommand, { readonly needs: 'nothing' }>['run']
+
+/** A command that needs no permission. */
+const command = (arity: number, run: Run): SessionCommand => ({ arity, needs: 'nothing', run })
+
+/** A command for many keys, under the rules of a route. */
+function list(
+  arity: number,
+  name: keyof StoreRoutes,
+  run: (connection: RedisConnection, args: readonly Buffer[], lists: KeyLists) => Promise<void>,
+): SessionCommand {
+  const needs = ({ database }: RedisConnection): Route => routesOf(database.space)[name]
+  return {
+    arity,
+    needs,
+    run: async (connection, args, caller) => {
+      const { database, deps, runner } = connection
+      const route = needs(connection)
+      const startedMs = deps.clock.monotonicMs()
+      const audited = deps.services.admission.audited(caller, route, () => {
+        return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
+      })
+      let failure: unknown
+      await run(connection, args, keyListsOf(deps, audited, database)).catch((error: unknown) => (failure = error))
+      runner.note(caller, { name: route.name, route }, deps.clock.monotonicMs() - startedMs, failure)
+      if (failure !== undefined) throw new RedisError(errorReplyText(failure))
+    },
+  }
+}
 
 export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   AUTH: command(-2, async (connection, args) => {
@@ -39,14 +84,14 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.out.status('RESET')
   }),
   SELECT: command(2, (connection, [, index]) => {
-    connection.select(databaseOf(index))
+    connection.select(databaseNumberOf(index))
     connection.out.status('OK')
   }),
   CLIENT: command(-2, client),
 
   MULTI: command(1, (connection) => {
     if (connection.transaction !== null) throw new RedisError('ERR MULTI calls can not be nested')
-    connection.transaction = { commands: [], sizeBytes: 0, isBroken: false }
+    connection.transaction = new Transaction()
     connection.out.status('OK')
   }),
   EXEC: command(1, exec),
@@ -55,39 +100,37 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.endTransaction()
     connection.out.status('OK')
   }),
-  WATCH: command(-2, watch),
+  WATCH: { arity: -2, needs: ({ database }) => routesOf(database.space).get, run: watch },
   UNWATCH: command(1, (connection) => {
     connection.endTransaction()
     connection.out.status('OK')
   }),
 
-  SCAN: command(-2, (connection, args) =>
-    list(connection, 'iterate', async (lists) => {
-      const { out } = connection
-      connection.memory.addKeys(args)
-      const { cursor, keys } = await scan(lists, args)
-      out.array(2)
-      out.bytes(String(cursor))
-      out.list(keys)
-    }),
-  ),
-  KEYS: command(2, (connection, [, pattern = Buffer.alloc(0)]) =>
-    list(connection, 'iterate', async (lists) => {
-      const { memory, out } = connection
-      memory.addKeys([pattern])
-      out.list(await keysMatching(lists, String(pattern), (keys) => memory.addKeys(keys)))
-    }),
-  ),
-  DBSIZE: command(1, (connection) =>
-    list(connection, 'count', async (lists) => connection.out.integer(await permittedKeyCount(lists))),
-  ),
-  RANDOMKEY: command(1, (connection) =>
-    list(connection, 'iterate', async (lists) => connection.out.bytes(await randomKey(lists, connection.deps.random))),
-  ),
-  FLUSHDB: command(-1, (connection, args) => flushSpaces(connection, args, [connection.space])),
-  FLUSHALL: command(-1, (connection, args) => {
-    connection.requireDatabase()
-    return flushSpaces(connection, args, DATABASES)
+  SCAN: list(-2, 'iterate', async ({ memory, out }, args, lists) => {
+    memory.addKeys(args)
+    const options = scanOptionsOf(args)
+    replyScan(out, options === null ? { cursor: 0, keys: [] } : await scanPage(lists, options))
+  }),
+  KEYS: list(2, 'iterate', async ({ memory, out }, [, pattern = ALL_KEYS], lists) => {
+    memory.addKeys([pattern])
+    replyKeys(out, await keysMatching(lists, pattern, (keys) => memory.addKeys(keys)))
+  }),
+  DBSIZE: list(1, 'count', async ({ out }, _args, lists) => out.integer(await permittedKeyCount(lists))),
+  RANDOMKEY: list(1, 'iterate', async ({ deps, out }, _args, lists) => {
+    const key = await randomKey(lists, deps.random)
+    out.bytes(key && nameOf(key))
+  }),
+  FLUSHDB: list(-1, 'deleteRange', async ({ out }, args, lists) => {
+    checkFlushOptions(args)
+    await flush(lists)
+    out.status('OK')
+  }),
+  FLUSHALL: list(-1, 'deleteRange', async ({ deps, out }, args, { caller }) => {
+    checkFlushOptions(args)
+    const databases = databasesOf(deps, caller)
+    for (const { space } of databases) requireAccess(caller, routesOf(space).deleteRange)
+    for (const database of databases) await flush(keyListsOf(deps, caller, database))
+    out.status('OK')
   }),
 
   ...SUBSCRIPTION_COMMANDS,
@@ -174,84 +217,30 @@ async function client(connection: RedisConnection, [, kind, first, second]: read
 }
 
 async function exec(connection: RedisConnection): Promise<void> {
-  const { out, transaction, watched } = connection
+  const { transaction } = connection
   if (transaction === null) throw new RedisError('ERR EXEC without MULTI')
-  try {
-    if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
-    const { commands } = transaction
-    if (commands.length === 0 && watched.length === 0) out.array(0)
-    else if (!(await connection.runner.transact(await connection.authenticated(), commands, watched))) out.nullArray()
-  } finally {
-    connection.endTransaction()
-  }
+  await runTransaction(connection, transaction).finally(() => connection.endTransaction())
 }
 
 /** Remembers the revisions of the keys. EXEC does nothing if one of them has changed. */
-async function watch(connection: RedisConnection, [, ...names]: readonly Buffer[]): Promise<void> {
+async function watch(connection: RedisConnection, [, ...names]: readonly Buffer[], caller: Caller): Promise<void> {
   if (connection.transaction !== null) throw new RedisError('ERR WATCH inside MULTI is not allowed')
-  const { out, space } = connection
-  const caller = await connection.authenticated()
-  const route = routesOf(space).get
-  requireAccess(caller, route)
-  const keys = names.map((name) => Buffer.from(keyOf(name)))
-  for (const key of keys) requireKeys(caller, key)
-  if (connection.watched.length + keys.length > GUARDED_COMMANDS_MAX) {
+  const { database, deps, out, runner } = connection
+  const { space } = database
+  const places = names.map((name) => ({ space, key: Buffer.from(keyOf(name, database)) }))
+  for (const { key } of places) requireKeys(caller, key)
+  if (connection.watched.length + places.length > GUARDED_COMMANDS_MAX) {
     throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`)
   }
-  connection.keepForTransaction(keys)
-  const watched = keys.map(() => ({ route }))
-  await connection.runner.admit(caller, watched)
-  for (const key of keys) {
-    const revision = await revisionOf(connection, caller, key)
-    const target = { space, key }
-    connection.watched.push(revision === 0 ? { type: 'missing', ...target } : { type: 'revision', ...target, revision })
+  connection.keepForTransaction(names)
+  await runner.admitMany(caller, routesOf(space).get, places.length - 1)
+  for (const place of places) {
+    const revision = await deps.services.transactions.read(
+      caller,
+      [place],
+      (_, entries) => entries.get(space, caller.entityId, place.key, deps.services.clock.nowMs())?.revision ?? 0,
+    )
+    connection.watched.push({ ...place, revision })
   }
   out.status('OK')
-}
-
-async function revisionOf(connection: RedisConnection, caller: Caller, key: Buffer): Promise<number> {
-  const { cache, values } = connection.deps.services
-  try {
-    return (await (connection.space === 'value' ? values : cache).get(caller, { key }, 'linearizable')).revision
-  } catch (error) {
-    if (error instanceof InsiError && error.code === 'KEY_NOT_FOUND') return 0
-    throw error
-  }
-}
-
-/** Runs a command for many keys under the rules of a route. */
-async function list(
-  connection: RedisConnection,
-  name: keyof StoreRoutes,
-  run: (lists: Parameters<typeof permittedKeyCount>[0]) => Promise<void>,
-  space = connection.space,
-): Promise<void> {
-  const { deps, runner } = connection
-  const route = routesOf(space)[name]
-  const caller = await connection.admittedTo(route)
-  const startedMs = deps.clock.monotonicMs()
-  const audited = deps.services.admission.audited(caller, route, () => {
-    return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
-  })
-  let failure: unknown
-  try {
-    const store = space === 'value' ? deps.services.values : deps.services.cache
-    await run({ caller: audited, store, space, questions: deps.questions })
-  } catch (error) {
-    failure = error
-  }
-  runner.note(caller, { name: route.name, route }, deps.clock.monotonicMs() - startedMs, failure)
-  if (failure !== undefined) throw new RedisError(errorReplyText(failure))
-}
-
-async function flushSpaces(
-  connection: RedisConnection,
-  [, mode, ...more]: readonly Buffer[],
-  spaces: readonly RedisConnection['space'][],
-): Promise<void> {
-  if (more.length > 0 || !['', 'ASYNC', 'SYNC'].includes(word(mode))) throw new RedisError(SYNTAX_ERROR)
-  const caller = await connection.authenticated()
-  for (const space of spaces) requireAccess(caller, routesOf(space).deleteRange)
-  for (const space of spaces) await list(connection, 'deleteRange', flush, space)
-  connection.out.status('OK')
 }

@@ -3,6 +3,7 @@ import { InsiError } from '../base/errors.ts'
 import { EVENTS } from '../contract/event-routes.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../contract/limits.ts'
 import { mayReceive } from '../services/authorization/grants.ts'
+import type { Caller } from '../services/caller.ts'
 import { bytesOfTopic, latin1OfTopic, topicOfBytes } from '../services/events/binary-topics.ts'
 import { word } from './arguments.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
@@ -11,12 +12,18 @@ import { channelGlobOf } from './glob.ts'
 import { channelOf } from './messages.ts'
 import type { SubscriptionKind } from './subscriptions.ts'
 
+const needs = () => EVENTS.subscribe
+
 export const SUBSCRIPTION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
-  SUBSCRIBE: { arity: -2, run: (connection, args) => subscribe(connection, 'subscribe', args) },
-  PSUBSCRIBE: { arity: -2, run: (connection, args) => subscribe(connection, 'psubscribe', args) },
-  UNSUBSCRIBE: { arity: -1, run: (connection, args) => unsubscribe(connection, 'subscribe', args) },
-  PUNSUBSCRIBE: { arity: -1, run: (connection, args) => unsubscribe(connection, 'psubscribe', args) },
-  PUBSUB: { arity: -2, run: pubsub },
+  SUBSCRIBE: { arity: -2, needs, run: (connection, args, caller) => subscribe(connection, 'subscribe', args, caller) },
+  PSUBSCRIBE: {
+    arity: -2,
+    needs,
+    run: (connection, args, caller) => subscribe(connection, 'psubscribe', args, caller),
+  },
+  UNSUBSCRIBE: { arity: -1, needs: 'nothing', run: (connection, args) => unsubscribe(connection, 'subscribe', args) },
+  PUNSUBSCRIBE: { arity: -1, needs: 'nothing', run: (connection, args) => unsubscribe(connection, 'psubscribe', args) },
+  PUBSUB: { arity: -2, needs, run: pubsub },
 }
 
 /** The topic to look for. A name that is too long stays too long, but is not converted as a whole. */
@@ -26,9 +33,9 @@ async function subscribe(
   connection: RedisConnection,
   kind: SubscriptionKind,
   [, ...names]: readonly Buffer[],
+  caller: Caller,
 ): Promise<void> {
   const { out, subscriptions } = connection
-  const caller = await connection.admittedTo(EVENTS.subscribe)
   const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
   const topics = names.map(channelOf)
   const added = new Set(topics.filter((topic) => !current.has(topic)))
@@ -66,9 +73,12 @@ function unsubscribe(
   }
 }
 
-async function pubsub(connection: RedisConnection, [, kind, ...names]: readonly Buffer[]): Promise<void> {
+async function pubsub(
+  connection: RedisConnection,
+  [, kind, ...names]: readonly Buffer[],
+  caller: Caller,
+): Promise<void> {
   const { deps, out } = connection
-  const caller = await connection.admittedTo(EVENTS.subscribe)
   const asked = word(kind)
   if (asked.startsWith('SHARD')) {
     // There are no sharded channels, so they have no subscribers.

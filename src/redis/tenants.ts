@@ -1,7 +1,8 @@
 // What the listener knows about each tenant: its connections, what they have done, and how many keys it has.
 import type { Clock } from '../base/clock.ts'
 import { RecentMap } from '../base/recent-map.ts'
-import type { EntityId, Space } from '../state/commands/commands.ts'
+import type { EntityId } from '../state/commands/commands.ts'
+import type { Database } from '../state/database-keys.ts'
 
 /** Tenants whose figures are remembered although they have no connections. */
 const IDLE_TENANTS_MAX = 10_000
@@ -22,14 +23,13 @@ export class Tenant<Connection> {
   commandCount = 0
   hitCount = 0
   missCount = 0
-  readonly #keys: Readonly<Record<Space, KeyCount>> = {
-    value: { count: 0, validUntilMs: Number.NEGATIVE_INFINITY },
-    cache: { count: 0, validUntilMs: Number.NEGATIVE_INFINITY },
-  }
+  /** By database. */
+  readonly #keys = new Map<string, KeyCount>()
 
   /** A recent result of `count`. If counting takes long or fails, resolves with the previous one. */
-  async keyCount(clock: Clock, space: Space, count: () => Promise<number>): Promise<number> {
-    const keys = this.#keys[space]
+  async keyCount(clock: Clock, { number, space }: Database, count: () => Promise<number>): Promise<number> {
+    const keys = this.#keys.get(space + number) ?? { count: 0, validUntilMs: Number.NEGATIVE_INFINITY }
+    this.#keys.set(space + number, keys)
     const startedMs = clock.monotonicMs()
     if (startedMs < keys.validUntilMs) return keys.count
     keys.validUntilMs = Number.POSITIVE_INFINITY

@@ -3,7 +3,7 @@ import { must } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
 import type { ParsedVariant } from '../contract/parsed-input.ts'
 import type { OPERATIONS } from '../contract/transaction-routes.ts'
-import type { OperationCommand, Space } from '../state/commands/commands.ts'
+import type { OperationCommand, ReceiptCommand, Space } from '../state/commands/commands.ts'
 import type { Copy, Update } from '../state/commands/update-codec.ts'
 import type { Caller } from './caller.ts'
 
@@ -12,8 +12,11 @@ export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
 /** Operations that only other protocols than HTTP have. */
 export type StoreOperation =
   | ParsedOperation
+  /** Adds to a number that is written as Redis writes them. */
+  | { readonly op: 'count'; readonly space: Space; readonly key: Buffer; readonly delta: bigint }
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
   | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
+  | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
 
 /** Parameters of operation `Op`. */
 export type RequestOf<Op extends ParsedOperation['op']> = Omit<
@@ -57,6 +60,12 @@ export function createCommandOf(
       case 'copy': {
         const { isMove, isNew, target: copied } = operation
         return { type: 'kv.copy', ...writeTarget, target: copied, isMove, isNew }
+      }
+      case 'receipt':
+        return { type: 'kv.receipt', ...target, sequence: operation.sequence, value: operation.value }
+      case 'count': {
+        const { delta } = operation
+        return { type: 'kv.bump', ...writeTarget, ttlMs: standardTtlMs[space], delta, min: null, isStrict: true }
       }
       case 'expire':
         return { type: 'kv.expire', ...target, ttlMs: operation.ttlMs ?? 0 }

@@ -1,4 +1,5 @@
 // Submits commands for services: encodes them, replicates them, and converts rejections to catalog errors.
+import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
@@ -21,6 +22,9 @@ export type AppliedResult = Extract<CommandResult, { readonly ok: true }>
 
 /** Enough to remove 400,000 expired records or old cache entries. */
 const ATTEMPTS_MAX = 100
+/** A write whose keys are claimed is sent again after a pause, which grows up to this. See cache/claims.ts. */
+export const CLAIM_PAUSE_MS_MAX = 32
+const CLAIM_WAIT_MS_MAX = 10_000
 
 function auditedIn(command: Command): AuditedCommand | undefined {
   if (command.type === 'audited') return command
@@ -36,7 +40,9 @@ interface ProposerDeps {
   readonly clock: Clock
   readonly replicator: Replicator
   /** Applies commands to the cache in memory. Resolves with null if they belong into the log. */
-  readonly cacheGroup: { propose(command: Uint8Array): Promise<CommandResult | null> }
+  readonly cacheGroup: Readonly<
+    Record<'propose' | 'proposeHere', (command: Uint8Array) => Promise<CommandResult | null>>
+  >
 }
 
 export class Proposer {
@@ -46,26 +52,38 @@ export class Proposer {
     this.#deps = deps
   }
 
-  /** Resolves with the result of applying `command`. Rejects with the errors of the replicator. */
-  async submit(command: Command): Promise<CommandResult> {
+  /** Resolves with the result of applying `command`. See Replicator.propose() for the errors and `isWanted`. */
+  async submit(command: Command, isWanted?: () => boolean): Promise<CommandResult> {
     const trace = currentTrace()
     trace?.enter('write')
-    for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
-      const result = await this.#replicate(command)
-      if (!result.ok && result.code === SEND_AGAIN) continue
-      trace?.enter('answer')
-      return result
+    let waitedMs = 0
+    for (let attempt = 1; attempt <= ATTEMPTS_MAX;) {
+      const result = await this.#replicate(command, isWanted)
+      if (result.ok || result.code !== SEND_AGAIN) {
+        trace?.enter('answer')
+        return result
+      }
+      if (result.details?.['claimed'] === undefined) attempt += 1
+      else if (waitedMs >= CLAIM_WAIT_MS_MAX) throw insiError('OVERLOADED', 'Scripts have kept these keys for too long')
+      else {
+        const pauseMs = Math.min(1 + waitedMs, CLAIM_PAUSE_MS_MAX)
+        waitedMs += pauseMs
+        await delay(this.#deps.clock, pauseMs)
+      }
     }
     throw insiError('OVERLOADED', 'Old data is still being removed to make space for this write')
   }
 
-  async #replicate(command: Command): Promise<CommandResult> {
+  async #replicate(command: Command, isWanted?: () => boolean): Promise<CommandResult> {
     const { cacheGroup, replicator } = this.#deps
-    if (!placesUsedBy(command).cache) return (await replicator.propose(encodeCommand(command))) as CommandResult
+    if (!placesUsedBy(command).cache)
+      return (await replicator.propose(encodeCommand(command), isWanted)) as CommandResult
     const audited = auditedIn(command)
     // The audit log is not part of the cache.
-    const result = await cacheGroup.propose(encodeCommand(audited === undefined ? command : withoutAudit(command)))
-    if (result === null) return (await replicator.propose(encodeCommand(command))) as CommandResult
+    const encoded = encodeCommand(audited === undefined ? command : withoutAudit(command))
+    if (isWanted?.() === false) throw insiError('NO_LEADER')
+    const result = await (isWanted === undefined ? cacheGroup.propose(encoded) : cacheGroup.proposeHere(encoded))
+    if (result === null) return (await replicator.propose(encodeCommand(command), isWanted)) as CommandResult
     // The first step of a deletion is enough.
     const isNoted = audited === undefined || !result.ok || (result.removedCount ?? 0) === 0 || audited.continues !== 0
     if (isNoted) return result
@@ -82,13 +100,13 @@ export class Proposer {
    * before it is applied. Rejects with AUTHENTICATION_FAILED if the caller's signed token has expired, for example during an upload. If the
    * request has an idempotency key, the command is applied only once.
    */
-  async submitFor(caller: Caller, command: DirectCommand): Promise<CommandResult> {
-    if (caller.kind === 'root') return this.submit(once(caller, command))
+  async submitFor(caller: Caller, command: DirectCommand, isWanted?: () => boolean): Promise<CommandResult> {
+    if (caller.kind === 'root') return this.submit(once(caller, command), isWanted)
     if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
     }
     const { presentedKeyUuid: keyUuid } = caller
-    return this.submit({ type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) })
+    return this.submit({ type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) }, isWanted)
   }
 
   /** Like submitFor(), but throws rejections as an InsiError with their code and details. */
@@ -99,8 +117,8 @@ export class Proposer {
   }
 
   /** Advances the state's time to the cluster's time. Only commands do that, and this one changes nothing else. */
-  async advanceTime(clock: Clock): Promise<void> {
-    await this.submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID, countMax: 1 })
+  async advanceTime(clock: Clock, isWanted?: () => boolean): Promise<void> {
+    await this.submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID, countMax: 1 }, isWanted)
   }
 
   /** Like submit(), but throws rejections as an InsiError with their code and details. */

@@ -157,6 +157,8 @@ export function createServices(given: ServicesDeps) {
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,
+    claims: given.cacheState.gate.claims,
+    proposer,
     blobs,
     transactions: new TransactionService({ ...shared, cacheGroup }),
     authenticator,

@@ -15,10 +15,12 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { DATABASES_VERSION } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
 import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
+  BumpCommand,
   CommandResult,
   Compare,
   GuardedCommand,
@@ -48,6 +50,15 @@ type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'readGa
 interface Place {
   readonly space: Space
   readonly key: Uint8Array
+}
+interface RunOptions {
+  readonly compare: readonly Compare[]
+  readonly isAtomic: boolean
+  readonly isGuarded: boolean
+}
+interface Ran {
+  readonly succeeded: boolean
+  readonly results: readonly CommandResult[]
 }
 type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
 
@@ -136,13 +147,55 @@ export class TransactionService {
   async run(
     caller: Caller,
     operations: readonly StoreOperation[],
-    {
-      compare = [],
-      isAtomic = false,
-      isGuarded = false,
-    }: { readonly compare?: readonly Compare[]; readonly isAtomic?: boolean; readonly isGuarded?: boolean } = {},
-  ): Promise<{ readonly succeeded: boolean; readonly results: readonly CommandResult[] }> {
+    { compare = [], isAtomic = false, isGuarded = false }: Partial<RunOptions> = {},
+  ): Promise<Ran> {
     const commands = operations.map((operation) => this.#deps.commandOf(caller, operation))
+    const options = { compare, isAtomic, isGuarded }
+    const isStrict = (one: OperationCommand): one is BumpCommand => one.type === 'kv.bump' && one.isStrict === true
+    if (!commands.some(isStrict)) return this.#run(caller, commands, options)
+    // Earlier releases have no strict counters. Only the leader knows the versions of all members.
+    const lenient = (): Promise<Ran> =>
+      this.#run(
+        caller,
+        commands.map((one) => (isStrict(one) ? withoutStrict(one) : one)),
+        options,
+      )
+    if (this.#deps.replicator.channel.commandVersion < DATABASES_VERSION) return lenient()
+    return this.#run(caller, commands, options).catch((error: unknown) => {
+      if (error instanceof InsiError && error.code === 'UPGRADE_PENDING') return lenient()
+      throw error
+    })
+  }
+
+  /**
+   * Like an atomic run(), for the executor. It does not wait for a turn, because those who have one may be waiting for its claim. Resolves
+   * with false if a comparison was false.
+   */
+  async commit(
+    caller: Caller,
+    operations: readonly StoreOperation[],
+    compare: readonly Compare[],
+    isWanted?: () => boolean,
+  ): Promise<boolean> {
+    const { clock, commandOf, proposer } = this.#deps
+    const commands = operations.map((operation) => commandOf(caller, operation))
+    checkSize(
+      commands.filter(({ type }) => type !== 'kv.receipt'),
+      compare,
+    )
+    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands, compare }
+    const result = await proposer.submitFor(caller, { type: 'guarded', ...whole, isAtomic: true }, isWanted)
+    if (result.ok) return result.succeeded === true
+    // A receipt shows that an earlier attempt was applied.
+    if (result.code === 'KEY_EXISTS') return false
+    throw rejectionError(result.code, result.details)
+  }
+
+  async #run(
+    caller: Caller,
+    commands: readonly OperationCommand[],
+    { compare, isAtomic, isGuarded }: RunOptions,
+  ): Promise<Ran> {
     const [only] = commands
     if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
       return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
@@ -271,6 +324,8 @@ export class TransactionService {
     return operations.map((operation) => this.#deps.commandOf(caller, operation))
   }
 }
+
+const withoutStrict = ({ isStrict: _isStrict, ...command }: BumpCommand): BumpCommand => command
 
 const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
 

@@ -8,6 +8,9 @@ const CLIENTS_PER_KIND = 2
 /** How many writes each client makes before the kill, and after it. */
 const WRITE_COUNT = 10
 
+/** The scripts of all nodes also share a key. */
+const SCRIPT = 'redis.call("INCR", "shared") return redis.call("INCR", KEYS[1])'
+
 let cluster: ProcessCluster
 let token: string
 beforeAll(async () => {
@@ -25,8 +28,13 @@ function incrementsOn(nodeId: string, clients: Redis[]): Increment[] {
     return clients.at(-1) as Redis
   }
   const overRedis = [0, 1].flatMap((db): Increment[] => {
-    const [plain, transacting] = [connect(db), connect(db)]
-    return [(key) => plain.incr(key), async (key) => (await transacting.multi().incr(key).get(key).exec())?.[1]?.[1]]
+    const [plain, transacting, scripting, both] = [connect(db), connect(db), connect(db), connect(db)]
+    return [
+      (key) => plain.incr(key),
+      async (key) => (await transacting.multi().incr(key).get(key).exec())?.[1]?.[1],
+      (key) => scripting.eval(SCRIPT, 1, key),
+      async (key) => (await both.multi().eval(SCRIPT, 1, key).publish(key, 'sent').exec())?.[0]?.[1],
+    ]
   })
   const overHttp: Increment = async (key) => {
     const answer = await cluster.call(nodeId, '/db/api/v1/bump', { token, body: { key, value: '1' } })

@@ -248,15 +248,22 @@ test('keys and values are the same as over HTTP, including bytes that are not te
       ['GET', 'a'],
     ]),
   ).toEqual(['OK', 'cached', 'OK', null])
-  expect(await client.send('SET', Buffer.of(0xff), 1)).toEqual(new Error('ERR The key is not valid UTF-8'))
-  expect(await client.send('SET', '', 1)).toEqual(new Error('ERR The key is empty'))
 })
 
-test('a command can change thousands of keys, and says so if there are too many', async () => {
-  const keys = Array.from({ length: 20_000 }, (_, at) => `key:${at}`)
-  const some = keys.slice(0, 5_000)
-  expect(await client.send('MSET', ...some.flatMap((key) => [key, 1]))).toBe('OK')
-  const tooMany = new Error('ERR There are too many operations: 20000. The limit is 16384')
-  expect([await client.send('DEL', ...keys), await client.send('EXISTS', ...keys)]).toEqual([tooMany, 5_000])
-  expect(await client.send('DEL', ...some)).toBe(5_000)
+test('DEL and MSET change tens of thousands of keys, and MSET says so if there are too many', async () => {
+  const keys = Array.from({ length: 70_000 }, (_, at) => `many:${at}`)
+  const mset = (count: number) => ['MSET', ...keys.slice(-count).flatMap((key) => [key, 1])]
+  const tooMany = new Error('ERR There are too many operations: 40000. The limit is 32768')
+  expect(await client.sendAll([mset(40_000), mset(20_000), ['DEL', ...keys]])).toEqual([tooMany, 'OK', 20_000])
+})
+
+test('counters reject numbers that Redis would not write', async () => {
+  const refused = new Error('ERR value is not an integer or out of range')
+  for (const text of ['007', '+7', '-0'])
+    expect(
+      await client.sendAll([
+        ['SET', 'odd', text],
+        ['INCR', 'odd'],
+      ]),
+    ).toEqual(['OK', refused])
 })

@@ -1,10 +1,6 @@
 // Lua scripts. The replies and errors are those of Valkey 9.1, unless a test says otherwise.
-import { systemClock } from '../../src/base/clock.ts'
-import { SharedQueue } from '../../src/redis/scripts/shared-queue.ts'
-import { Scripts } from '../../src/redis/scripts/scripts.ts'
-import { ScriptThreads } from '../../src/redis/scripts/script-threads.ts'
+import { Threads } from '../../src/redis/executor/threads.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
-import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 
@@ -206,8 +202,8 @@ test('a script that exceeds a limit changes nothing, and others go on', async ()
   expect(await run('local s = "x" while true do s = s .. s end')).toEqual(
     new Error('ERR the script needs too much memory. The limit is 32 MiB'),
   )
-  expect(await run('for i = 1, 2000 do redis.call("GET", i) end')).toEqual(
-    new Error('ERR the script uses too many keys. The limit is 1000'),
+  expect(await run('for i = 1, 20000 do redis.call("SET", "lost" .. i, 1) end')).toEqual(
+    new Error('ERR the script or transaction uses too many keys. The limit is 16384'),
   )
   const tooLarge = new Error('ERR the reply of the script is too large. The limit is 2 MiB')
   expect(await run('return ("x"):rep(3e6)')).toEqual(tooLarge)
@@ -235,8 +231,10 @@ test('a node reads no more data than a script can use', async () => {
     readCount += 1
     return get(...args)
   }
-  const tooMuch = new Error('ERR the script uses too much data. The limit is 32 MiB')
-  expect(await run('return 1', names.length, ...names)).toEqual(tooMuch)
+  const tooMuch = new Error('ERR the script or transaction uses too much data. The limit is 32 MiB')
+  expect(await run('for _, key in ipairs(KEYS) do redis.call("STRLEN", key) end', names.length, ...names)).toEqual(
+    tooMuch,
+  )
   reader.get = get
   expect(readCount).toBeLessThan(names.length)
   await client.send('DEL', ...names)
@@ -249,23 +247,13 @@ test('reading several keys takes no commit', async () => {
   expect(reader.appliedIndex).toBe(before)
 })
 
-test('a script that takes few steps but too long is ended', async () => {
-  const threads = new ScriptThreads(systemClock, 200)
-  const run = (text: string) => {
-    const script = {
-      text: Buffer.from(text),
-      keys: [],
-      args: [],
-      isReadOnly: false,
-      space: 'value',
-      grants: [],
-    } as const
-    const limits = { valueBytesMax: 1, standardTtlMs: { value: 0, cache: 0 } }
-    return threads.run(1, { scripts: [script], seeds: [], records: [], nowMs: 0, ...limits })
-  }
-  const slow = run('return ("a"):rep(100):find(("a*"):rep(30) .. "b")')
-  await expect(slow).rejects.toThrow('ERR the script takes too long. The limit is 200 ms')
-  threads.close()
+test('a script that takes few steps but too long is ended, and its neighbors are not', async () => {
+  const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, 1_000) })
+  const slow = 'redis.call("INCR", "n") return ("a"):rep(100):find(("a*"):rep(30) .. "b")'
+  const count = 'return redis.call("INCR", "n")'
+  const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
+  expect(replies).toEqual([1, new Error('ERR the script takes too long. The limit is 1000 ms'), 2])
+  await hasty.stop()
 })
 
 test('scripts that arrive together see the changes of those before them', async () => {
@@ -279,43 +267,17 @@ test('scripts that arrive together see the changes of those before them', async 
 
 test('scripts of different databases do not share a commit', async () => {
   const { transactions } = node.http.services
-  const run = transactions.run.bind(transactions)
+  const commit = transactions.commit.bind(transactions)
   const spaces: string[] = []
-  transactions.run = (caller, operations, options) => {
-    spaces.push(operations.map((one) => ('space' in one ? one.space : '')).join())
-    return run(caller, operations, options)
+  transactions.commit = (caller, operations, ...more) => {
+    spaces.push([...new Set(operations.map((one) => ('space' in one ? one.space : '')))].join())
+    return commit(caller, operations, ...more)
   }
   const other = await node.connect(key)
   await other.line('SELECT 1')
   await Promise.all([client, other].map((one) => one.send('EVAL', 'return redis.call("INCR", "both")', 0)))
-  transactions.run = run
+  transactions.commit = commit
   expect(new Set(spaces)).toEqual(new Set(['cache', 'value']))
-})
-
-test('a leader that was paused does not run what other nodes have sent to it before', async () => {
-  const { parts, replicator, services } = node.http
-  const deps = { ...parts, replicator, services }
-  const forwarded: string[] = []
-  const leader = new Scripts(deps, async (question) => {
-    forwarded.push(question)
-    return '[]'
-  })
-  const queue = new SharedQueue(parts.clock, (question) => leader.answer(question))
-  await queue.begin('key')
-  const text = Buffer.from('return redis.call("INCR", "late")')
-  const script = { text, keys: [], args: [], isReadOnly: false, space: 'value', grants: [] } as const
-  const run = (term: number) => queue.run('key', { caller: ROOT_CALLER, scripts: [script], term })
-  expect(await run(replicator.term - 1)).toMatchObject([{ message: expect.stringContaining('TRYAGAIN') as string }])
-  // Another client has changed the key during the pause.
-  const { transactions } = services
-  const commit = transactions.run.bind(transactions)
-  transactions.run = async () => {
-    transactions.run = commit
-    return { succeeded: false, results: [] }
-  }
-  expect(await run(replicator.term)).toMatchObject([{ reply: 1 }])
-  expect(forwarded).toEqual(['{"scripts":[]}'])
-  leader.close()
 })
 
 test('large replies of many scripts arrive, each in its place', async () => {

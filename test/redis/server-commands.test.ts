@@ -83,7 +83,7 @@ test('memory is the usage and the quota of the selected database', async () => {
   await client.line('SELECT 1')
   expect(await client.line('MEMORY USAGE key')).toBeNull()
   expect(await client.line('CONFIG GET databases MAXMEMORY*')).toEqual(
-    'databases 2 maxmemory 6000 maxmemory-policy allkeys-lru'.split(' '),
+    'databases 16 maxmemory 6000 maxmemory-policy allkeys-lru'.split(' '),
   )
 })
 

@@ -85,7 +85,7 @@ test('what clients send when they connect', async () => {
     ['PING'],
     ['PING', 'a'],
     ['ECHO', 'a'],
-    ['SELECT', 2],
+    ['SELECT', 16],
     ['COMMAND'],
     ['TIME'],
   ])
@@ -96,7 +96,7 @@ test('what clients send when they connect', async () => {
     'PONG',
     'a',
     'a',
-    new Error('ERR DB index is out of range: 0 has the values, and 1 the cache'),
+    new Error('ERR DB index is out of range'),
     [],
     [expect.any(String), expect.any(String)],
   ])
@@ -197,14 +197,14 @@ describe('transactions', () => {
     expect(await client.line('EXEC')).toEqual([])
   })
 
-  test('are discarded after DISCARD, an unknown command, or one that cannot be undone', async () => {
+  test('are discarded after DISCARD, an unknown command, or one that is not possible in them', async () => {
     expect(await client.sendAll([['MULTI'], ['SET', 'a', 1], ['DISCARD'], ['EXEC']])).toEqual([
       'OK',
       'QUEUED',
       'OK',
       new Error('ERR EXEC without MULTI'),
     ])
-    for (const command of ['HSET a b c', 'GET', 'SCAN 0', 'MSETNX a 1']) {
+    for (const command of ['HSET a b c', 'GET', 'SCAN', 'AUTH key']) {
       expect((await client.sendAll([['MULTI'], ['SET', 'a', 1], command.split(' '), ['EXEC']])).at(-1)).toEqual(ABORTED)
     }
     expect(await client.line('GET a')).toBe(null)
@@ -261,11 +261,7 @@ describe('a restricted key', () => {
     const denied = 'GET c,MGET a:1 c,SET c 1,MSET a:1 9 c 1,DEL a:1 c,INCR c,RENAME a:1 c,COPY c a:1,EXPIRE c 1,WATCH c'
     for (const line of denied.split(',')) expect([line, await app.line(line)]).toEqual([line, NO_PERMISSION])
     expect(await app.sendAll([['MULTI'], ['SET', 'a:1', 9], ['GET', 'c'], ['EXEC']])).toContainEqual(NO_PERMISSION)
-    const [cursor, page] = (await app.line('SCAN 0')) as [string, unknown]
-    expect([page, await app.line(`SCAN ${cursor}`)]).toEqual([
-      ['a:1', 'a:2'],
-      ['0', ['b:1']],
-    ])
+    expect(await app.line('SCAN 0')).toEqual(['0', ['a:1', 'a:2', 'b:1']])
     const lists = [['KEYS', '*'], ['KEYS', 'c*'], ['DBSIZE'], ['FLUSHDB'], ['DBSIZE'], ['RANDOMKEY']]
     expect(await app.sendAll(lists)).toEqual([['a:1', 'a:2', 'b:1'], [], 3, 'OK', 0, null])
     expect(await client.line('KEYS *')).toEqual(['c'])

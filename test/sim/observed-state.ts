@@ -3,7 +3,7 @@ import type { Entry, LogIndex, SnapshotMeta, Term } from '../../src/raft/types.t
 import type { IncomingSnapshot, OutgoingSnapshot, ReplicatedState } from '../../src/replication/ports.ts'
 import { APPLIED_KEY } from '../../src/state/meta-records.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
-import type { StateReader } from '../../src/state/state-reader.ts'
+import { StateReader } from '../../src/state/state-reader.ts'
 import type { ReplaceableStore } from '../../src/storage/ordered-store.ts'
 import type { CommittedLog } from './checks/committed-log.ts'
 
@@ -77,7 +77,12 @@ export class ObservedState implements ReplicatedState {
 
   /** Compares the entire state with the model. Does nothing if newer entries are committed. */
   compare(): Promise<void> {
-    return this.#committed.compareState(this.#nodeId, this.appliedIndex, this.stores.current(), this.inner.reader)
+    // The model does not have the cache in memory.
+    const reader = new StateReader(
+      () => this.inner.loaded,
+      () => {},
+    )
+    return this.#committed.compareState(this.#nodeId, this.appliedIndex, this.stores.current(), reader)
   }
 
   get timeMs(): number {

@@ -12,28 +12,35 @@ import { SimRandom } from './world/sim-random.ts'
 import { SimTrace } from './world/sim-trace.ts'
 
 const WAIT_MS_MAX = 60_000
+const FAULTS = { dropRate: 0.05, disconnectRate: 0.002, latencyMsMax: 20 }
 /** Larger than what any test writes. */
 const DISK_SIZE_BYTES = 4 * 2 ** 20
 
 export class PlainCluster {
   readonly clock = new SimClock()
   readonly trace = new SimTrace(this.clock, null)
+  readonly network: SimNetwork
   readonly nodes: readonly SimNode[]
   /** An external identity marker for all nodes. Null: each node has its own. */
   marker: string | null = null
   #writeCount = 0
   readonly #random: SimRandom
 
-  constructor(seed: number, nodeCount: number) {
+  constructor(
+    seed: number,
+    nodeCount: number,
+    { faults = FAULTS, commandVersion = REPLICA_DEFAULTS.commandVersion, hasSkew = true } = {},
+  ) {
     this.#random = new SimRandom(seed)
     const network = new SimNetwork({ clock: this.clock, random: this.#random.fork() })
-    network.setFaults({ dropRate: 0.05, disconnectRate: 0.002, latencyMsMax: 20 })
+    network.setFaults(faults)
+    this.network = network
     const committed = new CommittedLog(this.trace)
     const world = { clock: this.clock, network, trace: this.trace, committed, bug: null, marker: () => this.marker }
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
     this.nodes = peers.map(({ nodeId, raftAddress }) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)
-      const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100 }
+      const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100, commandVersion }
       const options = { ...REPLICA_DEFAULTS, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
       return new SimNode(world, nodeId, options, {
         diskLatencyMsMax: 10,
@@ -41,7 +48,10 @@ export class PlainCluster {
         random: this.#random.fork(),
       })
     })
-    for (const node of this.nodes) node.start()
+    for (const node of this.nodes) {
+      if (!hasSkew) node.clockSkewMs = 0
+      node.start()
+    }
   }
 
   async until(what: string, isDone: () => boolean): Promise<void> {

@@ -34,6 +34,7 @@ commands:
   RENAME: 3 words
   RENAMENX: 3 words
   COPY: 3 or more words
+  MOVE: 3 words
   EXPIRE: 3 or more words
   PEXPIRE: 3 or more words
   EXPIREAT: 3 or more words
@@ -119,3 +120,4 @@ in transactions and scripts:
   - PERSIST
   - PUBLISH
   - MEMORY
+  - MOVE

@@ -67,7 +67,7 @@ const RETAINED_SHARE_MAX = 0.25
 const RESULTS_SHARE_MAX = 0.25
 
 export interface CachePrimaryDeps
-  extends Omit<CacheState, 'place' | 'gate' | 'storedCache'>, Omit<InSyncDeps, 'retainedBytesMax'> {
+  extends Omit<CacheState, 'place' | 'storedCache'>, Omit<InSyncDeps, 'retainedBytesMax'> {
   readonly evicts: boolean
   /** Runs one change of this node's copy at a time. */
   readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>
@@ -157,14 +157,27 @@ export class CachePrimary {
     try {
       return await new Promise((resolve, reject) => {
         const sinceMs = this.#deps.clock.monotonicMs()
-        const start = (): void => this.#enqueue({ command, name, isDecided, sinceMs, resolve, reject })
-        const waits = isHolder || this.#held.isEmpty ? undefined : decodeCommand(command)
-        if (waits === undefined) start()
-        else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noPrimary()) })
+        const proposal = { command, name, isDecided, sinceMs, resolve, reject }
+        if (isHolder) this.#enqueue(proposal)
+        else this.#admit(proposal)
       })
     } finally {
       this.#openBytes -= command.length
     }
+  }
+
+  /** Queues a command when its entries are neither held nor claimed. */
+  #admit(proposal: Proposal): void {
+    const { command, reject, sinceMs } = proposal
+    if (this.isEnded) return reject(noPrimary())
+    const start = (): void => {
+      const wait = this.#deps.gate.claims.waitOf(command)
+      if (wait === undefined) this.#enqueue(proposal)
+      else void wait.then(() => this.#admit(proposal))
+    }
+    const waits = this.#held.isEmpty ? undefined : decodeCommand(command)
+    if (waits === undefined) start()
+    else this.#held.pass(waits, { sinceMs, start, drop: () => reject(noPrimary()) })
   }
 
   get #overshootBytes(): number {

@@ -3,6 +3,8 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { latin1Of } from '../../base/latin1.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
@@ -22,7 +24,7 @@ import {
 } from './lua-stack.ts'
 import type { LuaFunction } from './lua-stack.ts'
 import { PRELUDE } from './prelude.ts'
-import type { ScriptValue } from './script-messages.ts'
+import type { ScriptValue } from './script-values.ts'
 
 /** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
 type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
@@ -49,6 +51,8 @@ const PRELUDE_LINE = /^prelude:\d+: /
 const COMPILED = 0x1b
 const NUMBER_BYTES = 8
 const REPLY_BYTES_MAX = 2 * MIB
+/** For compiled scripts together with their texts. */
+const COMPILED_KIB_MAX = 16 * 1024
 
 const REPLY_ERROR = `ERR the reply of the script is too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`
 const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_MAX}`
@@ -80,11 +84,19 @@ export class Lua {
   #run: RunCommand = () => null
   #steps = 0
   #returnedBytes = 0
-
-  /** Size of what the last script has returned. */
-  get returnedBytes(): number {
-    return this.#returnedBytes
-  }
+  #entityId = 0
+  /** By the entity and the text. */
+  readonly #compiled = new RecentMap<string, Buffer>(
+    COMPILED_KIB_MAX,
+    (id, code) => 1 + (id.length + code.length) / 1024,
+  )
+  /** The same for the texts of the current batch, which are faster to find. */
+  readonly #codes = new WeakMap<Uint8Array, Buffer>()
+  /** Where the registry has string.dump. */
+  readonly #dump: number
+  /** Of all scripts so far. */
+  stepCount = 0
+  compileCount = 0
 
   constructor() {
     const module = new Wasm.Module(
@@ -110,10 +122,12 @@ export class Lua {
     for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
     const hook = this.#tableEntry(2, 0, () => {
       this.#steps += STEPS_PER_COUNT
+      this.stepCount += STEPS_PER_COUNT
       if (this.#steps > STEPS_MAX) throw new ScriptEnd(STEPS_ERROR)
     })
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
-    if (this.#call('lua_pcall', this.#state, 0, 1, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
+    if (this.#call('lua_pcall', this.#state, 0, 2, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
+    this.#dump = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#randomSeed = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
     const heapStart = this.#call('emscripten_stack_get_base')
@@ -126,28 +140,32 @@ export class Lua {
     }
   }
 
-  /** Deletes what earlier scripts have left in memory. */
-  forget(): void {
+  /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
+  use(entityId: number): void {
+    if (entityId === this.#entityId) return
+    this.#entityId = entityId
     const { heap, heapStart } = this.#initial
     new Uint8Array(this.#memory.buffer).fill(0, heapStart + heap.length)
   }
 
   /** Returns the error of a script that cannot be compiled, and otherwise null. */
   check(text: Uint8Array): ScriptValue {
-    this.#reset()
-    return this.#compile(text)
+    const code = this.#codeOf(text)
+    return Buffer.isBuffer(code) ? null : code
   }
 
   /** Returns what the script returns, or its error. Throws what `run` throws. The same seed gives the same random numbers. */
   run(
     text: Uint8Array,
-    lists: { readonly KEYS: readonly Uint8Array[]; readonly ARGV: readonly Uint8Array[] },
+    lists: { readonly KEYS: readonly Buffer[]; readonly ARGV: readonly Buffer[] },
     seed: number,
     run: RunCommand,
   ): ScriptValue {
-    this.#reset()
     this.#run = run
     try {
+      const compiled = this.#codeOf(text)
+      if (!Buffer.isBuffer(compiled)) return compiled
+      this.#reset()
       for (const [name, values] of Object.entries(lists)) {
         this.#pushBytes(Buffer.from(name))
         this.#push(values)
@@ -156,8 +174,7 @@ export class Lua {
       this.#call('lua_rawgeti', this.#state, REGISTRY, this.#randomSeed)
       this.#call('lua_pushnumber', this.#state, seed)
       this.#call('lua_call', this.#state, 1, 0)
-      const failure = this.#compile(text)
-      if (failure !== null) return failure
+      if (this.#load(compiled) !== 0) throw new ScriptEnd(MEMORY_ERROR)
       const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
       if (code === OUT_OF_MEMORY) throw new ScriptEnd(MEMORY_ERROR)
       return code === 0 ? this.#valueAt(-1) : this.#failure('ERR ')
@@ -179,11 +196,30 @@ export class Lua {
     this.#returnedBytes = 0
   }
 
-  /** Pushes the script as a function and returns null, or returns the error. */
+  /** The compiled script, or the error. */
+  #codeOf(text: Uint8Array): ScriptValue {
+    const known = this.#codes.get(text)
+    if (known !== undefined) return known
+    const id = `${this.#entityId} ${latin1Of(text)}`
+    const code = this.#compiled.get(id) ?? this.#compile(text)
+    if (!Buffer.isBuffer(code)) return code
+    this.#compiled.set(id, code)
+    this.#codes.set(text, code)
+    return code
+  }
+
   #compile(text: Uint8Array): ScriptValue {
     // Compiled code could do more than Lua.
     if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
-    return this.#load(text) === 0 ? null : this.#failure('ERR Error compiling script (new function): ')
+    this.compileCount += 1
+    this.#reset()
+    this.#call('lua_rawgeti', this.#state, REGISTRY, this.#dump)
+    const isCompiled = this.#load(text) === 0 && this.#call('lua_pcall', this.#state, 1, 1, 0) === 0
+    // A buffer from the shared pool would keep a much larger one in memory.
+    const code = isCompiled ? this.#bytesAt(-1) : undefined
+    return code === undefined
+      ? this.#failure('ERR Error compiling script (new function): ')
+      : Buffer.alloc(code.length, code)
   }
 
   #call(name: string, ...args: readonly number[]): number {
@@ -414,8 +450,7 @@ export class Lua {
 }
 
 function errorOf(...parts: readonly Buffer[]): ScriptValue {
-  // Copied, because a message to another thread contains all the memory of a buffer.
-  return { err: Buffer.from(Buffer.concat(parts).subarray(0, ERROR_BYTES_MAX)) }
+  return { err: Buffer.concat(parts).subarray(0, ERROR_BYTES_MAX) }
 }
 
 // The parts of WebAssembly that we use. The types of Node.js do not describe them.

@@ -82,5 +82,5 @@ setmetatable(_G, {
   end,
   __newindex = function() error('Attempt to modify a readonly table', 2) end,
 })
-return math.randomseed
+return math.randomseed, string.dump
 `

@@ -1,31 +1,25 @@
 // EVAL and its relatives, and SCRIPT, which loads scripts so that clients do not have to send them each time.
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
-import { INT64_MIN } from '../../base/int64.ts'
+import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Caller } from '../../services/caller.ts'
-import type { Space } from '../../state/commands/commands.ts'
+import type { Database } from '../../state/database-keys.ts'
 import { integerOf, keyOf, word } from '../arguments.ts'
 import type { ClusterQuestions } from '../cluster-questions.ts'
 import type { RedisConnection, SessionCommand } from '../connection.ts'
 import { RedisError, errorReplyText, wrongCount } from '../errors.ts'
+import type { JobCommand, Outcome, Place } from '../executor/formats.ts'
 import { routesOf } from '../plan.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import { bufferOf } from './script-data.ts'
-import type { Script, ScriptValue } from './script-messages.ts'
+import { isError } from '../reply-writer.ts'
 
 /** Scripts of one connection that share a commit. */
 const SCRIPTS_AT_ONCE_MAX = 32
-const FLAGS: ReadonlySet<string> = new Set([
-  'no-writes',
-  'allow-oom',
-  'allow-stale',
-  'no-cluster',
-  'allow-cross-slot-keys',
-])
+const NO_BYTES = Buffer.alloc(0)
 
-const EVALUATE: SessionCommand = { arity: -3, run: evaluate }
+/** Each command of a script needs its own permission. */
+const EVALUATE: SessionCommand = { arity: -3, needs: 'nothing', run: evaluate }
 
-const RUN_COMMANDS: Readonly<Record<string, SessionCommand>> = {
+export const RUN_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   EVAL: EVALUATE,
   EVALSHA: EVALUATE,
   EVAL_RO: EVALUATE,
@@ -34,120 +28,98 @@ const RUN_COMMANDS: Readonly<Record<string, SessionCommand>> = {
 
 export const SCRIPT_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   ...RUN_COMMANDS,
-  SCRIPT: { arity: -2, run: manage },
+  SCRIPT: { arity: -2, needs: 'nothing', run: manage },
 }
 
 /** Runs the script together with all that have already arrived after it, because a commit takes longer than a script. */
 async function evaluate(connection: RedisConnection, first: readonly Buffer[]): Promise<void> {
-  const { deps, out, runner, space } = connection
+  const { database, deps, out, runner } = connection
   const caller = await connection.authenticated()
   const startedMs = deps.clock.monotonicMs()
   const requests = [first, ...connection.following((name) => Object.hasOwn(RUN_COMMANDS, name), SCRIPTS_AT_ONCE_MAX)]
-  const { cas: route } = routesOf(space)
-  const admit = (count: number): Promise<void> =>
-    runner.admit(
-      caller,
-      Array.from({ length: count }, () => ({ route })),
-    )
+  const { cas: route } = routesOf(database.space)
   try {
-    await admit(requests.length)
+    await runner.admitMany(caller, route, requests.length)
   } catch (error) {
     // Each command has a reply. The connection adds the last one.
     for (const _other of requests.slice(1)) out.error(errorReplyText(error))
     throw error
   }
   const scripts: (Script | Error)[] = []
-  for (const args of requests) scripts.push(await scriptOf(deps.questions, caller, space, args))
-  const running = scripts.map((one) =>
-    Promise.allSettled([one instanceof Error ? Promise.reject(one) : deps.scripts.run(caller, one)]),
-  )
+  for (const args of requests) scripts.push(await scriptOf(deps.questions, caller, database, args).catch(asError))
+  const running = scripts.map(async (script): Promise<Outcome | Error> => {
+    if (script instanceof Error) return script
+    const job = {
+      grants: caller.grants,
+      version: out.version,
+      number: database.number,
+      watched: [],
+      commands: [script.command],
+    }
+    return deps.jobs.run({ caller, job, hints: script.hints }).catch(asError)
+  })
   let operationCount = 0
   for (const at of requests.keys()) {
     // Each reply is written and forgotten as soon as possible, because it can be large.
-    const [outcome] = await must(running.shift(), 'each request has a script')
+    const outcome = await must(running.shift(), 'each request has a script')
     const name = word(requests[at]?.[0])
-    const failure: unknown = outcome.status === 'rejected' ? outcome.reason : undefined
-    if (outcome.status === 'rejected') out.error(errorReplyText(failure))
+    const failure = outcome instanceof Error ? outcome : undefined
+    if (outcome instanceof Error) out.error(errorReplyText(failure))
     else {
-      writeValue(out, outcome.value.reply)
-      operationCount += outcome.value.operationCount
+      out.raw(must(outcome.replies?.[0], 'a script has a reply'))
+      operationCount += outcome.operationCount
     }
     const durationMs = deps.clock.monotonicMs() - startedMs
     if (at > 0) deps.metrics.onCommand(name, failure === undefined ? 'ok' : 'error', durationMs)
     runner.note(caller, { name, route }, durationMs, failure)
   }
   // Each key of a command counts, like outside of scripts. The client has its replies, so if it loses access now, its next command says so.
-  if (operationCount > requests.length) await admit(operationCount - requests.length).catch(() => {})
+  if (operationCount > requests.length)
+    await runner.admitMany(caller, route, operationCount - requests.length).catch(() => {})
 }
 
-async function scriptOf(
+interface Script {
+  readonly command: JobCommand
+  readonly hints: readonly Place[]
+}
+
+/** Finds the text of the script that a command runs. */
+export async function scriptOf(
   questions: ClusterQuestions,
-  { entityId, grants }: Caller,
-  space: Space,
-  args: readonly Buffer[],
-): Promise<Script | Error> {
-  const [name, [, source = Buffer.alloc(0), count, ...others]] = [word(args[0]), args]
-  try {
-    if (count === undefined) throw new RedisError(wrongCount(name))
-    const keyCount = integerOf(count)
-    if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")
-    if (keyCount > others.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
-    const isHash = name.startsWith('EVALSHA')
-    const text = isHash ? await questions.scriptOf(entityId, hashOf(source)) : source
-    if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
-    if (!isHash) questions.addScript(entityId, text)
-    return {
-      ...withoutShebang(Buffer.from(text), name.endsWith('_RO')),
-      // Copied, because a message to a thread contains all the memory that a buffer shares with others.
-      keys: others.slice(0, keyCount).map((key) => Buffer.from(keyOf(key))),
-      args: others.slice(keyCount).map((one) => Buffer.from(one)),
-      space,
-      grants,
-    }
-  } catch (error) {
-    return asError(error)
-  }
+  { entityId }: Caller,
+  database: Database,
+  [name = NO_BYTES, source = NO_BYTES, count, ...others]: readonly Buffer[],
+): Promise<Script> {
+  if (count === undefined) throw new RedisError(wrongCount(word(name)))
+  const keyCount = integerOf(count)
+  if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")
+  if (keyCount > others.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
+  const hash = word(name).startsWith('EVALSHA') ? hashOf(source) : questions.addScript(entityId, source)
+  const text = await questions.scriptOf(entityId, hash)
+  if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
+  const names = others.slice(0, keyCount).filter(({ length }) => length <= KEY_BYTES_MAX)
+  const hints = names.map((one) => ({ space: database.space, key: keyOf(one, database) }))
+  return { command: { args: [name, NO_BYTES, count, ...others], text }, hints }
 }
 
 const hashOf = (text: Buffer): string => text.toString('latin1', 0, 64).toLowerCase()
 
-/** The first line of a script can have flags: #!lua flags=no-writes */
-function withoutShebang(text: Buffer, isReadOnly: boolean): Pick<Script, 'text' | 'isReadOnly'> {
-  if (!text.subarray(0, 2).equals(Buffer.from('#!'))) return { text, isReadOnly }
-  const [engine, ...options] = text.toString('utf8', 2).split('\n', 1).join('').trim().split(/\s+/)
-  if (engine !== 'lua') throw new RedisError(`ERR Could not find scripting engine '${engine ?? ''}'`)
-  const flags = options.flatMap((one) => (one.startsWith('flags=') ? one.slice(6).split(',') : [one]))
-  const unknown = flags.find((flag) => !FLAGS.has(flag))
-  if (unknown !== undefined) throw new RedisError(`ERR Unexpected flag in script shebang: ${unknown}`)
-  // A comment, so that errors have the right line.
-  text.write('--')
-  return { text, isReadOnly: isReadOnly || flags.includes('no-writes') }
-}
-
-function writeValue(out: ReplyWriter, value: ScriptValue): void {
-  if (value === null) out.null()
-  else if (typeof value === 'number') out.integer(Math.abs(value) < 2 ** 63 ? BigInt(value) : INT64_MIN)
-  else if (value instanceof Uint8Array) out.bytes(bufferOf(value))
-  else if ('ok' in value) out.status(bufferOf(value.ok).toString('latin1'))
-  else if ('err' in value) out.error(bufferOf(value.err).toString())
-  else {
-    out.array(value.length)
-    for (const one of value) writeValue(out, one)
-  }
-}
-
-async function manage(connection: RedisConnection, [, kind, ...args]: readonly Buffer[]): Promise<void> {
-  const { deps, out, runner } = connection
+async function manage(
+  connection: RedisConnection,
+  [command = NO_BYTES, kind, ...args]: readonly Buffer[],
+): Promise<void> {
+  const { database, deps, out, runner } = connection
   const caller = await connection.authenticated()
-  await runner.admit(caller, [{ route: routesOf(connection.space).get }])
+  await runner.admitMany(caller, routesOf(database.space).get, 1)
   const { entityId } = caller
   const name = word(kind)
   const [first] = args
   if (name === 'LOAD' && first !== undefined && args.length === 1) {
     connection.memory.addKeys(args)
-    const failure = await deps.scripts.check(caller, withoutShebang(Buffer.from(first), true).text)
-    if (failure === null) out.bytes(deps.questions.addScript(entityId, first))
-    else writeValue(out, failure)
+    const job = { grants: [], version: 2, number: 0, watched: [], commands: [{ args: [command], text: first }] }
+    const [reply = NO_BYTES] = (await deps.jobs.runHere({ caller, job, hints: [] })).replies ?? []
+    if (isError(reply)) out.raw(reply)
+    else out.bytes(deps.questions.addScript(entityId, first))
   } else if (name === 'EXISTS' && args.length > 0) {
     const found: boolean[] = []
     // One after the other, because each may ask all nodes.

@@ -17,6 +17,7 @@ import type {
   ExpireCommand,
   FoundRecord,
   KvCommand,
+  ReceiptCommand,
   UpdateCommand,
 } from '../commands/commands.ts'
 import { MARK } from '../database-keys.ts'
@@ -25,6 +26,7 @@ import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import type { UsedEntries } from './eviction.ts'
+import { applyReceipt } from './once.ts'
 import { isEvictable, isLost, liveRecord, prefixOf, removeRecord, cellAt, cellOf, writeRecord } from './records.ts'
 import type { Cell } from './records.ts'
 import { bumped, changedSizeBytes, updated } from './updated.ts'
@@ -37,6 +39,7 @@ export function applyKv(
 ): CommandResult | Promise<CommandResult> {
   const entity = tx.tables.entities.activeEntity(command.entityId)
   if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
+  if (command.type === 'kv.receipt') return applyReceipt(tx, command)
   const cell = cellOf(tx, command.space, command.entityId, command.key)
   const result = applyToCell(tx, cell, entity.limits, command)
   const mayEvict = 'evict' in command && command.evict && isOverMemoryLimit(result)
@@ -54,7 +57,12 @@ const NEEDS_VALUE: ReadonlySet<KvCommand['type']> = new Set([
   'kv.expire',
 ])
 
-function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command: KvCommand): CommandResult {
+function applyToCell(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: Exclude<KvCommand, ReceiptCommand>,
+): CommandResult {
   if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
   switch (command.type) {
     case 'kv.set':

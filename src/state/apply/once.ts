@@ -11,9 +11,10 @@
 import { must } from '../../base/assert.ts'
 import { createdAtMsOfResult, entityIdOfKey, resultKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { FINGERPRINT_BYTES } from '../commands/command-codec.ts'
 import { copiesValues } from '../commands/command-needs.ts'
-import { SEND_AGAIN, directOf, rejected } from '../commands/commands.ts'
-import type { CommandResult, EntityId, OnceCommand } from '../commands/commands.ts'
+import { SEND_AGAIN, accepted, directOf, rejected } from '../commands/commands.ts'
+import type { CommandResult, EntityId, OnceCommand, ReceiptCommand } from '../commands/commands.ts'
 import { RESULT_EXPIRY, refusalOfNewKey, rememberedPayload, sizeOfResult } from '../tables/result-table.ts'
 import type { RememberedResult } from '../tables/result-table.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -51,11 +52,31 @@ export function applyOnce(
     const isTooLarge =
       result.ok && tx.readBytes > IDEMPOTENCY_COPIED_BYTES_MAX && copiesValues(directOf(command), result.succeeded)
     remember(tx, key, { fingerprint, result: isTooLarge ? rejected('IDEMPOTENCY_KEY_EXPIRED') : result })
-    if (!mayForget(tx, entityId)) return result
-    return forgetResults(tx, entityId, FORGOTTEN_PER_REQUEST).then(() => result)
+    return afterForgetting(tx, entityId, 1, result)
   }
   const result = apply()
   return result instanceof Promise ? result.then(finish) : finish(result)
+}
+
+/** Removes old results to make up for `addedCount` new ones. */
+export function afterForgetting(
+  tx: EntryContext,
+  entityId: EntityId,
+  addedCount: number,
+  result: CommandResult,
+): CommandResult | Promise<CommandResult> {
+  if (addedCount === 0 || !mayForget(tx, entityId)) return result
+  return forgetResults(tx, entityId, addedCount * FORGOTTEN_PER_REQUEST).then(() => result)
+}
+
+/** A receipt is a remembered result whose `epoch` is the sequence. */
+export function applyReceipt(tx: EntryContext, { entityId, key: id, sequence, value }: ReceiptCommand): CommandResult {
+  const key = resultKey(entityId, id)
+  const known = recall(tx, key)?.result
+  if (known !== undefined && (!known.ok || (known.epoch ?? 0) >= sequence)) return rejected('KEY_EXISTS')
+  const result = accepted(tx.index, { value: Buffer.from(value), epoch: sequence })
+  remember(tx, key, { fingerprint: Buffer.alloc(FINGERPRINT_BYTES), result }, tx.writes.get(key))
+  return accepted(tx.index)
 }
 
 /** The result stored under `key` (see resultKey()), or undefined if there is none. */
@@ -64,13 +85,17 @@ function recall(tx: EntryContext, key: Buffer): RememberedResult | undefined {
   return raw === undefined ? undefined : rememberedPayload.decode(decodeRecord(key, raw).payload)
 }
 
-function remember(tx: EntryContext, key: Buffer, remembered: RememberedResult): void {
+function remember(tx: EntryContext, key: Buffer, remembered: RememberedResult, replaced?: Buffer): void {
   const entityId = entityIdOfKey(key)
   const payload = rememberedPayload.encode(remembered)
-  tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), undefined)
-  tx.tables.resultExpiry.add(key)
+  tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), replaced)
+  if (replaced === undefined) {
+    tx.tables.resultExpiry.add(key)
+    if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.resultExpiry.remove(key))
+  }
+  const replacedBytes = replaced === undefined ? 0 : sizeOfResult(decodeRecord(key, replaced).payload)
   const row = tx.tables.resultMemory.get(entityId)
-  tx.tables.resultMemory.set(tx, entityId, { ...row, sizeBytes: row.sizeBytes + sizeOfResult(payload) })
+  tx.tables.resultMemory.set(tx, entityId, { ...row, sizeBytes: row.sizeBytes + sizeOfResult(payload) - replacedBytes })
 }
 
 /** Whether forgetResults() may have something to do. */

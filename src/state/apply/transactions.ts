@@ -17,6 +17,7 @@ import { applyEventPublish } from './events.ts'
 import { evictAgain } from './eviction.ts'
 import type { UsedEntries } from './eviction.ts'
 import { applyKv } from './key-values.ts'
+import { afterForgetting } from './once.ts'
 import { isLost, liveRecord, cellOf } from './records.ts'
 import type { Cell } from './records.ts'
 
@@ -54,8 +55,9 @@ export async function applyGuarded(tx: EntryContext, command: GuardedCommand): P
   if (typeof succeeded !== 'boolean') return succeeded
   if (!succeeded) return accepted(tx.index, { succeeded, results: [] })
   const used = entriesUsedBy(entityId, [...compare, ...commands])
-  if (isAtomic) return runTogether(tx, entityId, used, commands, succeeded)
-  return accepted(tx.index, { succeeded, results: await runEach(tx, commands, used) })
+  if (!isAtomic) return accepted(tx.index, { succeeded, results: await runEach(tx, commands, used) })
+  const result = await runTogether(tx, entityId, used, commands, succeeded)
+  return afterForgetting(tx, entityId, commands.filter(({ type }) => type === 'kv.receipt').length, result)
 }
 
 export async function applyBatch(tx: EntryContext, command: BatchCommand): Promise<CommandResult> {

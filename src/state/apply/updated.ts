@@ -2,10 +2,14 @@
 import { addDecimals } from '../../base/decimals.ts'
 import { expiryOf, isExpired } from '../../base/expiry.ts'
 import { isInt64, parseInt64 } from '../../base/int64.ts'
+import type { BumpCommand } from '../commands/commands.ts'
 import type { Update, UpdateChange, UpdateCondition } from '../commands/update-codec.ts'
 
 /** Matches all 64-bit integers, but no text long enough to make the conversion slow. */
 const INTEGER_TEXT = /^[+-]?\d{1,19}$/
+
+/** Integers as Redis writes them. */
+export const STRICT_INTEGER_TEXT = /^(0|-?[1-9]\d{0,18})$/
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -45,9 +49,10 @@ export function updated(
 /** The text of the sum, or why there is none. */
 export function bumped(
   current: Buffer | undefined,
-  { delta, min }: { readonly delta: bigint; readonly min: bigint | null },
+  { delta, isStrict, min }: Pick<BumpCommand, 'delta' | 'isStrict' | 'min'>,
 ): Buffer | 'NOT_AN_INTEGER' | 'INTEGER_OVERFLOW' {
-  const number = current === undefined ? 0n : parseInt64(current.toString('latin1', 0, 32), INTEGER_TEXT)
+  const format = isStrict === true ? STRICT_INTEGER_TEXT : INTEGER_TEXT
+  const number = current === undefined ? 0n : parseInt64(current.toString('latin1', 0, 32), format)
   if (number === undefined) return 'NOT_AN_INTEGER'
   const sum = number + delta
   const result = min !== null && sum < min ? min : sum

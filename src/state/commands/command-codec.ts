@@ -14,6 +14,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
+import { isMarked } from '../database-keys.ts'
 import { readOutdated } from '../legacy/outdated-commands.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
 import type { DescribedCommand } from './command-kinds.ts'
@@ -73,7 +74,12 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'hold.end': 5,
   'settings.set': 5,
   'entity.declare-settings': 5,
+  'kv.receipt': 5,
 }
+
+/** The version that added databases, strict counters, and larger transactions. */
+export const DATABASES_VERSION = 5
+const GUARDED_COMMANDS_MAX_BEFORE = 16_384
 
 /** The newest version that this release supports. */
 export const COMMAND_VERSION = Math.max(FIRST_COMMAND_VERSION, ...Object.values(SINCE))
@@ -112,10 +118,22 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 
 /** The version that a release must support to execute `command`. */
 function versionOf(command: Command): number {
-  const version = SINCE[command.type] ?? FIRST_COMMAND_VERSION
+  const version = Math.max(
+    SINCE[command.type] ?? FIRST_COMMAND_VERSION,
+    isSinceDatabases(command) ? DATABASES_VERSION : 0,
+  )
   const parts = 'command' in command ? [command.command] : operationsIn(command)
   if (parts === undefined) return hasBinaryTopic(command) ? BINARY_TOPICS_VERSION : version
   return parts.reduce((newest, part) => Math.max(newest, versionOf(part)), version)
+}
+
+function isSinceDatabases(command: Command): boolean {
+  if (command.type === 'kv.bump' && command.isStrict === true) return true
+  if (command.type === 'kv.copy' && isMarked(command.target)) return true
+  if (command.type === 'kv.delete-range') return isMarked(command.prefix)
+  if (command.type === 'restore.write') return command.records.some(({ key }) => isMarked(key))
+  if (command.type !== 'guarded') return command.type !== 'kv.receipt' && 'space' in command && isMarked(command.key)
+  return Math.max(command.compare.length, command.commands.length) > GUARDED_COMMANDS_MAX_BEFORE
 }
 
 /** Accurate enough on the hot path to avoid copying. */

@@ -101,6 +101,8 @@ function returnsKept(operations: readonly OperationCommand[]): boolean {
 /** Whether a command adds to what is stored. `storedSizeBytes`: of the current value. Undefined if the key does not exist. */
 export function isLarger(command: KvCommand, storedSizeBytes: () => number | undefined): boolean {
   if (command.type === 'kv.get' || command.type === 'kv.delete' || command.type === 'kv.expire') return false
+  // Like remembered results, receipts have their own limit.
+  if (command.type === 'kv.receipt') return false
   if (command.type === 'kv.setnx') return true
   if (command.type === 'kv.copy') return !command.isMove || command.target.length > command.key.length
   if (command.type === 'kv.update') {

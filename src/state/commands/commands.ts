@@ -71,6 +71,18 @@ export interface BumpCommand extends WriteCommand {
   readonly ttlMs: number
   readonly delta: bigint
   readonly min: bigint | null
+  /** Rejects a stored number with leading zeros or a plus sign. Only without `min`. */
+  readonly isStrict?: true
+}
+
+/**
+ * Remembers the replies to a request of a node, in the place of those to its earlier requests with the same `key`, which is like an
+ * idempotency key. Rejected with KEY_EXISTS unless `sequence` is greater than theirs. Only in an atomic `guarded`.
+ */
+export interface ReceiptCommand extends KeyCommand {
+  readonly type: 'kv.receipt'
+  readonly sequence: number
+  readonly value: Uint8Array
 }
 
 /** Reads a value within a batch or txn. The result has it as text if the key exists. */
@@ -209,6 +221,7 @@ export type KvCommand =
   | ExpireCommand
   | UpdateCommand
   | CopyCommand
+  | ReceiptCommand
 
 export type Command = DirectCommand | AuditedCommand | KeyActCommand | OnceCommand
 

@@ -5,6 +5,8 @@
 //     cas           ttlMs u48 | oldValue (u32 length) | newValue (the rest)
 //     cas-revision  ttlMs u48 | revision u48 | newValue (the rest)
 //     bump          ttlMs u48 | delta i64 | hasMin u8 | min i64 when hasMin        outdated commands have no ttlMs
+//                   hasMin is 2 for isStrict
+//     receipt       sequence u48 | value (the rest)
 //     expire        ttlMs u48
 //     get, delete   nothing
 //     update, copy  see update-codec.ts
@@ -39,6 +41,7 @@ const EVICTING_CACHE_CODE = 2
 const COMPARE_CODES = { value: 0, exists: 1, missing: 2, revision: 3 } as const
 
 const INT64_BYTES = 8
+const STRICT_CODE = 2
 
 /** Size of an operation excluding its byte strings, rounded up. */
 const FIXED_SIZE_BYTES = 64
@@ -86,13 +89,16 @@ export const OPERATION_FORMATS: {
     code: 4,
     write: (writer, command) => {
       writeKey(writer, command).uint48(command.ttlMs).int64(command.delta)
-      if (command.min === null) writer.uint8(0)
+      if (command.min === null) writer.uint8(command.isStrict === true ? STRICT_CODE : 0)
       else writer.uint8(1).int64(command.min)
     },
     read: (reader) => {
       const target = readWriteKey(reader)
       const ttlMs = reader.remaining % INT64_BYTES === 1 ? 0 : reader.uint48()
-      return { ...target, ttlMs, delta: reader.int64(), min: reader.flag() ? reader.int64() : null }
+      const [delta, code] = [reader.int64(), reader.uint8()]
+      if (code > STRICT_CODE) throw new MalformedBytes('the kind of counter is unknown')
+      if (code === STRICT_CODE) return { ...target, ttlMs, delta, min: null, isStrict: true }
+      return { ...target, ttlMs, delta, min: code === 0 ? null : reader.int64() }
     },
   },
   'kv.delete': { code: 5, ...onlyKey },
@@ -122,6 +128,11 @@ export const OPERATION_FORMATS: {
   'kv.get': { code: 9, ...onlyKey },
   'kv.update': { code: 10, ...keyAnd(update) },
   'kv.copy': { code: 11, ...keyAnd(copy) },
+  'kv.receipt': {
+    code: 60,
+    write: (writer, command) => void writeKey(writer, command).uint48(command.sequence).raw(command.value),
+    read: (reader) => ({ ...readKey(reader), sequence: reader.uint48(), value: reader.rest() }),
+  },
 }
 const OPERATIONS_BY_CODE = new Map(
   Object.entries(OPERATION_FORMATS).map(([type, format]) => [format.code, { type, format: format as Field<object> }]),
@@ -147,6 +158,7 @@ export function operationSizeBytes(command: OperationCommand): number {
   switch (command.type) {
     case 'kv.set':
     case 'kv.setnx':
+    case 'kv.receipt':
       return FIXED_SIZE_BYTES + command.key.length + command.value.length
     case 'kv.cas':
       return FIXED_SIZE_BYTES + command.key.length + command.oldValue.length + command.newValue.length

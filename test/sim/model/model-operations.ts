@@ -41,6 +41,7 @@ export function operate(
   used: readonly (Compare | OperationCommand)[] = [command],
 ): CommandResult {
   if (!entity.isActive) return rejection('ENTITY_NOT_FOUND')
+  if (command.type === 'kv.receipt') return entity.results.receipt(command, step.index)
   return command.type === 'event.publish' ? publish(entity, step, command) : applyToKey(entity, step, command, used)
 }
 
@@ -54,7 +55,10 @@ export function applyGuarded(entity: ModelEntity, step: ModelStep, command: Guar
   const { commands, compare, isAtomic } = command
   const succeeded = compare.every((one) => holds(entity, step, one))
   if (!succeeded) return { ok: true, revision: step.index, succeeded, results: [] }
-  if (isAtomic) return operateTogether(entity, step, compare, commands, succeeded)
+  const together = (): CommandResult => operateTogether(entity, step, compare, commands, succeeded)
+  const receiptCount = commands.filter(({ type }) => type === 'kv.receipt').length
+  if (isAtomic)
+    return receiptCount === 0 ? together() : entity.results.withReceipts(receiptCount, step.timeMs, together)
   const results = commands.map((one) => operate(entity, step, one, [...compare, ...commands]))
   return { ok: true, revision: step.index, succeeded, results }
 }
@@ -231,11 +235,12 @@ function copy(
   return full ?? answer
 }
 
-function sumOf(record: ModelRecord | undefined, { delta, min }: BumpCommand): string | CommandResult {
+function sumOf(record: ModelRecord | undefined, { delta, isStrict, min }: BumpCommand): string | CommandResult {
   const text = record?.value ?? '0'
   if (!/^[+-]?\d{1,19}$/.test(text)) return rejection('NOT_AN_INTEGER')
   const current = BigInt(text.replace('+', ''))
-  if (current !== BigInt.asIntN(64, current)) return rejection('NOT_AN_INTEGER')
+  if (current !== BigInt.asIntN(64, current) || (isStrict === true && String(current) !== text))
+    return rejection('NOT_AN_INTEGER')
   const sum = current + delta
   const value = min !== null && sum < min ? min : sum
   return value === BigInt.asIntN(64, value) ? value.toString() : rejection('INTEGER_OVERFLOW')

@@ -1,5 +1,5 @@
 // The results that the model remembers for the requests of one tenant. No run has so many that some would be dropped to make room.
-import type { CommandResult, OnceCommand } from '../../../src/state/commands/commands.ts'
+import type { CommandResult, OnceCommand, ReceiptCommand } from '../../../src/state/commands/commands.ts'
 import { byText } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
 
@@ -32,6 +32,27 @@ export class ModelResults {
     const result = apply()
     this.all.set(key, { fingerprint, result: withoutRecords(result) })
     this.forget(timeMs, FORGOTTEN_PER_REQUEST)
+    return result
+  }
+
+  receipt({ key: id, sequence, value }: ReceiptCommand, revision: number): CommandResult {
+    const key = Buffer.from(id).toString('hex')
+    const known = this.all.get(key)?.result
+    if (known !== undefined && !(known.ok && (known.epoch ?? 0) < sequence)) return rejection('KEY_EXISTS')
+    const result = { ok: true, revision, value: Buffer.from(value), epoch: sequence } as const
+    this.all.set(key, { fingerprint: '0'.repeat(32), result })
+    return { ok: true, revision }
+  }
+
+  /** Runs a command with `count` receipts, which are only kept if it succeeds. */
+  withReceipts(count: number, timeMs: number, apply: () => CommandResult): CommandResult {
+    const before = [...this.all]
+    const result = apply()
+    if (!result.ok) {
+      this.all.clear()
+      for (const [key, one] of before) this.all.set(key, one)
+    }
+    this.forget(timeMs, count * FORGOTTEN_PER_REQUEST)
     return result
   }
 

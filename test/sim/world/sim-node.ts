@@ -150,6 +150,10 @@ export class SimNode {
     return this.#process?.services?.services ?? null
   }
 
+  get jobs(): SimServices['jobs'] | null {
+    return this.#process?.services?.jobs ?? null
+  }
+
   /** Delivers an external event to the process. */
   run(callback: () => void): void {
     this.#process?.clock.run(callback)

@@ -1,8 +1,10 @@
-// Runs the production services on a simulated node: subscribers, watchers, subscriber slots, and the removal of deleted entities.
+// Runs the production services on a simulated node: subscribers, watchers, subscriber slots, the executor, and the removal of deleted entities.
 import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import type { Random } from '../../../src/base/random.ts'
+import type { JobSender } from '../../../src/redis/executor/job-sender.ts'
+import { createRedisService } from '../../../src/redis/redis-service.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
 import { createServices } from '../../../src/services/services.ts'
@@ -12,6 +14,7 @@ import { configOf } from '../../support/nodes/config-of.ts'
 import { unwatched } from '../../support/nodes/unwatched.ts'
 import { mountBlobFiles } from './sim-blob-files.ts'
 import type { SimDisk } from './sim-disk.ts'
+import { simEngine } from './sim-engine.ts'
 
 const CONFIG = configOf()
 /** How long services may take to stop, like in production. */
@@ -19,6 +22,7 @@ const STOP_MS_MAX = 2_000
 
 export interface SimServices {
   readonly services: Services
+  readonly jobs: JobSender
   start(): void
   /** Resolves after STOP_MS_MAX at the latest. */
   stop(): Promise<void>
@@ -45,8 +49,10 @@ export async function createSimServices(
     liveMembers: () => liveMembersOf(replica),
   })
   state.setChangeListener(services.changes)
+  const redisDeps = { clock, config: CONFIG, random, reader: state.reader, replicator: replica, services }
   return {
     services,
+    jobs: createRedisService(redisDeps, simEngine(clock, random)).jobs,
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()

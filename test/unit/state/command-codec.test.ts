@@ -430,7 +430,9 @@ describe('the command codec', () => {
     expect(() => encodeCommand(batch([del('k', { entityId: 1 })]))).toThrow()
     expect(() => encodeCommand(batch(Array.from({ length: 1025 }, () => del('k'))))).toThrow()
     expect(() => encodeCommand(txn([], { then: Array.from({ length: 129 }, () => del('k')) }))).toThrow()
-    const most = Array.from({ length: 16_384 }, () => del('k'))
+    const most = Array.from({ length: 32_768 }, () => del('k'))
+    // Earlier releases only accept half as many.
+    expect([16_384, 16_385].map((count) => encodeCommand(guarded([], most.slice(0, count)))[0])).toEqual([2, 5])
     expect(decodeCommand(encodeCommand(guarded([], most)))).toEqual(guarded([], most))
     expect(() => encodeCommand(guarded([], [...most, del('k')]))).toThrow()
   })
@@ -484,6 +486,7 @@ describe('the command codec', () => {
       ['hold.end', 5, 44],
       ['settings.set', 5, 45],
       ['entity.declare-settings', 5, 46],
+      ['kv.receipt', 5, 60],
     ])
   })
 

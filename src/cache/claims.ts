@@ -1,0 +1,63 @@
+// Keeps other writes away from keys that the leader's executor has claimed, so that its next attempt does not lose against them. Claims are
+// only in the leader's memory.
+import { latin1Of } from '../base/latin1.ts'
+import { decodeCommand } from '../state/commands/command-codec.ts'
+import { isRead } from '../state/commands/command-needs.ts'
+import { directOf, operationsIn } from '../state/commands/commands.ts'
+import type { Command, EntityId, Space } from '../state/commands/commands.ts'
+import { isOperation } from '../state/commands/operation-codec.ts'
+
+/** Identifies a key among those of its entity. */
+export const placeId = (space: Space, key: Uint8Array): string => `${space} ${latin1Of(key)}`
+
+export interface Claim {
+  /** See placeId(). Null for all keys of the entity. */
+  readonly placeIds: ReadonlySet<string> | null
+  /** Whether a write has had to wait for it. */
+  isFelt: boolean
+  readonly ended: PromiseWithResolvers<void>
+}
+
+export class Claims {
+  readonly #claims = new Map<EntityId, Claim>()
+
+  /** Replaces the entity's claim. Writes that have already passed are still applied. */
+  begin(entityId: EntityId, placeIds: Claim['placeIds']): void {
+    const claim = this.#claims.get(entityId) ?? { isFelt: false, ended: Promise.withResolvers<void>() }
+    this.#claims.set(entityId, { ...claim, placeIds })
+  }
+
+  /** Returns whether a write has had to wait. */
+  end(entityId: EntityId): boolean {
+    const claim = this.#claims.get(entityId)
+    this.#claims.delete(entityId)
+    claim?.ended.resolve()
+    return claim?.isFelt === true
+  }
+
+  /** Undefined if the encoded command can go on. Otherwise, resolves when the claim that is in its way has ended. */
+  waitOf(data: Uint8Array): Promise<void> | undefined {
+    const command = this.#claims.size === 0 ? undefined : decodeCommand(data)
+    const direct = command && directOf(command)
+    const claim = direct !== undefined && 'entityId' in direct ? this.#claims.get(direct.entityId) : undefined
+    if (command === undefined || claim === undefined || !mayChange(command, claim)) return undefined
+    claim.isFelt = true
+    return claim.ended.promise
+  }
+}
+
+function mayChange(command: Command, { placeIds }: Claim): boolean {
+  const direct = directOf(command)
+  if (direct.type === 'kv.delete-range') return true
+  const operations = isOperation(direct) ? [direct] : operationsIn(direct)
+  // Only the executor writes receipts.
+  if (operations === undefined || operations.some(({ type }) => type === 'kv.receipt')) return false
+  // The log's part of a mixed write can be empty, but always has an idempotency key.
+  const isOnce = (command.type === 'key.act' ? command.command : command).type === 'once'
+  if (placeIds === null && isOnce && !isOperation(direct)) return true
+  return operations.some((one) => {
+    if (!('key' in one) || isRead(one)) return false
+    const keys = one.type === 'kv.copy' ? [one.key, one.target] : [one.key]
+    return placeIds === null || keys.some((key) => placeIds.has(placeId(one.space, key)))
+  })
+}

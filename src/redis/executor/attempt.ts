@@ -1,0 +1,145 @@
+// Runs a batch once against the state of this node, and finds out whether what it has read still holds.
+import { InsiError } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { StoreOperation } from '../../services/operation-commands.ts'
+import type { Space } from '../../state/commands/commands.ts'
+import type { Entries } from '../../state/state-reader.ts'
+import type { ClusterQuestions } from '../cluster-questions.ts'
+import type { RedisDeps } from '../deps.ts'
+import { RedisError } from '../errors.ts'
+import { keyListsOf, pageOf, permittedKeyCount, scanPage } from '../key-lists.ts'
+import { compareOf, updateOf } from '../plan.ts'
+import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
+import type { Answer, Effects, Engine, Found, Place, Question, Work } from './formats.ts'
+
+/** Records that are read at once, which may not be needed after all. */
+const READ_BYTES_MAX = 4 * 1024 * 1024
+const READ_COUNT_MAX = 2_048
+
+export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'reader' | 'services'> {
+  readonly engine: Engine
+  readonly questions: ClusterQuestions
+}
+
+/** What only the leader can do for a batch. */
+export interface Leading {
+  /** False after its term. */
+  readonly isWanted: () => boolean
+  /** Resolves when no other write can change the entity's keys in this space. */
+  readonly claimAll: (space: Space) => Promise<void>
+}
+
+export class Attempt {
+  readonly #deps: AttemptDeps
+  readonly #caller: Caller
+  readonly #leading: Leading | null
+  readonly #nowMs: number
+  /** Why a question could not be answered. */
+  #failure: { readonly error: unknown } | null = null
+
+  constructor(deps: AttemptDeps, caller: Caller, leading: Leading | null) {
+    this.#deps = deps
+    this.#caller = caller
+    this.#leading = leading
+    this.#nowMs = deps.services.clock.nowMs()
+  }
+
+  async run(requests: readonly (Work & { readonly seed: number })[], jobCountMax: number): Promise<Effects> {
+    const { config, engine } = this.#deps
+    const batch = batchFormat.encode({
+      entityId: this.#caller.entityId,
+      nowMs: this.#nowMs,
+      valueBytesMax: config.limits.valueSizeBytesMax,
+      cacheTtlMs: config.cache.standardTtlMs,
+      jobCountMax,
+      records: await this.#fetch(requests.flatMap(({ hints }) => hints)),
+      requests,
+    })
+    const answer = async (question: Buffer): Promise<Buffer> => {
+      try {
+        return answerFormat.encode(await this.#answer(questionFormat.decode(question)))
+      } catch (error) {
+        if (error instanceof RedisError) return answerFormat.encode({ type: 'error', text: error.message })
+        this.#failure = { error }
+        return answerFormat.encode({ type: 'end' })
+      }
+    }
+    const effects = await engine.run(batch, answer)
+    if (this.#failure !== null) throw this.#failure.error
+    return effectsFormat.decode(effects)
+  }
+
+  /** Stores the changes, and `receipts` with them. Resolves with false, and has changed nothing, if other writers were faster. */
+  async commit(
+    { changes, events, reads }: Effects,
+    receipts: (isOnlyCache: boolean) => StoreOperation[],
+  ): Promise<boolean> {
+    const { config, services } = this.#deps
+    const spaces = new Set([...reads, ...changes].map(({ space }) => space))
+    const isWanted = this.#leading?.isWanted
+    // Only a commit shows that values and cache entries were not read in the middle of a write of both.
+    if (changes.length + events.length === 0 && spaces.size < 2) {
+      const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
+        (entries.get(space, this.#caller.entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
+      const holds = await services.transactions.read(this.#caller, reads, (_, entries) =>
+        reads.every((one) => isSame(one, entries)),
+      )
+      // Lists are only true while the claim is.
+      if (isWanted?.() === false) throw insiError('NO_LEADER')
+      return holds
+    }
+    const { valueSizeBytesMax: valueBytesMax } = config.limits
+    const operations: StoreOperation[] = changes.map(({ expiresAtMs: ms, isDeleted, key, space, value }) => {
+      if (isDeleted) return updateOf(key, { space, valueBytesMax }, { change: { type: 'delete' } })
+      const change = value === null ? ({ type: 'none' } as const) : ({ type: 'set', value } as const)
+      return updateOf(key, { space, valueBytesMax }, { change, expiry: { type: 'at', ms } })
+    })
+    for (const event of events) operations.push({ op: 'publish', ...event })
+    operations.push(...receipts(events.length === 0 && !spaces.has('value')))
+    return services.transactions.commit(this.#caller, operations, reads.map(compareOf), isWanted)
+  }
+
+  async #answer(question: Question): Promise<Answer> {
+    if (question.type === 'records') return { type: 'records', records: await this.#fetch(question.places) }
+    const { database, grants } = question
+    if (this.#leading === null)
+      throw new RedisError(
+        'ERR this script or transaction cannot list keys, because it is too large or the nodes are being upgraded',
+      )
+    await this.#leading.claimAll(database.space)
+    const lists = keyListsOf(this.#deps, { ...this.#caller, grants }, database)
+    if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
+    const { after, cursor } = question
+    if (cursor !== null) return { type: 'page', ...(await scanPage(lists, { ...question, cursor })) }
+    return { type: 'page', after, cursor: 0, ...(await pageOf(lists, question)) }
+  }
+
+  /** The leader needs no read barrier, because the commit shows whether the records were outdated. */
+  async #fetch(all: readonly Place[]): Promise<Found[]> {
+    const { reader, services } = this.#deps
+    const places = all.slice(0, READ_COUNT_MAX)
+    const isDirect =
+      this.#leading !== null && (services.cacheGroup.isLeading || places.every(({ space }) => space === 'value'))
+    if (isDirect || places.length === 0) return this.#recordsOf(reader, places)
+    return services.transactions.read(this.#caller, places, (_, entries) => this.#recordsOf(entries, places))
+  }
+
+  #recordsOf(entries: Entries, places: readonly Place[]): Found[] {
+    const records: Found[] = []
+    let sizeBytes = 0
+    for (const { key, space } of places) {
+      const missing = { space, key, revision: 0, value: null, expiresAtMs: 0, isLost: false }
+      try {
+        const record = entries.get(space, this.#caller.entityId, key, this.#nowMs)
+        records.push({ ...missing, ...record })
+        sizeBytes += record?.value.length ?? 0
+      } catch (error) {
+        if (!(error instanceof InsiError) || error.code !== 'VALUE_LOST') throw error
+        records.push({ ...missing, isLost: true })
+      }
+      if (sizeBytes > READ_BYTES_MAX) break
+    }
+    return records
+  }
+}

@@ -1,0 +1,81 @@
+// The claim of one batch on the leader. See cache/claims.ts.
+import { delay } from '../../base/clock.ts'
+import type { RecentMap } from '../../base/recent-map.ts'
+import { placeId } from '../../cache/claims.ts'
+import { insiError } from '../../contract/errors.ts'
+import { CLAIM_PAUSE_MS_MAX } from '../../services/proposer.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { RedisDeps } from '../deps.ts'
+import type { Leading } from './attempt.ts'
+import type { Place } from './formats.ts'
+
+interface ClaimDeps extends Pick<RedisDeps, 'clock' | 'replicator' | 'services'> {
+  /** Until when an entity has no claim, so that writes that had to wait can pass. In monotonic time. */
+  readonly freeUntilMs: RecentMap<EntityId, number>
+}
+
+export class BatchClaim implements Leading {
+  readonly #deps: ClaimDeps
+  readonly #entityId: EntityId
+  readonly #term: number
+  /** Null until something is claimed. */
+  #sinceMs: number | null = null
+  /** The spaces in which no earlier write is on its way. Null unless all keys are claimed. */
+  #settled: Set<Space> | null = null
+  #isEnded = false
+
+  constructor(deps: ClaimDeps, entityId: EntityId, term: number) {
+    this.#deps = deps
+    this.#entityId = entityId
+    this.#term = term
+  }
+
+  readonly isWanted = (): boolean => {
+    const { channel, term } = this.#deps.replicator
+    return channel.leadsSinceMs !== null && term === this.#term
+  }
+
+  /** Call this after a conflict. The second time, it claims all keys, because each attempt may use other ones. */
+  async claim(places: readonly Place[]): Promise<void> {
+    const spaces = new Set(places.map(({ space }) => space))
+    if (this.#sinceMs !== null) {
+      for (const space of spaces) await this.claimAll(space)
+      return
+    }
+    await this.#begin(new Set(places.map(({ key, space }) => placeId(space, key))))
+    for (const space of spaces) await this.settle(space)
+  }
+
+  async claimAll(space: Space): Promise<void> {
+    if (this.#settled === null) await this.#begin(null)
+    this.#settled ??= new Set()
+    if (!this.#settled.has(space)) await this.settle(space)
+    this.#settled.add(space)
+  }
+
+  /** Resolves when the writes that have already passed have been applied, or never will be. */
+  async settle(space: Space): Promise<void> {
+    const { cacheGroup, clock, proposer } = this.#deps.services
+    // Mixed writes change the cache after the log.
+    await proposer.advanceTime(clock, this.isWanted)
+    if (space === 'cache') await cacheGroup.settle(this.#entityId)
+  }
+
+  end(): void {
+    const { clock, freeUntilMs, services } = this.#deps
+    this.#isEnded = true
+    if (this.#sinceMs === null || !services.claims.end(this.#entityId)) return
+    const nowMs = clock.monotonicMs()
+    freeUntilMs.set(this.#entityId, nowMs + Math.min(1 + nowMs - this.#sinceMs, 2 * CLAIM_PAUSE_MS_MAX))
+  }
+
+  async #begin(placeIds: ReadonlySet<string> | null): Promise<void> {
+    const { clock, freeUntilMs, services } = this.#deps
+    const waitMs = (freeUntilMs.get(this.#entityId) ?? 0) - clock.monotonicMs()
+    if (waitMs > 0) await delay(clock, waitMs)
+    // The script may have run out of time.
+    if (this.#isEnded) throw insiError('OVERLOADED')
+    this.#sinceMs ??= clock.monotonicMs()
+    services.claims.begin(this.#entityId, placeIds)
+  }
+}

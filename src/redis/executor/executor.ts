@@ -1,0 +1,257 @@
+// Runs the scripts and transactions of each entity in order, on the leader. Those that wait share a batch, which becomes one command: "if
+// these keys are unchanged, store these changes and these receipts". A receipt has the replies to a request, so that the next leader can
+// answer it again.
+import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
+import { latin1Of } from '../../base/latin1.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { insiError } from '../../contract/errors.ts'
+import { codeOf } from '../../peers/leader-requests.ts'
+import type { ServiceRequestOf } from '../../peers/service-messages.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { StoreOperation } from '../../services/operation-commands.ts'
+import { SINCE } from '../../state/commands/command-codec.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { RedisDeps } from '../deps.ts'
+import { isUnavailable } from '../errors.ts'
+import { Attempt } from './attempt.ts'
+import type { AttemptDeps } from './attempt.ts'
+import { BatchClaim } from './batch-claim.ts'
+import { failedOutcome, outcomesFormat, workFormat } from './formats.ts'
+import type { Work } from './formats.ts'
+
+export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
+
+const JOBS_PER_BATCH_MAX = 512
+const REQUESTS_PER_BATCH_MAX = 8
+/** Keys can also expire under a claim. */
+export const ATTEMPTS_MAX = 100
+/** An outcome that does not fit into its receipt is lost with the leader. */
+const RECEIPT_BYTES_MAX = 256 * 1024
+const SEED_COUNT = 2 ** 31
+const ENTITIES_MAX = 10_000
+/** The latest answers take up at most 16 MiB. */
+const ANSWER_PAGES_MAX = 4_096
+const PAGE_BYTES = 4_096
+
+export type JobsRequest = Omit<ServiceRequestOf<'jobs'>, 'type'>
+
+export interface JobsAnswer {
+  /** Those of the first jobs. The others have not run. Empty if other writers were faster, which never happens on the leader. */
+  readonly outcomes: readonly Uint8Array[]
+  /** The others should be sent one by one, because one of them has made a batch fail. */
+  readonly isAlone: boolean
+}
+
+interface Waiting extends Work {
+  readonly request: JobsRequest
+  /** It has no receipt, and does not need the leader. */
+  readonly isLocal: boolean
+  readonly seed: number
+  readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
+  isAlone: boolean
+  isAnswered: boolean
+}
+
+interface LatestAnswer {
+  readonly sequence: number
+  /** Null if the request has failed. */
+  readonly answer: Promise<JobsAnswer | 'forgotten'> | null
+  readonly sizeBytes: number
+}
+
+export type ExecutorDeps = AttemptDeps & Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
+
+export class Executor {
+  readonly #deps: ExecutorDeps & { readonly freeUntilMs: RecentMap<EntityId, number> }
+  /** Only contains the entities that have requests. */
+  readonly #queues = new Map<EntityId, Waiting[]>()
+  /** By lane. Batches that only read leave no receipt, but must not run again, because they might write then. */
+  readonly #answers = new RecentMap<string, LatestAnswer>(
+    ANSWER_PAGES_MAX,
+    (_, { sizeBytes }) => 1 + sizeBytes / PAGE_BYTES,
+  )
+
+  constructor(deps: ExecutorDeps) {
+    this.#deps = { ...deps, freeUntilMs: new RecentMap(ENTITIES_MAX) }
+    deps.replicator.channel.respond('jobs', async (request) => {
+      const failed = { type: 'jobs', outcomes: [], isAlone: false } as const
+      try {
+        const answer = await this.run(request)
+        return answer === 'forgotten' ? { ...failed, errorCode: answer } : { type: 'jobs', ...answer, errorCode: '' }
+      } catch (error) {
+        return { ...failed, errorCode: codeOf(error) }
+      }
+    })
+  }
+
+  /** Runs a request on the leader, unless an earlier attempt has. `forgotten` if that is no longer known. */
+  async run(request: JobsRequest): Promise<JobsAnswer | 'forgotten'> {
+    if (this.#deps.replicator.channel.commandVersion < EXECUTOR_VERSION) throw insiError('UPGRADE_PENDING')
+    const { laneId, sequence } = request
+    const id = latin1Of(laneId)
+    const latest = this.#answers.get(id)
+    if (latest !== undefined && latest.sequence > sequence) return 'forgotten'
+    if (latest?.sequence === sequence && latest.answer !== null) return latest.answer
+    const answer = this.#enqueue(request, false)
+    this.#answers.set(id, { sequence, answer, sizeBytes: 0 })
+    const note = (settled: Omit<LatestAnswer, 'sequence'>): void => {
+      if (this.#answers.get(id)?.answer === answer) this.#answers.set(id, { sequence, ...settled })
+    }
+    const result = await answer.catch((error: unknown) => {
+      note({ answer: null, sizeBytes: 0 })
+      throw error
+    })
+    if (result === 'forgotten') note({ answer: null, sizeBytes: 0 })
+    else note({ answer, sizeBytes: result.outcomes.reduce((sum, { length }) => sum + length, 0) })
+    return result
+  }
+
+  /** Runs a request on this node, whether it leads or not. It can lose against other writers, and cannot list keys. */
+  async runHere(request: JobsRequest): Promise<JobsAnswer> {
+    return (await this.#enqueue(request, true)) as JobsAnswer
+  }
+
+  #enqueue(request: JobsRequest, isLocal: boolean): Promise<JobsAnswer | 'forgotten'> {
+    const { entityId } = request
+    const work = workFormat.decode(Buffer.from(request.work.buffer, request.work.byteOffset, request.work.length))
+    const done = Promise.withResolvers<JobsAnswer | 'forgotten'>()
+    const waiting = {
+      ...work,
+      request,
+      isLocal,
+      seed: this.#deps.random.int(SEED_COUNT),
+      done,
+      isAlone: false,
+      isAnswered: false,
+    }
+    const queue = this.#queues.get(entityId)
+    if (queue === undefined) void this.#runQueue(entityId, [waiting])
+    else queue.push(waiting)
+    return done.promise
+  }
+
+  async #runQueue(entityId: EntityId, queue: Waiting[]): Promise<void> {
+    this.#queues.set(entityId, queue)
+    for (let [first] = queue; first !== undefined; [first] = queue) {
+      const batch = queue.filter(sharesWith(first)).slice(0, REQUESTS_PER_BATCH_MAX)
+      const claim = first.isLocal ? null : new BatchClaim(this.#deps, entityId, first.request.term)
+      try {
+        await this.#runBatch(batch, claim)
+      } catch (error) {
+        this.#fail(
+          batch.filter(({ isAnswered }) => !isAnswered),
+          error,
+        )
+      } finally {
+        claim?.end()
+      }
+      queue.splice(0, queue.length, ...queue.filter(({ isAnswered }) => !isAnswered))
+    }
+    this.#queues.delete(entityId)
+  }
+
+  /** Only the job that is to blame fails, for example the one that exceeds a quota. To find it, each runs alone. */
+  #fail(batch: readonly Waiting[], error: unknown): void {
+    const isAboutAll = isUnavailable(error) || (error instanceof InsiError && error.code === 'UPGRADE_PENDING')
+    for (const one of batch) {
+      if (isAboutAll) {
+        one.isAnswered = true
+        one.done.reject(error)
+      } else if (one.isAlone || (batch.length === 1 && one.jobCount === 1)) answer(one, [failedOutcome(error)])
+      else one.isAlone = true
+    }
+  }
+
+  async #runBatch(all: readonly Waiting[], claim: BatchClaim | null): Promise<void> {
+    const { isAlone, request } = must(all[0], 'a batch is not empty')
+    if (claim?.isWanted() === false) throw insiError('NO_LEADER')
+    if (all.some((one) => one.request.isRepeated)) await claim?.settle(request.space)
+    let jobCountMax = isAlone ? 1 : JOBS_PER_BATCH_MAX
+    for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
+      const batch = claim === null ? all : all.filter((one) => !one.isAnswered && !this.#recall(one))
+      if (batch.length === 0) return
+      const attempt = new Attempt(this.#deps, callerOf(request), claim)
+      const effects = await attempt.run(batch, jobCountMax)
+      const ran = effects.outcomes.flatMap((outcomes, at) =>
+        outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
+      )
+      const receiptsOf = (isOnlyCache: boolean): StoreOperation[] =>
+        claim === null ? [] : ran.map(({ one, outcomes }) => this.#receiptOf(one.request, outcomes, isOnlyCache))
+      if (await attempt.commit(effects, receiptsOf)) {
+        for (const { one, outcomes } of ran) answer(one, outcomes)
+        return
+      }
+      if (claim === null) {
+        for (const one of batch) answer(one, [])
+        return
+      }
+      await claim.claim(effects.reads)
+      // Fewer keys are less likely to expire.
+      if (count > 1) jobCountMax = Math.ceil(ran.reduce((sum, { outcomes }) => sum + outcomes.length, 0) / 2)
+    }
+    throw insiError('OVERLOADED', `The keys have expired ${ATTEMPTS_MAX} times while the script ran`)
+  }
+
+  #receiptOf(
+    { laneId: key, sequence, space }: JobsRequest,
+    outcomes: readonly Buffer[],
+    isOnlyCache: boolean,
+  ): StoreOperation {
+    // A single node has no next leader.
+    let leftBytes = this.#deps.replicator.channel.memberCount > 1 ? RECEIPT_BYTES_MAX : 0
+    const kept = outcomes.map((outcome) => {
+      if (outcome.length > leftBytes) return NO_BYTES
+      leftBytes -= outcome.length
+      return outcome
+    })
+    return { op: 'receipt', space: isOnlyCache ? space : 'value', key, sequence, value: outcomesFormat.encode(kept) }
+  }
+
+  /** Answers a request whose earlier attempt has been applied, or may have been. Returns whether it has. */
+  #recall(one: Waiting): boolean {
+    const { entityId, isRepeated, laneId, sequence, space } = one.request
+    const { reader } = this.#deps
+    let isForgotten = false
+    for (const state of space === 'cache' ? [reader, reader.cache] : [reader]) {
+      const known = state.recall(entityId, laneId)
+      const { epoch = 0, value = NO_BYTES } = typeof known === 'object' && known.result.ok ? known.result : {}
+      isForgotten ||= epoch > sequence || (isRepeated && known === 'forgotten')
+      if (epoch !== sequence) continue
+      // The cache may not have sent it to all copies yet, and a repeated request has waited for that.
+      if (!isRepeated) isForgotten = true
+      else
+        answer(
+          one,
+          outcomesFormat.decode(value).map((kept) => (kept.length > 0 ? kept : UNKNOWN)),
+        )
+    }
+    if (isForgotten && !one.isAnswered) {
+      one.isAnswered = true
+      one.done.resolve('forgotten')
+    }
+    return one.isAnswered
+  }
+}
+
+const NO_BYTES = Buffer.alloc(0)
+const UNKNOWN = failedOutcome(insiError('OUTCOME_UNKNOWN'))
+
+function answer(one: Waiting, outcomes: readonly Uint8Array[]): void {
+  one.isAnswered = true
+  one.done.resolve({ outcomes, isAlone: one.isAlone })
+}
+
+/** A commit is checked against one API key, and takes longer if it has both values and cache entries. */
+function sharesWith(first: Waiting): (other: Waiting) => boolean {
+  const kindOf = ({ isLocal, request }: Waiting): string =>
+    `${isLocal} ${request.term} ${request.space} ${request.keyUuid}`
+  return (other) => other === first || (!first.isAlone && !other.isAlone && kindOf(other) === kindOf(first))
+}
+
+/** The sender has checked the token. Each job has its own grants. */
+function callerOf({ entityId, keyUuid }: JobsRequest): Caller {
+  const presentedKeyUuid = keyUuid ?? ''
+  const kind = keyUuid === null ? 'root' : 'alias'
+  return { kind, entityId, keyUuid: presentedKeyUuid, presentedKeyUuid, scope: '', grants: [], endsAtMs: null }
+}

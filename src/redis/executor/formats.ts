@@ -1,0 +1,211 @@
+// What a node sends to the executor, what the executor sends to a thread, and what they get back.
+import {
+  boolean,
+  bytes,
+  choice,
+  double,
+  list,
+  nullable,
+  string,
+  struct,
+  tagged,
+  uint,
+} from '../../base/binary-fields.ts'
+import type { Field, ValueOf } from '../../base/binary-fields.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { insiError, isErrorCode } from '../../contract/errors.ts'
+import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import type { Grant } from '../../contract/grant.ts'
+import type { Caller } from '../../services/caller.ts'
+import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
+import { RedisError, errorReplyText } from '../errors.ts'
+
+/** Byte strings are always read as buffers. */
+const buffer = bytes as unknown as Field<Buffer>
+const space = choice(['value', 'cache'])
+const database = struct({ space, number: uint })
+const place = struct({ space, key: buffer })
+export type Place = ValueOf<typeof place>
+
+/** The revision of a missing key is 0. */
+const seen = struct({ ...place.fields, revision: uint })
+export type Seen = ValueOf<typeof seen>
+
+const grants: Field<readonly Grant[]> = list(
+  struct({
+    permissions: list(choice(PERMISSIONS)),
+    spaces: list(choice(SPACES)),
+    keyPrefixes: nullable(list(string)),
+    topics: nullable(list(string)),
+    requestsPerSecond: nullable(double),
+  }),
+)
+
+/** A command as the client has sent it. That of a script has the script's text, also if the client has sent its hash. */
+export interface JobCommand {
+  readonly args: readonly Buffer[]
+  readonly text: Buffer | null
+}
+
+/** Commands that take effect together: a transaction, or a single script. */
+export interface Job {
+  readonly grants: readonly Grant[]
+  /** Of the protocol. */
+  readonly version: number
+  /** Of the database that it starts with. */
+  readonly number: number
+  /** It only runs if these keys are unchanged. */
+  readonly watched: readonly Seen[]
+  readonly commands: readonly JobCommand[]
+}
+
+export interface Submitted {
+  readonly caller: Caller
+  readonly job: Job
+  /** Keys that it will probably read. */
+  readonly hints: readonly Place[]
+  /** It only begins while this returns true. */
+  readonly isWanted?: () => boolean
+}
+
+export const workFormat = payloadOf(
+  'jobs',
+  struct({
+    /** For each number of a database. */
+    spaces: list(space),
+    /** The keys that the jobs will probably read. */
+    hints: list(place),
+    jobCount: uint,
+    jobs: buffer,
+  }),
+)
+export type Work = ReturnType<typeof workFormat.decode>
+
+const jobList = payloadOf(
+  'jobs',
+  struct({
+    texts: list(buffer),
+    jobs: list(
+      struct({
+        grants,
+        version: uint,
+        number: uint,
+        watched: list(seen),
+        commands: list(struct({ args: list(buffer), textAt: nullable(uint) })),
+      }),
+    ),
+  }),
+)
+
+/** Jobs that have the same buffer as their text share it. */
+export function encodeJobs(all: readonly Job[]): Buffer {
+  const texts = new Map<Buffer, number>()
+  const commandOf = ({ args, text }: JobCommand) => {
+    if (text !== null && !texts.has(text)) texts.set(text, texts.size)
+    return { args, textAt: text === null ? null : (texts.get(text) ?? null) }
+  }
+  const jobs = all.map((job) => ({ ...job, commands: job.commands.map(commandOf) }))
+  return jobList.encode({ texts: [...texts.keys()], jobs })
+}
+
+export function decodeJobs(data: Buffer): Job[] {
+  const { jobs, texts } = jobList.decode(data)
+  return jobs.map((job) => ({
+    ...job,
+    commands: job.commands.map(({ args, textAt }) => ({
+      args,
+      text: textAt === null ? null : (texts[textAt] ?? null),
+    })),
+  }))
+}
+
+/** `code` is empty if `text` is sent to the client as it is. */
+const failure = struct({ code: string, text: string })
+type Failure = ValueOf<typeof failure>
+
+export const failureOf = (error: unknown): Failure =>
+  error instanceof InsiError ? { code: error.code, text: messageOf(error) } : { code: '', text: errorReplyText(error) }
+
+export const errorOfFailure = ({ code, text }: Failure): Error =>
+  isErrorCode(code) ? insiError(code, text) : new RedisError(text)
+
+export const outcomeFormat = payloadOf(
+  'the outcome of a job',
+  struct({
+    failure: nullable(failure),
+    /** One for each command, ready to be sent. Null if the job has failed, or if a watched key has changed. */
+    replies: nullable(list(buffer)),
+    /** How many keys its scripts have read or changed, counted for each command. */
+    operationCount: uint,
+  }),
+)
+export type Outcome = ReturnType<typeof outcomeFormat.decode>
+
+export const failedOutcome = (error: unknown): Buffer =>
+  outcomeFormat.encode({ failure: failureOf(error), replies: null, operationCount: 0 })
+
+export const outcomesFormat = payloadOf('outcomes', list(buffer))
+
+/** `value` is null if the key is missing, or if it is damaged. */
+const found = struct({ ...seen.fields, value: nullable(buffer), expiresAtMs: uint, isLost: boolean })
+export type Found = ValueOf<typeof found>
+
+export const batchFormat = payloadOf(
+  'a batch',
+  struct({
+    entityId: uint,
+    nowMs: double,
+    valueBytesMax: uint,
+    cacheTtlMs: uint,
+    jobCountMax: uint,
+    records: list(found),
+    /** The seed stays the same in each attempt, because keys may depend on random numbers. */
+    requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer })),
+  }),
+)
+export type Batch = ReturnType<typeof batchFormat.decode>
+
+export const effectsFormat = payloadOf(
+  'what a batch has done',
+  struct({
+    /** For the first requests: those of their first jobs. The others have not run. */
+    outcomes: list(list(buffer)),
+    reads: list(seen),
+    /** Without a value, only the expiration changes. */
+    changes: list(struct({ ...place.fields, isDeleted: boolean, value: nullable(buffer), expiresAtMs: uint })),
+    events: list(struct({ topic: string, data: buffer })),
+  }),
+)
+export type Effects = ReturnType<typeof effectsFormat.decode>
+
+/** What a batch needs while it runs. A page begins after the key `after`, or at the cursor of a SCAN. */
+export const questionFormat = payloadOf(
+  'a question',
+  tagged({
+    records: struct({ places: list(place) }),
+    page: struct({ database, grants, pattern: buffer, limit: uint, after: buffer, cursor: nullable(uint) }),
+    count: struct({ database, grants }),
+  }),
+)
+export type Question = ReturnType<typeof questionFormat.decode>
+
+export const answerFormat = payloadOf(
+  'an answer',
+  tagged({
+    /** At least the first one. */
+    records: struct({ records: list(found) }),
+    page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint }),
+    count: struct({ count: uint }),
+    /** Only the command fails. */
+    error: struct({ text: string }),
+    /** The batch is no longer needed. */
+    end: struct({}),
+  }),
+)
+export type Answer = ReturnType<typeof answerFormat.decode>
+
+/** Runs a batch. `answer` must not reject. */
+export interface Engine {
+  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>): Promise<Buffer>
+  close(): void
+}

@@ -1,0 +1,203 @@
+// Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
+// Jobs that arrive in the meantime share the next one.
+import { must } from '../../base/assert.ts'
+import { InsiError, asError } from '../../base/errors.ts'
+import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { placeId } from '../../cache/claims.ts'
+import { insiError } from '../../contract/errors.ts'
+import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
+import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
+import type { Space } from '../../state/commands/commands.ts'
+import { databasesOf } from '../key-lists.ts'
+import { ATTEMPTS_MAX, EXECUTOR_VERSION, Executor } from './executor.ts'
+import type { ExecutorDeps, JobsAnswer, JobsRequest } from './executor.ts'
+import { encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
+import type { Outcome, Place, Submitted } from './formats.ts'
+import { LegacyScripts } from './legacy-scripts.ts'
+
+const JOBS_PER_REQUEST_MAX = 256
+/** Larger requests would delay everything else that the nodes send to each other. */
+const FULL_BYTES = 1024 * 1024
+/** A larger job runs on this node. */
+const WORK_BYTES_MAX = (PEER_MESSAGE_SIZE_BYTES_MAX * 3) / 4
+const ARGUMENT_OVERHEAD_BYTES = 16
+const HINTS_MAX = 2_048
+/** Enough to wait for a few slow scripts. */
+const TOTAL_MS = 60_000
+/** Receipts are forgotten by the age of their lane's ID, so a lane soon gets a new one. */
+const LANE_ID_MS = 1_000
+const LANES_MAX = 10_000
+const TIME_BYTES = 6
+
+interface Waiting extends Submitted {
+  readonly done: PromiseWithResolvers<Outcome>
+  isAlone: boolean
+  conflictCount: number
+}
+
+export class JobSender {
+  readonly #deps: ExecutorDeps
+  readonly #executor: Executor
+  readonly #requests: LeaderRequests
+  readonly #legacy: LegacyScripts
+  /** Only contains the lanes that have jobs. */
+  readonly #lanes = new Map<string, Waiting[]>()
+  readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
+  #sequence = 0
+
+  constructor(deps: ExecutorDeps) {
+    this.#deps = deps
+    this.#executor = new Executor(deps)
+    this.#requests = new LeaderRequests(deps.clock, deps.replicator.channel)
+    this.#legacy = new LegacyScripts(deps, (submitted) => this.run(submitted))
+  }
+
+  /** Runs the job after those that its API key has passed before. Rejects if it has failed as a whole. */
+  run(submitted: Submitted): Promise<Outcome> {
+    const { entityId, presentedKeyUuid } = submitted.caller
+    const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
+    const lane = `${space} ${entityId} ${presentedKeyUuid}`
+    const queue = this.#lanes.get(lane) ?? []
+    if (queue.length >= WAITING_REQUESTS_PER_ENTITY_MAX + JOBS_PER_REQUEST_MAX)
+      return Promise.reject(insiError('OVERLOADED'))
+    const done = Promise.withResolvers<Outcome>()
+    queue.push({ ...submitted, done, isAlone: false, conflictCount: 0 })
+    if (!this.#lanes.has(lane)) void this.#runLane(lane, space, queue)
+    return done.promise
+  }
+
+  /** Runs a job that uses no keys on this node. */
+  async runHere(submitted: Submitted): Promise<Outcome> {
+    const { outcomes } = await this.#executor.runHere(this.#requestOf('', 'value', [submitted]))
+    const outcome = outcomeOf(must(outcomes[0], 'nothing can get in its way'))
+    if (outcome instanceof Error) throw outcome
+    return outcome
+  }
+
+  async #runLane(lane: string, space: Space, queue: Waiting[]): Promise<void> {
+    this.#lanes.set(lane, queue)
+    while (queue.length > 0) {
+      // Other connections may have sent jobs at the same time.
+      await new Promise<void>((resolve) => this.#deps.replicator.channel.schedule(resolve))
+      const taken = queue.splice(0, countWithRoom(queue)).filter((one) => this.#isWanted(one))
+      if (taken.length === 0) continue
+      const outcomes = await this.#outcomesOf(lane, space, taken).catch((error: unknown) =>
+        taken.map(() => asError(error)),
+      )
+      for (const [at, outcome] of outcomes.entries()) {
+        if (outcome instanceof Error) taken[at]?.done.reject(outcome)
+        else taken[at]?.done.resolve(outcome)
+      }
+      queue.unshift(...taken.slice(outcomes.length))
+    }
+    this.#lanes.delete(lane)
+  }
+
+  /** Rejects the job otherwise. */
+  #isWanted({ caller, conflictCount, done, isWanted }: Waiting): boolean {
+    if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
+      done.reject(insiError('AUTHENTICATION_FAILED'))
+    else if (isWanted?.() === false) done.reject(insiError('NO_LEADER'))
+    else if (conflictCount >= ATTEMPTS_MAX)
+      done.reject(insiError('OVERLOADED', `Other clients have changed the script's keys ${ATTEMPTS_MAX} times`))
+    else return true
+    return false
+  }
+
+  /** Those of the first jobs. */
+  async #outcomesOf(lane: string, space: Space, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
+    const shared = this.#isSupported ? undefined : this.#legacy.run(lane, taken)
+    if (shared !== undefined) return shared
+    const request = this.#requestOf(lane, space, taken)
+    const isLed = this.#isSupported && request.work.length <= WORK_BYTES_MAX
+    const { isAlone, outcomes } =
+      (isLed ? await this.#askLeader(request) : null) ?? (await this.#executor.runHere(request))
+    for (const one of taken) {
+      one.isAlone ||= isAlone
+      if (outcomes.length === 0) one.conflictCount += 1
+    }
+    if (outcomes.length === 0 && !this.#isSupported) await this.#legacy.begin(lane)
+    return outcomes.map(outcomeOf)
+  }
+
+  /** The leader may be a member that this node has never heard from. */
+  get #isSupported(): boolean {
+    const { commandVersion, leaderCommandVersion } = this.#deps.replicator.channel
+    return Math.min(commandVersion, leaderCommandVersion ?? EXECUTOR_VERSION) >= EXECUTOR_VERSION
+  }
+
+  /** Resolves with null if nothing has run because a member has an earlier release. */
+  async #askLeader(first: JobsRequest): Promise<JobsAnswer | null> {
+    const { replicator } = this.#deps
+    try {
+      return await this.#requests.run<JobsAnswer>({
+        totalMs: TOTAL_MS,
+        canRepeat: () => this.#isSupported,
+        attempt: async ({ address, canRepeat, isRepeated, timeoutMs }) => {
+          if (!canRepeat) throw insiError('UPGRADE_PENDING')
+          const request = { ...first, term: replicator.term, isRepeated }
+          if (address === null) return this.#executor.run(request)
+          const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
+          if (answer?.errorCode === 'forgotten') return 'forgotten'
+          if (answer?.errorCode !== '') throw errorOf(answer?.errorCode)
+          return answer
+        },
+      })
+    } catch (error) {
+      if (error instanceof InsiError && error.code === 'UPGRADE_PENDING') return null
+      throw error
+    }
+  }
+
+  #requestOf(lane: string, space: Space, all: readonly Submitted[]): JobsRequest {
+    const { caller } = must(all[0], 'a request has a job')
+    const { entityId, kind, presentedKeyUuid } = caller
+    const hints = new Map<string, Place>()
+    for (const one of all)
+      for (const hint of one.hints) if (hints.size < HINTS_MAX) hints.set(placeId(hint.space, hint.key), hint)
+    const work = workFormat.encode({
+      spaces: databasesOf(this.#deps, caller).map((one) => one.space),
+      hints: [...hints.values()],
+      jobCount: all.length,
+      jobs: encodeJobs(all.map(({ job }) => job)),
+    })
+    this.#sequence += 1
+    const name = { laneId: this.#idOf(lane), sequence: this.#sequence, term: 0, isRepeated: false }
+    return { ...name, entityId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space, work }
+  }
+
+  /** Begins with its creation time, like an idempotency key. */
+  #idOf(lane: string): Buffer {
+    const { clock, random, services } = this.#deps
+    const known = this.#laneIds.get(lane)
+    if (known !== undefined && clock.monotonicMs() - known.sinceMs < LANE_ID_MS) return known.id
+    const id = Buffer.alloc(IDEMPOTENCY_KEY_BYTES, random.bytes(IDEMPOTENCY_KEY_BYTES))
+    id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, TIME_BYTES)
+    this.#laneIds.set(lane, { id, sinceMs: clock.monotonicMs() })
+    return id
+  }
+}
+
+function outcomeOf(encoded: Uint8Array): Outcome | Error {
+  const outcome = outcomeFormat.decode(Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length))
+  return outcome.failure === null ? outcome : errorOfFailure(outcome.failure)
+}
+
+/** How many of the jobs, from the first, share a request. */
+function countWithRoom(queue: readonly Waiting[]): number {
+  if (queue[0]?.isAlone === true) return 1
+  const texts = new Set<Buffer | null>([null])
+  let sizeBytes = 0
+  const end = queue.findIndex(({ job }, at) => {
+    for (const { key } of job.watched) sizeBytes += key.length + ARGUMENT_OVERHEAD_BYTES
+    for (const { args, text } of job.commands) {
+      for (const { length } of args) sizeBytes += length + ARGUMENT_OVERHEAD_BYTES
+      if (!texts.has(text)) sizeBytes += text?.length ?? 0
+      texts.add(text)
+    }
+    return at > 0 && (sizeBytes > FULL_BYTES || at >= JOBS_PER_REQUEST_MAX)
+  })
+  return end === -1 ? queue.length : end
+}

@@ -1,0 +1,173 @@
+// Exchanges scripts with releases that have no executor. After a node has lost against other writers, it passes its scripts to the leader as
+// JSON for some time. Otherwise, the leader would be faster each time.
+import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { Grant } from '../../contract/grant.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { Space } from '../../state/commands/commands.ts'
+import { STANDARD_DATABASES } from '../../state/database-keys.ts'
+import { integerOf, word } from '../arguments.ts'
+import { RedisError, errorReplyText } from '../errors.ts'
+import { ReplyWriter } from '../reply-writer.ts'
+import { writeValue } from '../scripts/script-values.ts'
+import type { ScriptValue } from '../scripts/script-values.ts'
+import { withoutShebang } from '../scripts/shebang.ts'
+import type { ExecutorDeps } from './executor.ts'
+import type { Job, Outcome, Submitted } from './formats.ts'
+
+/** How long scripts run on the leader after a node has lost against another. */
+const SHARED_MS = 10_000
+const LANES_MAX = 1_000
+const ARGUMENT_OVERHEAD_BYTES = 64
+
+interface Script {
+  readonly text: Buffer
+  readonly keys: readonly Buffer[]
+  readonly args: readonly Buffer[]
+  readonly isReadOnly: boolean
+  readonly space: Space
+  readonly grants: readonly Grant[]
+}
+
+interface Request {
+  readonly caller: Caller
+  readonly scripts: readonly Script[]
+  /** The term of the leader that should run them. */
+  readonly term?: number
+}
+
+type Answer = readonly ({ readonly reply: ScriptValue; readonly operationCount: number } | { readonly error: string })[]
+
+type LegacyDeps = Pick<ExecutorDeps, 'clock' | 'questions' | 'replicator'>
+
+export class LegacyScripts {
+  readonly #deps: LegacyDeps
+  /** Until when a lane is shared, in monotonic time. */
+  readonly #untilMs = new RecentMap<string, number>(LANES_MAX)
+
+  constructor(deps: LegacyDeps, run: (submitted: Submitted) => Promise<Outcome>) {
+    this.#deps = deps
+    deps.questions.runScripts = (question) => this.#answer(question, run)
+  }
+
+  /** Called when the scripts of a lane have lost against other writers. */
+  async begin(lane: string): Promise<void> {
+    const { clock, questions } = this.#deps
+    // An earlier release only answers if it has a listener for Redis clients.
+    if ((await questions.runOnLeader(jsonOf({ scripts: [] }))) === '[]')
+      this.#untilMs.set(lane, clock.monotonicMs() + SHARED_MS)
+  }
+
+  /** Runs the first jobs on the leader, and resolves with an outcome or an error for each. Returns undefined if they should run here. */
+  run(lane: string, all: readonly Submitted[]): Promise<readonly (Outcome | Error)[]> | undefined {
+    const { clock, questions, replicator } = this.#deps
+    if ((this.#untilMs.get(lane) ?? 0) <= clock.monotonicMs()) return undefined
+    const scripts: Script[] = []
+    let sizeBytes = 0
+    for (const { job } of all) {
+      const script = scriptOf(job)
+      if (script === null) break
+      for (const { length } of [script.text, ...script.keys, ...script.args])
+        sizeBytes += length + ARGUMENT_OVERHEAD_BYTES
+      if (sizeBytes > PEER_VALUE_SIZE_BYTES_MAX) break
+      scripts.push(script)
+    }
+    if (all[0] === undefined || scripts.length === 0) return undefined
+    // This node has just checked the token, and its clock means nothing to others.
+    const request: Request = { caller: { ...all[0].caller, endsAtMs: null }, scripts, term: replicator.term }
+    return questions.runOnLeader(jsonOf(request))?.then((answer) => {
+      if (answer === null) {
+        // A new leader may be unable to run scripts.
+        this.#untilMs.delete(lane)
+        throw insiError('OUTCOME_UNKNOWN')
+      }
+      return (parsed(answer) as Answer).map((one, at) => {
+        if ('error' in one) return new RedisError(one.error)
+        const out = new ReplyWriter()
+        out.version = all[at]?.job.version === 3 ? 3 : 2
+        writeValue(out, one.reply)
+        return { failure: null, replies: [out.take()], operationCount: one.operationCount }
+      })
+    })
+  }
+
+  async #answer(question: string, run: (submitted: Submitted) => Promise<Outcome>): Promise<string> {
+    const { replicator } = this.#deps
+    const { caller, scripts, term = replicator.term } = parsed(question) as Request
+    // After a pause, a leader finds out that there is a later one. Other nodes no longer expect their scripts to take effect.
+    const isWanted = (): boolean => term === replicator.term
+    let sizeBytes = 0
+    // Each outcome becomes text at once, because all of them together could fill the heap.
+    const texts = scripts.map(async (script) => {
+      const hints = script.keys.map((key) => ({ space: script.space, key }))
+      const one = await run({ caller, job: jobOf(script), hints, isWanted }).then(
+        ({ operationCount, replies }) =>
+          jsonOf({ reply: valueOfReply(replies?.[0] ?? Buffer.alloc(0)), operationCount }),
+        (error: unknown) => jsonOf({ error: errorReplyText(error) }),
+      )
+      sizeBytes += one.length
+      // The script has run, but the message has no room for its reply.
+      return sizeBytes <= PEER_BATCH_SIZE_BYTES_MAX
+        ? one
+        : jsonOf({ error: errorReplyText(insiError('OUTCOME_UNKNOWN')) })
+    })
+    return `[${(await Promise.all(texts)).join(',')}]`
+  }
+}
+
+/** Null if earlier releases cannot run the job. */
+function scriptOf({ commands: [command, more], grants, number, watched }: Job): Script | null {
+  const space = Object.values(STANDARD_DATABASES).find((one) => one.number === number)?.space
+  if (!command?.text || more !== undefined || watched.length > 0 || space === undefined) return null
+  const [name, , count, ...others] = command.args
+  const { hasNoWrites, text } = withoutShebang(command.text)
+  const isReadOnly = hasNoWrites || word(name).endsWith('_RO')
+  return {
+    text,
+    keys: others.slice(0, integerOf(count)),
+    args: others.slice(integerOf(count)),
+    isReadOnly,
+    space,
+    grants,
+  }
+}
+
+function jobOf({ args, grants, isReadOnly, keys, space, text }: Script): Job {
+  const start = [isReadOnly ? 'EVAL_RO' : 'EVAL', '', String(keys.length)].map((one) => Buffer.from(one))
+  const commands = [{ args: [...start, ...keys, ...args], text }]
+  return { grants, version: 2, number: STANDARD_DATABASES[space].number, watched: [], commands }
+}
+
+/** Reverses writeValue(). */
+function valueOfReply(reply: Buffer): ScriptValue {
+  let at = 0
+  const next = (): ScriptValue => {
+    const end = reply.indexOf('\r\n', at)
+    const [kind, line] = [reply.toString('latin1', at, at + 1), reply.subarray(at + 1, end)]
+    const number = Number(line.toString())
+    at = end + 2
+    if (kind === '+' || kind === '-') return kind === '+' ? { ok: line } : { err: line }
+    if (kind === ':') return number
+    if (kind === '*') return Array.from({ length: number }, next)
+    if (number < 0) return null
+    at += number + 2
+    return reply.subarray(end + 2, at - 2)
+  }
+  return next()
+}
+
+/** JSON in which bytes are base64. */
+function jsonOf(value: unknown): string {
+  return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, name, converted: unknown) {
+    const original = this[name]
+    return Buffer.isBuffer(original) ? { base64: original.toString('base64') } : converted
+  })
+}
+
+function parsed(text: string): unknown {
+  return JSON.parse(text, (_name, value: unknown) => {
+    const isBytes = typeof value === 'object' && value !== null && 'base64' in value
+    return isBytes ? Buffer.from(String(value.base64), 'base64') : value
+  })
+}

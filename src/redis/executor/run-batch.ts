@@ -1,0 +1,229 @@
+// Runs the jobs of a batch one after the other, each with the changes of those before it. It needs nothing else from the node than answers
+// to its questions, so it can run in a thread.
+import { requireAccess } from '../../services/authorization/grants.ts'
+import type { Space } from '../../state/commands/commands.ts'
+import { databaseNumberOf, integerOf, isArityMet, word } from '../arguments.ts'
+import { DATA_COMMANDS } from '../data-commands.ts'
+import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
+import { authorize, isRead, planContextOf, routesOf, writeTime } from '../plan.ts'
+import type { Replies } from '../plan.ts'
+import { ReplyWriter } from '../reply-writer.ts'
+import { MIB, ScriptEnd } from '../scripts/lua-stack.ts'
+import type { Lua } from '../scripts/lua.ts'
+import { ReplyValue, writeValue } from '../scripts/script-values.ts'
+import type { ScriptValue } from '../scripts/script-values.ts'
+import { withoutShebang } from '../scripts/shebang.ts'
+import { LIST_COMMANDS } from './batch-lists.ts'
+import {
+  answerFormat,
+  batchFormat,
+  decodeJobs,
+  effectsFormat,
+  failedOutcome,
+  outcomeFormat,
+  questionFormat,
+} from './formats.ts'
+import type { Batch, Job, JobCommand } from './formats.ts'
+import { Ended, NoRoom, Overlay } from './overlay.ts'
+
+const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
+const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
+/** The replies of one job. No more jobs are added after half as much, so that all fit into a message between nodes. */
+const REPLY_BYTES_MAX = 4 * MIB
+/** No more jobs are added after this, because a batch has the same time limit as a single script. */
+const FULL_STEPS = 5_000_000
+const SEED_COUNT = 2 ** 31
+/** Between the jobs of a request. Each of their commands takes the next seed. */
+const SEED_STEP = 65_537
+
+/** Takes and returns what formats.ts has encoded. */
+export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => Buffer): Buffer {
+  const batch = batchFormat.decode(encoded)
+  lua.use(batch.entityId)
+  const overlay = new Overlay(batch, (question) => answerFormat.decode(ask(questionFormat.encode(question))))
+  const outcomes: Buffer[][] = []
+  let [jobCount, replyBytes] = [0, 0]
+  const startStepCount = lua.stepCount
+  const isFull = (): boolean =>
+    jobCount >= batch.jobCountMax ||
+    overlay.isFull ||
+    replyBytes > REPLY_BYTES_MAX / 2 ||
+    lua.stepCount - startStepCount > FULL_STEPS
+  all: for (const { jobs, seed, spaces } of batch.requests) {
+    const own: Buffer[] = []
+    outcomes.push(own)
+    for (const job of decodeJobs(jobs)) {
+      const undo = overlay.mark()
+      let outcome: Buffer
+      try {
+        outcome = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length }).run()
+      } catch (error) {
+        if (!(error instanceof NoRoom || error instanceof Ended)) throw error
+        undo(true)
+        // It will be the first job of the next batch.
+        if (jobCount > 0 || error instanceof Ended) break all
+        outcome = failedOutcome(error)
+      }
+      own.push(outcome)
+      jobCount += 1
+      replyBytes += outcome.length
+      if (isFull()) break all
+    }
+  }
+  return effectsFormat.encode({ outcomes, ...overlay.effects })
+}
+
+interface JobParts {
+  readonly batch: Batch
+  readonly job: Job
+  readonly lua: Lua
+  readonly overlay: Overlay
+  readonly spaces: readonly Space[]
+  readonly seed: number
+}
+
+/** What commands depend on. A script has its own. */
+interface Scope {
+  /** Of the database. Null if the last SELECT has failed. */
+  number: number | null
+  readonly isReadOnly: boolean
+}
+
+class JobRun {
+  readonly #parts: JobParts
+  #operationCount = 0
+  #seedCount = 0
+
+  constructor(parts: JobParts) {
+    this.#parts = parts
+  }
+
+  run(): Buffer {
+    const { job, overlay } = this.#parts
+    overlay.prepare(job.watched)
+    const replies = job.watched.every((one) => overlay.isUnchanged(one)) ? this.#replies() : null
+    return outcomeFormat.encode({ failure: null, replies, operationCount: this.#operationCount })
+  }
+
+  #replies(): Buffer[] {
+    const { commands, number, version } = this.#parts.job
+    const scope: Scope = { number, isReadOnly: false }
+    const out = new ReplyWriter()
+    out.version = version === 3 ? 3 : 2
+    let sizeBytes = 0
+    return commands.map(({ args, text }) => {
+      try {
+        if (text === null) this.#command(out, args, scope)
+        else writeValue(out, this.#script(args, text, scope))
+      } catch (error) {
+        out.take()
+        out.error(textOf(error))
+      }
+      sizeBytes += out.sizeBytes
+      if (sizeBytes <= REPLY_BYTES_MAX) return out.take()
+      throw new NoRoom(`ERR the replies of the transaction are too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`)
+    })
+  }
+
+  #nextSeed(): number {
+    this.#seedCount += 1
+    return (this.#parts.seed + this.#seedCount) % SEED_COUNT
+  }
+
+  #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {
+    const { lua, overlay } = this.#parts
+    const { hasNoWrites, text } = withoutShebang(source)
+    if (word(name) === 'SCRIPT') return lua.check(text)
+    if (number === null) throw new RedisError(NO_DATABASE)
+    const scope: Scope = { number, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
+    const keyCount = integerOf(count)
+    const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
+    const undo = overlay.mark()
+    try {
+      return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
+    } catch (error) {
+      if (!(error instanceof ScriptEnd)) throw error
+      undo(false)
+      return { err: Buffer.from(error.message) }
+    }
+  }
+
+  /** Runs a command for a script. */
+  #call(args: readonly (Buffer | undefined)[], scope: Scope): ScriptValue {
+    const reply = new ReplyValue()
+    try {
+      // The script can ignore an error, and would then change the wrong database.
+      if (word(args[0]) === 'SELECT') scope.number = null
+      const given = args.filter((one) => one !== undefined)
+      if (args.length === 0) throw new RedisError('ERR Please specify at least one argument for this call')
+      if (given.length < args.length) throw new RedisError('ERR Command arguments must be strings or integers')
+      const operationCount = this.#command(reply, given, scope)
+      this.#operationCount += operationCount
+      return reply.value
+    } catch (error) {
+      return { err: Buffer.from(textOf(error)) }
+    }
+  }
+
+  /** Returns the number of operations. */
+  #command(out: Replies, args: readonly Buffer[], scope: Scope): number {
+    const name = word(args[0])
+    if (Object.hasOwn(DATA_COMMANDS, name)) return this.#dataCommand(out, name, args, scope)
+    if (Object.hasOwn(LIST_COMMANDS, name)) return this.#listCommand(out, name, args, scope)
+    if (name === 'SELECT') {
+      scope.number = null
+      if (args.length !== 2) throw new RedisError(WRONG_COUNT)
+      scope.number = databaseNumberOf(args[1])
+      out.status('OK')
+    } else if (name === 'PING' && args.length === 1) out.status('PONG')
+    else if ((name === 'ECHO' || name === 'PING') && args.length === 2) out.bytes(args[1])
+    else if (name === 'TIME') writeTime(out, this.#parts.batch.nowMs)
+    else throw new RedisError(`ERR scripts cannot call the command '${name}'`)
+    return 0
+  }
+
+  #dataCommand(out: Replies, name: string, args: readonly Buffer[], scope: Scope): number {
+    const { batch, job, overlay, spaces } = this.#parts
+    const command = DATA_COMMANDS[name]
+    if (command === undefined || !isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
+    const number = scope.number ?? (name === 'PUBLISH' ? job.number : null)
+    if (number === null) throw new RedisError(NO_DATABASE)
+    const context = planContextOf(number, {
+      spaceOf: (one) => spaces[one] ?? 'value',
+      nowMs: () => batch.nowMs,
+      valueBytesMax: batch.valueBytesMax,
+      cacheTtlMs: batch.cacheTtlMs,
+      // Only the client's node knows its subscribers.
+      receiverCount: () => 0,
+    })
+    const plan = command.plan(args, context)
+    authorize(job, command.route(context.space, args), plan)
+    if (scope.isReadOnly && !plan.operations.every(isRead)) throw new RedisError(READ_ONLY)
+    const isPossible = plan.together?.compare.every(({ key, space }) => !overlay.exists(space, key as Buffer)) ?? true
+    plan.reply(out, isPossible ? overlay.run(plan.operations) : [])
+    return plan.operations.length
+  }
+
+  #listCommand(out: Replies, name: string, args: readonly Buffer[], scope: Scope): number {
+    const { job, overlay, spaces } = this.#parts
+    const command = LIST_COMMANDS[name]
+    if (command === undefined || !isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
+    if (scope.number === null) throw new RedisError(NO_DATABASE)
+    if (scope.isReadOnly && command.route === 'deleteRange') throw new RedisError(READ_ONLY)
+    const databases = (command.numbers ?? [scope.number]).map((number) => ({
+      number,
+      space: spaces[number] ?? 'value',
+    }))
+    for (const { space } of databases) requireAccess(job, routesOf(space)[command.route])
+    const lists = { overlay, grants: job.grants, seed: this.#nextSeed() }
+    const replies = databases.map((database) => command.run({ ...lists, database }, args))
+    replies.at(-1)?.(out)
+    return 1
+  }
+}
+
+/** Throws what ends the whole job. */
+function textOf(error: unknown): string {
+  if (error instanceof NoRoom || error instanceof Ended) throw error
+  return errorReplyText(error)
+}

@@ -1,0 +1,96 @@
+// Runs batches in threads, so that an endless script does not block the node. Each entity has only one batch at a time.
+import { MessageChannel, Worker } from 'node:worker_threads'
+import type { Clock } from '../../base/clock.ts'
+import { Turns } from '../../services/fairness/turns.ts'
+import { RedisError } from '../errors.ts'
+import type { Engine } from './formats.ts'
+import { bufferOf, copyOf } from './thread-messages.ts'
+import type { ThreadData, ThreadMessage } from './thread-messages.ts'
+
+const THREADS_MAX = 3
+/** A script is ended after this time, even if it takes few steps. */
+const SCRIPTS_MS_MAX = 5_000
+/** Work for the threads is not divided by entity. */
+const ALL = 0
+
+interface Thread extends ThreadData {
+  readonly worker: Worker
+}
+
+export class Threads implements Engine {
+  readonly #clock: Clock
+  readonly #msMax: number
+  readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
+  readonly #idle: Thread[] = []
+  #isClosed = false
+
+  constructor(clock: Clock, msMax = SCRIPTS_MS_MAX) {
+    this.#clock = clock
+    this.#msMax = msMax
+  }
+
+  /** Rejects with a RedisError if the batch takes too long. */
+  run(...request: Parameters<Engine['run']>): Promise<Buffer> {
+    return this.#turns.run(ALL, () => this.#runNow(...request))
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const { worker } of this.#idle.splice(0)) void worker.terminate()
+  }
+
+  async #runNow(...[batch, answer]: Parameters<Engine['run']>): Promise<Buffer> {
+    const thread = this.#idle.pop() ?? (await this.#start())
+    const { answers, signal, worker } = thread
+    const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
+    const late = this.#clock.after(this.#msMax, () =>
+      reject(new RedisError(`ERR the script takes too long. The limit is ${this.#msMax} ms`)),
+    )
+    const reply = (data: Buffer): void => {
+      answers.postMessage(copyOf(data))
+      Atomics.store(signal, 0, 1)
+      Atomics.notify(signal, 0)
+    }
+    const onMessage = ({ data, isDone }: ThreadMessage): void => {
+      if (isDone) resolve(bufferOf(data))
+      else void answer(bufferOf(data)).then(reply)
+    }
+    worker.on('message', onMessage).once('error', reject)
+    try {
+      worker.postMessage(copyOf(batch))
+      const effects = await promise
+      worker.off('error', reject)
+      if (this.#isClosed) void worker.terminate()
+      else this.#idle.push(thread)
+      return effects
+    } catch (error) {
+      void worker.terminate()
+      throw error
+    } finally {
+      worker.off('message', onMessage)
+      late.cancel()
+    }
+  }
+
+  /** Resolves when the thread can run scripts. */
+  async #start(): Promise<Thread> {
+    const { port1: answers, port2 } = new MessageChannel()
+    const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+    const options = {
+      name: 'scripts',
+      workerData: { answers: port2, signal } satisfies ThreadData,
+      transferList: [port2],
+    }
+    // Bundles contain the program.
+    const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
+    worker.unref()
+    await new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
+    const thread = { answers, signal, worker }
+    // It may run out of memory at any time.
+    worker.once('exit', () => {
+      const at = this.#idle.indexOf(thread)
+      if (at !== -1) this.#idle.splice(at, 1)
+    })
+    return thread
+  }
+}

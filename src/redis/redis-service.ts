@@ -1,0 +1,20 @@
+// The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
+import { ClusterQuestions } from './cluster-questions.ts'
+import type { RedisDeps } from './deps.ts'
+import type { Engine } from './executor/formats.ts'
+import { JobSender } from './executor/job-sender.ts'
+import { Threads } from './executor/threads.ts'
+
+export interface RedisService {
+  readonly questions: ClusterQuestions
+  readonly jobs: JobSender
+  close(): void
+}
+
+export function createRedisService(
+  deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'>,
+  engine: Engine = new Threads(deps.clock),
+): RedisService {
+  const questions = new ClusterQuestions(deps)
+  return { questions, jobs: new JobSender({ ...deps, engine, questions }), close: () => engine.close() }
+}

@@ -1,0 +1,228 @@
+// What the executor adds to scripts and transactions: all commands between MULTI and EXEC, lists of keys, and claims.
+import { Redis } from 'ioredis'
+import { batchFormat } from '../../src/redis/executor/formats.ts'
+import { Threads } from '../../src/redis/executor/threads.ts'
+import { Lua } from '../../src/redis/scripts/lua.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
+
+let node: RedisNode
+let key: string
+let client: RedisClient
+let batchCount = 0
+/** Runs after each batch, before its commit. */
+let afterBatch = async (): Promise<void> => {}
+beforeAll(async () => {
+  node = await RedisNode.start({
+    engineOf: (clock) => {
+      const threads = new Threads(clock)
+      return {
+        run: async (batch, answer) => {
+          batchCount += Number(batchFormat.decode(batch).requests.length > 0)
+          const effects = await threads.run(batch, answer)
+          await afterBatch()
+          return effects
+        },
+        close: () => threads.close(),
+      }
+    },
+  })
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  key = await node.http.createKey()
+  client = await node.connect(key)
+  batchCount = 0
+  afterBatch = async () => {}
+})
+
+const commandOf = (line: string | readonly string[]) => (typeof line === 'string' ? line.split(' ') : line)
+const exec = async (...lines: readonly (string | readonly string[])[]): Promise<Reply | undefined> =>
+  (await client.sendAll(['MULTI', ...lines, 'EXEC'].map(commandOf))).at(-1)
+
+test('a script that follows a chain of 20 keys runs once', async () => {
+  await client.send('MSET', ...Array.from({ length: 20 }, (_, at) => [`link${at}`, `link${at + 1}`]).flat())
+  const text =
+    'local key = "link0" for _ = 1, 20 do key = redis.call("GET", key) end redis.call("SET", "end", key) return key'
+  expect([await client.send('EVAL', text, 0), batchCount]).toEqual(['link20', 1])
+})
+
+test('a script is compiled once for each tenant, and finds nothing of its last run', () => {
+  const lua = new Lua()
+  const run = () =>
+    lua.run(Buffer.from('math.n = (math.n or 0) + 1 return math.n'), { KEYS: [], ARGV: [] }, 1, () => null)
+  expect([run(), run(), lua.compileCount]).toEqual([1, 1, 1])
+  lua.use(7)
+  expect([run(), lua.compileCount]).toEqual([1, 2])
+})
+
+test.each([0, 1])('in database %d, a writer that always gets in the way has to wait', async (number) => {
+  const writer = await node.connect(key)
+  for (const one of [client, writer]) await one.send('SELECT', number)
+  const writes: Promise<Reply>[] = []
+  afterBatch = async () => {
+    const write = writer.line('INCR hot')
+    writes.push(write)
+    // Later ones are only answered after the script.
+    if (batchCount === 1) await write
+  }
+  const text = 'redis.call("SET", "copy", redis.call("GET", "hot") or 0) return redis.call("GET", "copy")'
+  expect([await client.send('EVAL', text, 0), batchCount]).toEqual(['1', 2])
+  expect(await Promise.all(writes)).toEqual([1, 2])
+})
+
+test.each([0, 1])('in database %d, no key appears between a list and its commit', async (number) => {
+  const writer = await node.connect(key)
+  for (const one of [client, writer]) await one.send('SELECT', number)
+  const { claims } = node.http.services
+  const waitOf = claims.waitOf.bind(claims)
+  let write: Promise<Reply> | undefined
+  afterBatch = () =>
+    new Promise((resolve) => {
+      claims.waitOf = (data) => {
+        const wait = waitOf(data)
+        if (wait !== undefined) resolve()
+        return wait
+      }
+      write = writer.line('SET late 1')
+    })
+  expect(await exec('DBSIZE', 'SET first 1')).toEqual([0, 'OK'])
+  claims.waitOf = waitOf
+  expect(await write).toBe('OK')
+})
+
+test('a script over the quota does not fail its neighbors', async () => {
+  const body = { api_key: key, limits: { bytes_on_disk: 1_000 } }
+  await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  const set = (name: string, sizeBytes: number) => [
+    'EVAL',
+    'return redis.call("SET", KEYS[1], ("x"):rep(ARGV[1]))',
+    1,
+    name,
+    sizeBytes,
+  ]
+  const replies = await client.sendAll([set('a', 1), set('b', 2_000), set('c', 1), ['DBSIZE']])
+  expect(replies).toMatchObject(['OK', { message: expect.stringMatching(/^OOM/) as string }, 'OK', 2])
+})
+
+test('everything works between MULTI and EXEC', async () => {
+  const text = 'return redis.call("INCR", KEYS[1])'
+  const hash = await (await node.connect()).send('SCRIPT', 'LOAD', text)
+  const subscriber = await node.connect(key)
+  await subscriber.line('SUBSCRIBE news')
+  expect(
+    await exec(
+      ['SCRIPT', 'LOAD', text],
+      `EVALSHA ${hash as string} 1 n`,
+      'EVALSHA 00 0',
+      'MSETNX n 5 m 5',
+      'SELECT 1',
+      ['EVAL', text, '1', 'n'],
+      'INCRBY n x',
+      'KEYS *',
+      'SELECT 7',
+      'DBSIZE',
+      'CLIENT SETNAME me',
+      'PUBLISH news 1',
+      'SET last 1',
+    ),
+  ).toEqual([
+    hash,
+    1,
+    new Error('NOSCRIPT No matching script.'),
+    0,
+    'OK',
+    1,
+    new Error('ERR value is not an integer or out of range'),
+    ['n'],
+    'OK',
+    0,
+    'OK',
+    1,
+    'OK',
+  ])
+  expect(
+    await client.sendAll([
+      ['KEYS', '*'],
+      ['CLIENT', 'GETNAME'],
+    ]),
+  ).toEqual([['last'], 'me'])
+})
+
+test('a transaction with a script does nothing if a watched key has changed', async () => {
+  const script = ['EVAL', 'return redis.call("INCR", "n")', '0']
+  await client.line('WATCH a')
+  await (await node.connect(key)).line('SET a 1')
+  expect(await exec(script)).toBeNull()
+  await client.line('WATCH a b')
+  expect(await exec(script)).toEqual([1])
+})
+
+test('after a SELECT that fails, the rest of a transaction changes nothing', async () => {
+  await client.line('SET a 1')
+  expect(await exec('SELECT 16', 'FLUSHDB', 'DEL a')).toEqual(Array(3).fill(expect.any(Error)))
+  expect(
+    await client.sendAll([
+      ['SELECT', 0],
+      ['GET', 'a'],
+    ]),
+  ).toEqual(['OK', '1'])
+})
+
+test('lists see the changes of their own transaction', async () => {
+  await client.line('MSET a 1 b 1')
+  expect(
+    await exec('DEL a', 'SET c 1', 'SET b 2', 'DBSIZE', 'SCAN 0', 'FLUSHALL', 'RANDOMKEY', 'SET d 1', 'RANDOMKEY'),
+  ).toEqual([1, 'OK', 'OK', 2, ['0', ['b', 'c']], 'OK', null, 'OK', 'd'])
+  expect(await client.line('KEYS *')).toEqual(['d'])
+})
+
+test('a script deletes by pattern, page by page', async () => {
+  await client.send('MSET', 'kept', 1, ...Array.from({ length: 9_000 }, (_, at) => [`old:${at}`, 1]).flat())
+  const text = `local cursor, count = '0', 0
+    repeat
+      local page = redis.call('SCAN', cursor, 'MATCH', ARGV[1], 'COUNT', 1000)
+      cursor = page[1]
+      if #page[2] > 0 then count = count + redis.call('DEL', unpack(page[2])) end
+    until cursor == '0'
+    return count`
+  expect([await client.send('EVAL', text, 0, 'old:*'), await client.line('KEYS *')]).toEqual([9_000, ['kept']])
+})
+
+test('lists in scripts obey the restrictions of the API key', async () => {
+  await client.line('MSET own:a 1 other 1')
+  const connect = async (permissions: readonly string[]): Promise<RedisClient> => {
+    const body = { name: permissions.join('-'), permissions, key_prefixes: ['own:'] }
+    const created = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body })
+    return node.connect((created.json() as { readonly key: string }).key)
+  }
+  const [reader, writer] = [await connect(['read']), await connect(['write'])]
+  const call = (name: string, ...args: readonly string[]) => [
+    'EVAL',
+    'return redis.pcall(unpack(ARGV))',
+    0,
+    name,
+    ...args,
+  ]
+  const refused = { message: expect.stringMatching(/^NOPERM/) as string }
+  expect(await reader.sendAll([call('KEYS', '*'), call('DBSIZE'), call('FLUSHDB')])).toMatchObject([
+    ['own:a'],
+    1,
+    refused,
+  ])
+  expect(await writer.sendAll([call('KEYS', '*'), call('FLUSHDB')])).toMatchObject([refused, 'OK'])
+  expect(await client.line('KEYS *')).toEqual(['other'])
+})
+
+test('ioredis runs its own commands in a transaction', async () => {
+  const redis = new Redis(`redis://:${key}@127.0.0.1:${node.port}/5`)
+  try {
+    expect(await redis.multi().set('a', 1).eval('return redis.call("INCR", KEYS[1])', 1, 'a').exec()).toEqual([
+      [null, 'OK'],
+      [null, 2],
+    ])
+  } finally {
+    redis.disconnect()
+  }
+})
