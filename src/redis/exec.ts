@@ -18,6 +18,11 @@ import { isError } from './reply-writer.ts'
 import { RUN_COMMANDS, scriptOf } from './scripts/script-commands.ts'
 import type { Queued, Transaction } from './transaction.ts'
 
+/** For the commands that the connection runs. */
+const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
+/** Others get a turn after this many replies. */
+const STEPS_PER_TURN = 16
+
 /** Writes the reply to EXEC. */
 export async function runTransaction(connection: RedisConnection, { commands, isBroken }: Transaction): Promise<void> {
   const { context, out, runner, watched } = connection
@@ -73,10 +78,16 @@ async function runAsJob(connection: RedisConnection, caller: Caller, queued: rea
   const replies = outcome.replies.values()
   await connection.inOneReply(async () => {
     out.array(steps.length)
-    for (const { args, command, counted, error } of steps) {
+    const endBytes =
+      out.sizeBytes + (outcome.replies ?? []).reduce((sum, { length }) => sum + length, OWN_REPLY_BYTES_MAX)
+    for (const [at, { args, command, counted, error }] of steps.entries()) {
+      if ((at + 1) % STEPS_PER_TURN === 0)
+        await new Promise<void>((resolve) => deps.replicator.channel.schedule(resolve))
       const reply = command && must(replies.next().value, 'each command has a reply')
       if (counted === undefined) {
-        await connection.runSession(args)
+        // The executor has already run a SELECT.
+        if (command !== undefined || out.sizeBytes <= endBytes) await connection.runSession(args)
+        else out.error(`ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`)
         continue
       }
       if (reply === undefined) out.error(errorReplyText(error))

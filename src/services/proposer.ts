@@ -116,9 +116,14 @@ export class Proposer {
     throw rejectionError(result.code, result.details)
   }
 
-  /** Advances the state's time to the cluster's time. Only commands do that, and this one changes nothing else. */
-  async advanceTime(clock: Clock, isWanted?: () => boolean): Promise<void> {
-    await this.submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID, countMax: 1 }, isWanted)
+  /** Advances the state's time to the cluster's time. Only commands do that, and this one changes nothing else. Resolves with false if it was refused. */
+  async advanceTime(clock: Clock, isWanted?: () => boolean): Promise<boolean> {
+    return (
+      await this.submit(
+        { type: 'expiry.sweep', timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID, countMax: 1 },
+        isWanted,
+      )
+    ).ok
   }
 
   /** Like submit(), but throws rejections as an InsiError with their code and details. */

@@ -226,3 +226,28 @@ test('ioredis runs its own commands in a transaction', async () => {
     redis.disconnect()
   }
 })
+
+test('a script cannot multiply a long text by passing it many times', async () => {
+  const text = 'local s, t = ("x"):rep(1e6), {} for i = 1, 100 do t[i] = s end return redis.call("DEL", unpack(t))'
+  expect(await client.send('EVAL', text, 0)).toEqual(
+    new Error('ERR the script needs too much memory. The limit is 32 MiB'),
+  )
+})
+
+test('a script that is ended undoes only its own part of a transaction', async () => {
+  const script = (end: string) => ['EVAL', `redis.call("INCR", "n") redis.call("INCR", "n") ${end}`, '0']
+  expect((await exec('INCR n', script(''), script('while true do end'), 'GET n')) as unknown[]).toEqual([
+    1,
+    null,
+    expect.any(Error),
+    '3',
+  ])
+})
+
+test('the replies about the connection have a limit in a transaction', async () => {
+  await client.send('CLIENT', 'SETNAME', 'x'.repeat(100))
+  for (let count = 0; count < 10; count += 1) await node.connect(key)
+  const replies = (await exec(...Array.from({ length: 8_000 }, () => 'CLIENT LIST'), 'INCR n')) as unknown[]
+  const tooLarge = new Error('ERR the replies of the transaction are too large. The limit is 4194304 bytes')
+  expect([replies[0], ...replies.slice(-2)]).toEqual([expect.any(String), tooLarge, 1])
+})

@@ -12,7 +12,7 @@ export interface Step {
 /** The last one only subscribes. */
 export const CONNECTION_COUNT = 4
 
-const KEYS = ['a', 'b', 'c', 'ü', 'a b']
+const KEYS = ['a', 'b', 'c', 'ü', 'a b', '', 'n\0l']
 const INTEGERS = ['0', '1', '-1', '2', '-3', '7', '100', '9223372036854775807', '-9223372036854775808']
 const NOT_INTEGERS = ['', 'x', '1.5', ' 1', '1 ', '9223372036854775808']
 const CHANNELS = ['news', 'new', 'other']
@@ -90,7 +90,7 @@ export class RandomCommands {
   }
 
   #value(): string {
-    return this.#pick(...INTEGERS, ...NOT_INTEGERS, 'hello', '\0\r\n')
+    return this.#pick(...INTEGERS, ...NOT_INTEGERS, 'hello', '\0\r\n', '007', '+7')
   }
 
   #integer(): string {
@@ -155,14 +155,27 @@ export class RandomCommands {
   #queued(): Command[] {
     return this.#some(6, () =>
       this.#choose(...Array.from({ length: 9 }, () => () => this.#data()), () =>
-        this.#pick(['PING'], ['ECHO', 'a'], ['PING', 'b']),
+        this.#pick(
+          ['PING'],
+          ['ECHO', 'a'],
+          ['PING', 'b'],
+          ['DBSIZE'],
+          ['KEYS', 'a?b'],
+          ['FLUSHDB'],
+          this.#select(),
+          this.#script(),
+        ),
       ),
-    ).filter(([name]) => name !== 'MSETNX')
+    )
+  }
+
+  #select(): Command {
+    return ['SELECT', this.#pick('0', '1', '2', '15')]
   }
 
   #session(): Command {
     return this.#choose<Command>(
-      () => ['SELECT', this.#pick('0', '1')],
+      () => this.#select(),
       () => this.#pick(['DBSIZE'], ['FLUSHDB'], ['UNWATCH'], ['EXEC'], ['DISCARD'], ['READWRITE', 'x']),
       () => ['KEYS', this.#pick('a', 'b*', '[c]', 'a?b', 'z*')],
       () => [this.#pick('PING', 'ECHO'), ...this.#some(3, () => this.#value()).slice(1)],

@@ -57,7 +57,7 @@ export class BatchClaim implements Leading {
   async settle(space: Space): Promise<void> {
     const { cacheGroup, clock, proposer } = this.#deps.services
     // Mixed writes change the cache after the log.
-    await proposer.advanceTime(clock, this.isWanted)
+    if (!(await proposer.advanceTime(clock, this.isWanted))) throw insiError('OVERLOADED', 'The disks are full')
     if (space === 'cache') await cacheGroup.settle(this.#entityId)
   }
 

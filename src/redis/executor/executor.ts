@@ -13,7 +13,7 @@ import type { StoreOperation } from '../../services/operation-commands.ts'
 import { SINCE } from '../../state/commands/command-codec.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { RedisDeps } from '../deps.ts'
-import { isUnavailable } from '../errors.ts'
+import { RedisError, isUnavailable } from '../errors.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim } from './batch-claim.ts'
@@ -55,6 +55,8 @@ interface Waiting extends Work {
 
 interface LatestAnswer {
   readonly sequence: number
+  /** In a later one, another leader may have run the request again. */
+  readonly term: number
   /** Null if the request has failed. */
   readonly answer: Promise<JobsAnswer | 'forgotten'> | null
   readonly sizeBytes: number
@@ -88,15 +90,16 @@ export class Executor {
   /** Runs a request on the leader, unless an earlier attempt has. `forgotten` if that is no longer known. */
   async run(request: JobsRequest): Promise<JobsAnswer | 'forgotten'> {
     if (this.#deps.replicator.channel.commandVersion < EXECUTOR_VERSION) throw insiError('UPGRADE_PENDING')
-    const { laneId, sequence } = request
+    const { laneId, sequence, term } = request
+    if (term !== this.#deps.replicator.term) throw insiError('NO_LEADER')
     const id = latin1Of(laneId)
     const latest = this.#answers.get(id)
     if (latest !== undefined && latest.sequence > sequence) return 'forgotten'
-    if (latest?.sequence === sequence && latest.answer !== null) return latest.answer
+    if (latest?.sequence === sequence && latest.term === term && latest.answer !== null) return latest.answer
     const answer = this.#enqueue(request, false)
-    this.#answers.set(id, { sequence, answer, sizeBytes: 0 })
-    const note = (settled: Omit<LatestAnswer, 'sequence'>): void => {
-      if (this.#answers.get(id)?.answer === answer) this.#answers.set(id, { sequence, ...settled })
+    this.#answers.set(id, { sequence, term, answer, sizeBytes: 0 })
+    const note = (settled: Pick<LatestAnswer, 'answer' | 'sizeBytes'>): void => {
+      if (this.#answers.get(id)?.answer === answer) this.#answers.set(id, { sequence, term, ...settled })
     }
     const result = await answer.catch((error: unknown) => {
       note({ answer: null, sizeBytes: 0 })
@@ -141,7 +144,8 @@ export class Executor {
       } catch (error) {
         this.#fail(
           batch.filter(({ isAnswered }) => !isAnswered),
-          error,
+          // A script that has run out of time may only have been paused with its node.
+          claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error,
         )
       } finally {
         claim?.end()

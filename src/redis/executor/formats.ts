@@ -123,7 +123,7 @@ export function decodeJobs(data: Buffer): Job[] {
 const failure = struct({ code: string, text: string })
 type Failure = ValueOf<typeof failure>
 
-export const failureOf = (error: unknown): Failure =>
+const failureOf = (error: unknown): Failure =>
   error instanceof InsiError ? { code: error.code, text: messageOf(error) } : { code: '', text: errorReplyText(error) }
 
 export const errorOfFailure = ({ code, text }: Failure): Error =>

@@ -1,13 +1,14 @@
 // Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
 // Jobs that arrive in the meantime share the next one.
 import { must } from '../../base/assert.ts'
-import { InsiError, asError } from '../../base/errors.ts'
+import { asError } from '../../base/errors.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
+import { LeaderRequests, codeOf, errorOf } from '../../peers/leader-requests.ts'
+import type { Attempt } from '../../peers/leader-requests.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../key-lists.ts'
@@ -30,6 +31,9 @@ const TOTAL_MS = 60_000
 const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
 const TIME_BYTES = 6
+const REFUSED_MS = 2_000
+/** There will soon be another leader. */
+const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
@@ -46,6 +50,8 @@ export class JobSender {
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
   #sequence = 0
+  /** The leader knows of a member with an earlier release, or of one that it has never heard from. In monotonic time. */
+  #refusedUntilMs = 0
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
@@ -125,28 +131,42 @@ export class JobSender {
   /** The leader may be a member that this node has never heard from. */
   get #isSupported(): boolean {
     const { commandVersion, leaderCommandVersion } = this.#deps.replicator.channel
+    if (this.#deps.clock.monotonicMs() < this.#refusedUntilMs) return false
     return Math.min(commandVersion, leaderCommandVersion ?? EXECUTOR_VERSION) >= EXECUTOR_VERSION
   }
 
   /** Resolves with null if nothing has run because a member has an earlier release. */
   async #askLeader(first: JobsRequest): Promise<JobsAnswer | null> {
-    const { replicator } = this.#deps
+    let attemptCount = 0
+    const attempt = async (one: Attempt): Promise<JobsAnswer | 'forgotten'> => {
+      const count = (attemptCount += 1)
+      const answer = await this.#attempt(first, one)
+      // If it has only read, a later attempt may have written since.
+      return count === attemptCount ? answer : 'forgotten'
+    }
     try {
-      return await this.#requests.run<JobsAnswer>({
-        totalMs: TOTAL_MS,
-        canRepeat: () => this.#isSupported,
-        attempt: async ({ address, canRepeat, isRepeated, timeoutMs }) => {
-          if (!canRepeat) throw insiError('UPGRADE_PENDING')
-          const request = { ...first, term: replicator.term, isRepeated }
-          if (address === null) return this.#executor.run(request)
-          const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
-          if (answer?.errorCode === 'forgotten') return 'forgotten'
-          if (answer?.errorCode !== '') throw errorOf(answer?.errorCode)
-          return answer
-        },
-      })
+      return await this.#requests.run<JobsAnswer>({ totalMs: TOTAL_MS, canRepeat: () => this.#isSupported, attempt })
     } catch (error) {
-      if (error instanceof InsiError && error.code === 'UPGRADE_PENDING') return null
+      if (codeOf(error) === 'UPGRADE_PENDING') return null
+      throw error
+    }
+  }
+
+  async #attempt(
+    first: JobsRequest,
+    { address, canRepeat, isRepeated, timeoutMs }: Attempt,
+  ): Promise<JobsAnswer | 'forgotten'> {
+    const { clock, replicator } = this.#deps
+    if (!canRepeat) throw insiError('UPGRADE_PENDING')
+    const request = { ...first, term: replicator.term, isRepeated }
+    try {
+      if (address === null) return await this.#executor.run(request)
+      const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
+      if (answer?.errorCode === 'forgotten') return 'forgotten'
+      if (answer?.errorCode === '') return answer
+      throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
+    } catch (error) {
+      if (codeOf(error) === 'UPGRADE_PENDING') this.#refusedUntilMs = clock.monotonicMs() + REFUSED_MS
       throw error
     }
   }

@@ -45,10 +45,8 @@ export class Overlay {
   readonly #reads = new Map<string, Found>()
   readonly #changes = new Map<string, Change>()
   readonly #events: Effects['events'][number][] = []
-  readonly #undos: (() => void)[] = []
-  /** After how many marks each key was last changed. */
-  readonly #changedAt = new Map<string, number>()
-  #markCount = 0
+  /** For the current job, and for its current script: the changes that it has replaced. */
+  readonly #replaced: Map<string, Change | undefined>[] = []
   #readBytes = 0
   #commitBytes = 0
 
@@ -70,16 +68,19 @@ export class Overlay {
     return answer as AnswerTo<Asked['type']>
   }
 
-  /** Returns a function that undoes all later changes, and can also forget what was read. */
-  mark(): (withReads: boolean) => void {
-    const [undoCount, eventCount, readCount] = [this.#undos.length, this.#events.length, this.#reads.size]
+  /** Call this when a job or one of its scripts begins. Returns a function that undoes it. What a script has read still counts then. */
+  mark(kind: 'job' | 'script'): () => void {
+    const [eventCount, readCount] = [this.#events.length, this.#reads.size]
     const [readBytes, commitBytes] = [this.#readBytes, this.#commitBytes]
-    this.#markCount += 1
-    return (withReads) => {
-      for (const undo of this.#undos.splice(undoCount).toReversed()) undo()
+    const replaced = new Map<string, Change | undefined>()
+    this.#replaced.splice(kind === 'job' ? 0 : 1, Number.POSITIVE_INFINITY, replaced)
+    return () => {
+      for (const [id, before] of replaced) {
+        if (before === undefined) this.#changes.delete(id)
+        else this.#changes.set(id, before)
+      }
       this.#events.length = eventCount
-      this.#markCount += 1
-      if (!withReads) return
+      if (kind === 'script') return
       for (const id of [...this.#reads.keys()].slice(readCount)) this.#reads.delete(id)
       this.#readBytes = readBytes
       this.#commitBytes = commitBytes
@@ -218,10 +219,7 @@ export class Overlay {
     const id = placeId(space, key)
     const before = this.#changes.get(id)
     this.#changes.set(id, { space, key, content })
-    // A mark only needs the content from before the first change after it.
-    if (before === undefined || this.#changedAt.get(id) !== this.#markCount)
-      this.#undos.push(() => (before === undefined ? this.#changes.delete(id) : this.#changes.set(id, before)))
-    this.#changedAt.set(id, this.#markCount)
+    for (const replaced of this.#replaced) if (!replaced.has(id)) replaced.set(id, before)
     const addedBytes = (content?.payload.length ?? 0) - (before?.content?.payload.length ?? 0)
     this.#count(before === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
   }

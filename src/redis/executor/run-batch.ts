@@ -53,13 +53,13 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
     const own: Buffer[] = []
     outcomes.push(own)
     for (const job of decodeJobs(jobs)) {
-      const undo = overlay.mark()
+      const undo = overlay.mark('job')
       let outcome: Buffer
       try {
         outcome = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length }).run()
       } catch (error) {
         if (!(error instanceof NoRoom || error instanceof Ended)) throw error
-        undo(true)
+        undo()
         // It will be the first job of the next batch.
         if (jobCount > 0 || error instanceof Ended) break all
         outcome = failedOutcome(error)
@@ -138,12 +138,12 @@ class JobRun {
     const scope: Scope = { number, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
     const keyCount = integerOf(count)
     const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
-    const undo = overlay.mark()
+    const undo = overlay.mark('script')
     try {
       return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
     } catch (error) {
       if (!(error instanceof ScriptEnd)) throw error
-      undo(false)
+      undo()
       return { err: Buffer.from(error.message) }
     }
   }

@@ -242,10 +242,14 @@ export class Lua {
   /** The function that Lua calls for a command. */
   #command(isRaised: boolean): number {
     const args: (Buffer | undefined)[] = []
+    let sizeBytes = 0
     for (let at = 1; at <= this.#call('lua_gettop', this.#state); at += 1) {
       // Redis writes numbers with all their digits, and Lua does not.
       const isNumber = this.#call('lua_type', this.#state, at) === NUMBER
       args.push(isNumber ? Buffer.from(numberText(this.#stack.number(at))) : this.#bytesAt(at))
+      // Lua stores a text once, however often it is passed.
+      sizeBytes += args.at(-1)?.length ?? 0
+      if (sizeBytes > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
     }
     const reply = this.#run(args)
     this.#push(reply)

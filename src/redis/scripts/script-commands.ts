@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
+import { requirePermission } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { integerOf, keyOf, word } from '../arguments.ts'
@@ -127,6 +128,7 @@ async function manage(
     out.array(found.length)
     for (const isFound of found) out.integer(isFound ? 1 : 0)
   } else if (name === 'FLUSH' && args.length < 2 && ['', 'ASYNC', 'SYNC'].includes(word(first))) {
+    requirePermission(caller, 'write')
     await deps.questions.forgetScripts(entityId)
     out.status('OK')
   } else if (name === 'KILL') throw new RedisError('NOTBUSY No scripts in execution right now.')
