@@ -33,7 +33,7 @@ export const HTTP_SERIES = seriesTable({
   insi_http_request_duration_seconds: {
     labels: ['route'],
     buckets: REQUEST_BUCKETS_SECONDS,
-    help: 'Time from receiving the headers to sending the response, by route name. Excludes the routes of the ops listener.',
+    help: 'Time from receiving the headers to sending the response, by route name. Excludes the routes of the ops listener and of settings.',
   },
   insi_http_requests_in_flight: { unit: 'requests', help: 'Requests in progress.' },
   insi_redis_commands_total: {

@@ -1,7 +1,9 @@
 // Counts and latencies of requests, of the commands of Redis clients, and of the phases of writes. They are kept in plain arrays and rendered on
 // each scrape. With a library, each observation would cost a tenth as much as a read.
 import { must } from '../base/assert.ts'
+import { SETTING_ROUTES } from '../contract/entity-routes.ts'
 import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
+import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import { ENTITY_SERIES, SERIES, STATUS_CLASSES, WRITE_PHASES } from './catalog.ts'
 
@@ -74,6 +76,9 @@ const CLASS_OF_DIGIT = Array.from({ length: 10 }, (_, digit) => {
   return at === -1 ? STATUS_CLASSES.indexOf('other') : at
 })
 
+/** No application waits for these, and each histogram has a dozen series. */
+const UNTIMED_ROUTES: readonly Route[] = [...CONSOLE_ROUTES, ...Object.values(SETTING_ROUTES)]
+
 /** Only routes that are timed have a latency histogram. */
 function countsOf(isTimed: boolean) {
   const durations = isTimed ? new PlainHistogram(SERIES.insi_http_request_duration_seconds.buckets) : null
@@ -82,7 +87,7 @@ function countsOf(isTimed: boolean) {
 
 export class RouteReports {
   readonly #routes = new Map(
-    ROUTES.map((route) => [route.name, countsOf(route.listener !== 'ops' && !CONSOLE_ROUTES.includes(route))]),
+    ROUTES.map((route) => [route.name, countsOf(route.listener !== 'ops' && !UNTIMED_ROUTES.includes(route))]),
   ).set('none', countsOf(true))
 
   onRequest(route: string, status: number, durationMs: number): void {
