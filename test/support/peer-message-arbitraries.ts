@@ -153,6 +153,17 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     afterIndex: uint,
     command: bytes,
   }),
+  fc.record({
+    type: type('jobs'),
+    laneId: fewBytes,
+    sequence: uint,
+    term: uint,
+    isRepeated: fc.boolean(),
+    entityId: uint,
+    keyUuid: fc.option(text, { nil: null }),
+    space: fc.constantFrom('value' as const, 'cache' as const),
+    work: bytes,
+  }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -230,6 +241,12 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     result: fc.option(fewBytes, { nil: null }),
     errorCode: text,
     commonIndex: uint,
+  }),
+  fc.record({
+    type: type('jobs'),
+    outcomes: fc.array(fewBytes, { maxLength: 3 }),
+    isAlone: fc.boolean(),
+    errorCode: text,
   }),
 )
 
