@@ -92,7 +92,7 @@ function operationOf(route: Route, schemas: Schemas): JsonObject {
 }
 
 function parametersOf(route: Route, hasBody: boolean, schemas: Schemas): JsonObject[] {
-  const fields = hasBody ? [] : route.fields.map(queryParameter)
+  const fields = hasBody ? [] : route.fields.map((field) => queryParameter(field, schemas))
   if (takesIdempotencyKey(route)) return [...fields, IDEMPOTENCY_KEY]
   if (route.kind !== 'read') return fields
   const description = 'Use `local` to read the current state of this node without contacting the other nodes.'
@@ -100,9 +100,13 @@ function parametersOf(route: Route, hasBody: boolean, schemas: Schemas): JsonObj
   return [...fields, { name: 'consistency', in: 'query', description, schema }]
 }
 
-function queryParameter({ name, type, required, meaning }: RequestField): JsonObject {
-  return { name, in: 'query', required, description: meaning, schema: FIELD_SCHEMAS[type] }
+function queryParameter({ name, type, required, meaning }: RequestField, schemas: Schemas): JsonObject {
+  return { name, in: 'query', required, description: meaning, schema: schemaOfType(type, schemas) }
 }
+
+/** Many routes have a key encoding. Without a name, generators would create a type for each. */
+const schemaOfType = (type: FieldType, schemas: Schemas): JsonObject =>
+  type === 'keyEncoding' ? schemas.add(FIELD_SCHEMAS[type], 'KeyEncoding') : FIELD_SCHEMAS[type]
 
 function bodyOf({ fields, kind, name }: Route, schemas: Schemas): JsonObject {
   const required = requiredNames(fields)
@@ -123,7 +127,7 @@ const requiredNames = (fields: readonly RequestField[]): string[] =>
   fields.filter((field) => field.required).map((field) => field.name)
 
 function schemaOf({ countMax = 0, name, shape, type, variants }: RequestField, schemas: Schemas): JsonObject {
-  if (variants === undefined) return shape?.schema ?? FIELD_SCHEMAS[type]
+  if (variants === undefined) return shape?.schema ?? schemaOfType(type, schemas)
   const oneOf = Object.entries(variants).map(([op, { fields }]) => {
     const members = fields.map((field) => [field.name, schemaOf(field, schemas)] as const)
     const properties = { op: { const: op }, ...Object.fromEntries(members) }
