@@ -29,6 +29,17 @@ async function slowKey(limit: number): Promise<string> {
   return (created.json() as { key: string }).key
 }
 
+/** For each node, how many of its requests for tokens the leader has not answered in time. */
+function unansweredCounts(): Promise<number[]> {
+  return Promise.all(
+    cluster.nodeIds.map(async (nodeId) => {
+      const { text } = await cluster.call(nodeId, '/metrics', { private: true })
+      const series = text.matchAll(/^insi_rate_token_requests_total\{result="(?:lost|refused)"\} (\d+)/gm)
+      return [...series].reduce((sum, [, count]) => sum + Number(count), 0)
+    }),
+  )
+}
+
 test.each([
   ['whose entity has a limit', limitedKey],
   ['with its own limit', slowKey],
@@ -36,6 +47,9 @@ test.each([
   'a key %s and that floods all nodes gets this limit, no more and hardly less',
   async (_name, create) => {
     const key = await create(LIMIT)
+    // A node only enforces a limit that it has applied, and a linearizable read waits for that.
+    for (const nodeId of cluster.nodeIds) await cluster.get(nodeId, 'a')
+    const before = await unansweredCounts()
     const counts: Record<string, number> = {}
     const startMs = performance.now()
     const clients = cluster.nodeIds.flatMap((nodeId) =>
@@ -56,7 +70,9 @@ test.each([
     const allowed = total('404')
     expect(allowed + total('429')).toBe(Object.values(counts).reduce((sum, count) => sum + count, 0))
     expect(total('429')).toBeGreaterThan(LIMIT)
-    expect(allowed).toBeLessThanOrEqual(LIMIT * seconds + LIMIT)
+    // On a busy machine, the leader can be late. Only a node that has seen this may add its own share of the limit.
+    const aloneCount = (await unansweredCounts()).filter((count, at) => count !== before[at]).length
+    expect(allowed).toBeLessThanOrEqual((LIMIT * seconds + LIMIT) * (1 + aloneCount / cluster.nodeIds.length))
     expect(allowed).toBeGreaterThanOrEqual(0.9 * LIMIT * (HAMMERED_MS / 1_000))
   },
   30_000,
