@@ -1,9 +1,13 @@
 // Lua scripts. The replies and errors are those of Valkey 9.1, unless a test says otherwise.
 import { Threads } from '../../src/redis/executor/threads.ts'
+import { ReplyWriter } from '../../src/redis/reply-writer.ts'
+import { Lua } from '../../src/redis/scripts/lua.ts'
+import { writeValue } from '../../src/redis/scripts/script-values.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 
+const lua = new Lua()
 let node: RedisNode
 let key: string
 let client: RedisClient
@@ -16,6 +20,27 @@ afterAll(() => node.stop())
 
 const run = (text: string, ...args: readonly (string | number)[]): Promise<Reply> =>
   client.send('EVAL', text, ...(args.length > 0 ? args : [0]))
+
+test.each([
+  ['{double = 1e100}', '$6 1e+100', ',1e+100'],
+  ['{{double = -1/0}, {double = tonumber("-0")}, {double = "1"}}', '*3 $4 -inf $2 -0 *0', '*3 ,-inf ,-0 *0'],
+  ['{big_number = "1\\n2"}', '$3 1 2', '(1 2'],
+  ['{verbatim_string = {format = "md", string = "hi"}}', '$2 hi', '=6 md :hi'],
+  ['{map = {7, {map = {[{1}] = false}}}}', '*4 :1 :7 :2 *2 *1 :1 $-1', '%2 :1 :7 :2 %1 *1 :1 _'],
+  ['{set = {a = false}}', '*1 $1 a', '~1 $1 a'],
+])('%s has its own type in RESP3', (text, ...expected) => {
+  const value = lua.run(Buffer.from(`return ${text}`), { KEYS: [], ARGV: [] }, 1, () => null)
+  const replies = ([2, 3] as const).map((version) => {
+    const out = Object.assign(new ReplyWriter(), { version })
+    writeValue(out, value)
+    return out.take().toString().replaceAll('\r\n', ' ').trim()
+  })
+  expect(replies).toEqual(expected)
+})
+
+test('a map cannot contain itself', async () => {
+  expect(await run('local t = {} t.map = {t} return t')).toEqual(new Error('ERR reached lua stack limit'))
+})
 
 test.each<readonly [string, Reply]>([
   ['return {1, 2.9, "a", false, true, nil, 5}', [1, 2, 'a', null, 1]],
@@ -63,6 +88,8 @@ test.each<readonly [string, Reply]>([
   ['return x', new Error("ERR user_script:1: Script attempted to access nonexistent global variable 'x'")],
   ['local x =', new Error("ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'")],
   ['#!lua flags=no-writes\nreturn 1', 1],
+  // Only Insi accepts this flag.
+  ['#!lua flags=allow-key-locking\nreturn 1', 1],
   ['#!lua flags=odd\nreturn 1', new Error('ERR Unexpected flag in script shebang: odd')],
   ['return os.execute', null],
   ['print("a") return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}', ['7.2.4', 0x07_02_04]],

@@ -24,13 +24,25 @@ import {
 } from './lua-stack.ts'
 import type { LuaFunction } from './lua-stack.ts'
 import { PRELUDE } from './prelude.ts'
-import type { ScriptValue } from './script-values.ts'
+import type { Resp3Value, ScriptValue } from './script-values.ts'
 
 /** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
 type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
 
 /** Fields of the tables for replies and errors. */
-type FieldName = 'ok' | 'err' | 'where'
+const FIELD_NAMES = [
+  'ok',
+  'err',
+  'where',
+  'double',
+  'big_number',
+  'verbatim_string',
+  'format',
+  'string',
+  'map',
+  'set',
+] as const
+type FieldName = (typeof FIELD_NAMES)[number]
 
 const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT, wide: WIDE_NUMBERS }
 
@@ -71,7 +83,7 @@ export class Lua {
   #state: number
   /** Where Lua stores the length of a string. */
   readonly #length: number
-  readonly #names: Readonly<Record<FieldName, number>>
+  readonly #names: ReadonlyMap<FieldName, number>
   /** Where the registry has math.randomseed. */
   readonly #randomSeed: number
   /** The memory before a script runs, without the unused stack. */
@@ -111,7 +123,7 @@ export class Lua {
     this.#state = this.#call('luaL_newstate')
     this.#call('luaL_openlibs', this.#state)
     this.#length = this.#call('malloc', 8)
-    this.#names = { ok: this.#textAt('ok'), err: this.#textAt('err'), where: this.#textAt('where') }
+    this.#names = new Map(FIELD_NAMES.map((name) => [name, this.#textAt(name)]))
     this.#addFunction('call', () => this.#command(true))
     this.#addFunction('pcall_command', () => this.#command(false))
     this.#addFunction('sha1hex', () => {
@@ -289,7 +301,7 @@ export class Lua {
 
   /** Sets a field of the table on top of the stack. */
   #pushField(name: FieldName, value: Uint8Array): void {
-    this.#call('lua_pushstring', this.#state, this.#names[name])
+    this.#call('lua_pushstring', this.#state, this.#names.get(name) ?? 0)
     this.#pushBytes(value)
     this.#call('lua_rawset', this.#state, -3)
   }
@@ -302,13 +314,15 @@ export class Lua {
     if (type === BOOLEAN) return this.#call('lua_toboolean', this.#state, at) === 1 ? 1 : null
     if (type === STRING) return this.#returned(this.#bytesAt(at) ?? Buffer.alloc(0))
     if (type !== TABLE) return null
-    if (level > VALUE_LEVELS_MAX || this.#call('lua_checkstack', this.#state, 4) === 0) {
+    if (level > VALUE_LEVELS_MAX || this.#call('lua_checkstack', this.#state, 6) === 0) {
       throw new ScriptEnd('ERR reached lua stack limit')
     }
     const err = this.#fieldAt('err')
     if (err !== undefined) return { err: this.#returned(err) }
     const ok = this.#fieldAt('ok')
     if (ok !== undefined) return { ok: this.#returned(ok) }
+    const typed = this.#resp3ValueAt(level)
+    if (typed !== undefined) return typed
     const values: ScriptValue[] = []
     for (;;) {
       this.#call('lua_rawgeti', this.#state, -1, values.length + 1)
@@ -317,6 +331,39 @@ export class Lua {
       this.#call('lua_settop', this.#state, -2)
       if (isEnd) return values
     }
+  }
+
+  /** Undefined unless the table on top of the stack has a field that names a type. */
+  #resp3ValueAt(level: number): Resp3Value | undefined {
+    const stack = this.#stack
+    const textOf = (sign: ',' | '(' | '=', text: string): Resp3Value => ({
+      sign,
+      text: this.#returned(Buffer.from(text, 'latin1')),
+    })
+    const verbatim = (): Resp3Value | undefined => {
+      const [format, text] = [this.#fieldAt('format'), this.#fieldAt('string')]
+      return format && text && textOf('=', `${format.toString('latin1', 0, 3).padEnd(3)}:${text.toString('latin1')}`)
+    }
+    const itemsOf = (sign: '%' | '~'): Resp3Value => {
+      const items: ScriptValue[] = []
+      for (stack.push(undefined); this.#call('lua_next', this.#state, -2) !== 0; stack.pop()) {
+        // Tables are read on top of the stack, so the key needs a copy there.
+        this.#call('lua_pushvalue', this.#state, -2)
+        items.push(this.#valueAt(-1, level + 1))
+        stack.pop()
+        if (sign === '%') items.push(this.#valueAt(-1, level + 1))
+      }
+      return { sign, items }
+    }
+    return (
+      this.#withField('double', NUMBER, () =>
+        textOf(',', Object.is(stack.number(-1), -0) ? '-0' : numberText(stack.number(-1))),
+      ) ??
+      this.#withField('big_number', STRING, () => textOf('(', stack.text(-1).replaceAll(/[\r\n]/g, ' '))) ??
+      this.#withField('verbatim_string', TABLE, verbatim) ??
+      this.#withField('map', TABLE, () => itemsOf('%')) ??
+      this.#withField('set', TABLE, () => itemsOf('~'))
+    )
   }
 
   #returned(text: Buffer): Buffer {
@@ -332,9 +379,14 @@ export class Lua {
 
   /** A text in the table on top of the stack. */
   #fieldAt(name: FieldName): Buffer | undefined {
-    this.#call('lua_pushstring', this.#state, this.#names[name])
+    return this.#withField(name, STRING, () => this.#bytesAt(-1))
+  }
+
+  /** Calls `read` with a field of that table on top of the stack, if it has this type. */
+  #withField<Value>(name: FieldName, type: number, read: () => Value): Value | undefined {
+    this.#call('lua_pushstring', this.#state, this.#names.get(name) ?? 0)
     this.#call('lua_rawget', this.#state, -2)
-    const value = this.#bytesAt(-1)
+    const value = this.#call('lua_type', this.#state, -1) === type ? read() : undefined
     this.#call('lua_settop', this.#state, -2)
     return value
   }

@@ -5,7 +5,15 @@ import type { ReplyWriter } from '../reply-writer.ts'
 
 /** A value that Lua and the Redis protocol share. `ok` is a status, and `err` an error. */
 export type ScriptValue =
-  Buffer | number | null | { readonly ok: Buffer } | { readonly err: Buffer } | readonly ScriptValue[]
+  Buffer | number | null | { readonly ok: Buffer } | { readonly err: Buffer } | readonly ScriptValue[] | Resp3Value
+
+/** A double, a big number, a verbatim string with its format, a map or a set, by the sign of its type. RESP2 has strings and lists instead. */
+export type Resp3Value =
+  | { readonly sign: ',' | '(' | '='; readonly text: Buffer }
+  | { readonly sign: '%' | '~'; readonly items: readonly ScriptValue[] }
+
+/** As in `txt:` */
+const FORMAT_BYTES = 4
 
 export function writeValue(out: ReplyWriter, value: ScriptValue): void {
   if (value === null) out.null()
@@ -13,10 +21,22 @@ export function writeValue(out: ReplyWriter, value: ScriptValue): void {
   else if (Buffer.isBuffer(value)) out.bytes(value)
   else if ('ok' in value) out.status(value.ok.toString('latin1'))
   else if ('err' in value) out.error(value.err.toString())
+  else if ('sign' in value) writeResp3Value(out, value)
   else {
     out.array(value.length)
     for (const one of value) writeValue(out, one)
   }
+}
+
+function writeResp3Value(out: ReplyWriter, value: Resp3Value): void {
+  const { sign } = value
+  const line = (text: string | number): void => out.raw(Buffer.from(`${sign}${text}\r\n`, 'latin1'))
+  if (out.version === 2)
+    writeValue(out, 'items' in value ? value.items : value.text.subarray(sign === '=' ? FORMAT_BYTES : 0))
+  else if ('items' in value) {
+    line(value.items.length / (sign === '%' ? 2 : 1))
+    for (const one of value.items) writeValue(out, one)
+  } else line(`${sign === '=' ? `${value.text.length}\r\n` : ''}${value.text.toString('latin1')}`)
 }
 
 /** Makes a value of a reply. */

@@ -7,6 +7,7 @@ const FLAGS: ReadonlySet<string> = new Set([
   'allow-stale',
   'no-cluster',
   'allow-cross-slot-keys',
+  'allow-key-locking',
 ])
 
 export function withoutShebang(source: Buffer): { readonly text: Buffer; readonly hasNoWrites: boolean } {
