@@ -159,6 +159,14 @@ export class CacheGroup {
     return hasCopy ? { runId, index: receivedIndex } : null
   }
 
+  /** For the metrics, whose catalog explains them. */
+  get figures() {
+    const { replicator, sizeBytesMax, storedCache, stores } = this.#deps
+    const { memberCount } = replicator.channel
+    const outOfSyncCount = Math.max(0, memberCount - (storedCache.inSyncIds?.length ?? memberCount))
+    return { sizeBytes: stores.sizeBytes, sizeBytesMax, outOfSyncCount, emptiedAtMs: this.#succession.emptiedAtMs }
+  }
+
   get isLeading(): boolean {
     return this.#succession.primary !== null
   }

@@ -42,9 +42,13 @@ export const HTTP_SERIES = seriesTable({
     help: 'Commands of Redis clients, by name and result: `ok` or `error`.',
   },
   insi_redis_command_duration_seconds: {
-    labels: ['result'],
+    labels: ['result', 'waited'],
     buckets: REQUEST_BUCKETS_SECONDS,
-    help: 'Time from receiving a command of a Redis client to its reply. Commands that arrive together are answered together.',
+    help: 'Time from receiving a command of a Redis client to its reply. Commands that arrive together are answered together. Only commands that their own client has delayed, for example by exceeding its rate limit, have the label `waited`.',
+  },
+  insi_redis_server_errors_total: {
+    unit: 'count',
+    help: 'Commands of Redis clients that failed because of the server, like a 5xx response. All other errors are mistakes of the client.',
   },
   insi_http_connections: {
     unit: 'count',
@@ -240,11 +244,22 @@ export const TENANT_SERIES = seriesTable({
   insi_key_reads_total: {
     unit: 'requests',
     labels: ['space', 'result'],
-    help: 'Reads of single keys by this node, from the `value` store or the `cache`, by result (`hit` or `miss`).',
+    help: 'Reads of single keys by this node, from the `value` store or the `cache`, by result (`hit` or `miss`). Includes Redis commands, batches and transactions, but not what runs in or together with a script.',
   },
   insi_cache_leader_waiting: {
     unit: 'none',
     help: '1 while this node leads the cluster, but the cache has no leader yet. The log says what it is waiting for.',
+  },
+  insi_cache_size_bytes: {
+    help: "Memory that this node's copy of the cache uses, including the overhead of each entry.",
+  },
+  insi_cache_limit_bytes: { help: 'The limit of that memory for all entities together.' },
+  insi_cache_copies_out_of_sync: {
+    unit: 'count',
+    help: 'Members that writes to the cache do not wait for, because they are down, too slow, or still receiving their copy.',
+  },
+  insi_cache_emptied_timestamp_seconds: {
+    help: 'When this node found that all cache entries were lost, as a Unix timestamp. 0 if that has not happened since it started.',
   },
   insi_cache_entries: {
     help: 'Number of cache entries of all entities and root. Includes expired entries that have not been removed yet. NaN after a restart until the entries have been counted.',
@@ -292,7 +307,7 @@ export const SERIES = {
 
 export type SeriesName = keyof typeof SERIES
 
-/** Served separately on /metrics/entities. Each metric has at most `metrics.entitiesTop` + 1 series. */
+/** Served separately on /metrics/entities. Each metric lists only a few entities, see `metrics.entitiesTop`. */
 export const ENTITY_SERIES = seriesTable({
   insi_entity_info: {
     unit: 'none',
@@ -318,6 +333,16 @@ export const ENTITY_SERIES = seriesTable({
     unit: 'requests',
     labels: ['entity'],
     help: "Requests from each of these entities that this node rejected with 429 because of the entity's rate limit.",
+  },
+  insi_entity_cache_reads_total: {
+    unit: 'requests',
+    labels: ['entity', 'result'],
+    help: 'Reads of single cache entries by each of these entities on this node, by result (`hit` or `miss`).',
+  },
+  insi_entity_cache_evictions_total: {
+    unit: 'entries',
+    labels: ['entity'],
+    help: 'Cache entries of each of these entities that were evicted to make room. The same on every node.',
   },
   insi_entity_quota_usage_ratio: {
     labels: ['entity', 'resource'],

@@ -14,6 +14,7 @@ const RENDERED_ELSEWHERE = [
   'insi_http_request_duration_seconds',
   'insi_redis_commands_total',
   'insi_redis_command_duration_seconds',
+  'insi_redis_server_errors_total',
   'insi_write_phase_duration_seconds',
 ]
 

@@ -60,7 +60,7 @@ export function metricsText(metrics: Samples): string {
         .map(([label, content]) => `${label}="${escaped(content)}"`)
         .join(',')
       if (value instanceof PlainHistogram) lines.push(...value.lines(name, text))
-      else if (value !== null) lines.push(`${name}{${text}} ${value}`)
+      else if (value !== null) lines.push(text === '' ? `${name} ${value}` : `${name}{${text}} ${value}`)
     }
   }
   return `${lines.join('\n')}\n`
@@ -117,33 +117,47 @@ export class RouteReports {
 
 type CommandResult = 'ok' | 'error'
 
+const commandDurations = (): Record<CommandResult, PlainHistogram> => {
+  const { buckets } = SERIES.insi_redis_command_duration_seconds
+  return { ok: new PlainHistogram(buckets), error: new PlainHistogram(buckets) }
+}
+
 export class CommandReports {
   readonly #counts = new Map<string, Record<CommandResult, number>>()
-  readonly #durations = new PlainHistogram(SERIES.insi_redis_command_duration_seconds.buckets)
-  readonly #failedDurations = new PlainHistogram(SERIES.insi_redis_command_duration_seconds.buckets)
+  readonly #durations = commandDurations()
+  #waitedDurations: ReturnType<typeof commandDurations> | undefined
+  #serverErrorCount = 0
 
   /** `command` must be one of the known commands. Commands that were answered together have the same duration. */
-  onCommand(command: string, result: CommandResult, durationMs: number): void {
+  onCommand(command: string, result: CommandResult, durationMs: number, hasWaited = false): void {
     let counts = this.#counts.get(command)
     if (counts === undefined) {
       counts = { ok: 0, error: 0 }
       this.#counts.set(command, counts)
     }
     counts[result] += 1
-    const durations = result === 'ok' ? this.#durations : this.#failedDurations
-    durations.observe(durationMs)
+    const durations = hasWaited ? (this.#waitedDurations ??= commandDurations()) : this.#durations
+    durations[result].observe(durationMs)
   }
 
-  /** Both metrics in the Prometheus text format. Most commands are never used, so their series appear with the first one. */
+  onServerError(): void {
+    this.#serverErrorCount += 1
+  }
+
+  /** The metrics in the Prometheus text format. Most commands are never used or never fail, so their series appear when that happens. */
   text(): string {
     return metricsText({
       insi_redis_commands_total: [...this.#counts].flatMap(([command, counts]) =>
-        Object.entries(counts).map(([result, count]) => [{ command: command.toLowerCase(), result }, count]),
+        Object.entries(counts).map(([result, count]) => [{ command: command.toLowerCase(), result }, count || null]),
       ),
       insi_redis_command_duration_seconds: [
-        [{ result: 'ok' }, this.#durations],
-        [{ result: 'error' }, this.#failedDurations],
+        ...Object.entries(this.#durations).map(([result, one]): Sample => [{ result }, one]),
+        ...Object.entries(this.#waitedDurations ?? {}).map(([result, one]): Sample => [
+          { result, waited: 'true' },
+          one,
+        ]),
       ],
+      insi_redis_server_errors_total: [[{}, this.#serverErrorCount]],
     })
   }
 }

@@ -48,12 +48,12 @@ export function metricsSources(parts: NodeParts): MetricsSources {
 
 /** The entities that use the most, and those that send the most requests to this node. `other` is the total of all others. */
 export async function entitySamples(
-  { operations, usage }: Pick<Services, 'operations' | 'usage'>,
-  reader: Pick<StateReader, 'entity'>,
+  { clock, keyReads, operations, usage }: Pick<Services, 'clock' | 'keyReads' | 'operations' | 'usage'>,
+  reader: Pick<StateReader, 'entity' | 'usage'>,
 ): Promise<Samples> {
   const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ entityId, rejected, requests }) => {
     const entity = reader.entity(entityId)
-    return entity === undefined ? [] : [{ keyUuid: entity.keyUuid, name: entity.name, requests, rejected }]
+    return entity === undefined ? [] : [{ ...entity, requests, rejected }]
   })
   const totals = await usage.totals()
   const { top } = totals
@@ -67,6 +67,13 @@ export async function entitySamples(
     insi_entity_subscribers: all.map((one) => [{ entity: one.keyUuid }, one.subscribers]),
     insi_entity_requests_total: traffic.map((one) => [{ entity: one.keyUuid }, one.requests]),
     insi_entity_rate_limited_total: traffic.map((one) => [{ entity: one.keyUuid }, one.rejected]),
+    insi_entity_cache_reads_total: traffic.flatMap(({ entityId, keyUuid }) =>
+      Object.entries(keyReads.ofCache(entityId)).map(([result, count]) => [{ entity: keyUuid, result }, count]),
+    ),
+    insi_entity_cache_evictions_total: traffic.map(({ entityId, keyUuid }) => [
+      { entity: keyUuid },
+      reader.usage(entityId, clock.nowMs()).evictions,
+    ]),
     insi_entity_quota_usage_ratio: top.flatMap(({ keyUuid, ratios }) =>
       QUOTA_RESOURCES.map((resource) => [{ entity: keyUuid, resource }, ratios[resource]]),
     ),
@@ -169,20 +176,23 @@ function storeReadings({ services, state }: NodeParts): Readings {
 }
 
 export async function tenantReadings({ services, state }: Pick<NodeParts, 'services' | 'state'>): Promise<Readings> {
-  const { cache, events, operations, usage, values } = services
+  const { cacheGroup, events, keyReads, operations, usage } = services
   const { activeCount, deletingCount, evictions, nearQuotaCount, ratioMax, sums } = await usage.totals()
-  const reads = Object.entries({ value: values.reads, cache: cache.reads })
+  const cache = cacheGroup.figures
   return {
     insi_event_subscribers: events.hub.count,
     insi_watchers: services.watches.count,
     insi_event_applied_total: operations.appliedEventCount,
     insi_event_frames_sent_total: events.hub.counters.sentFrameCount,
     insi_event_subscribers_dropped_total: events.hub.counters.slowSubscriberCount,
-    insi_key_reads_total: reads.flatMap(([space, { hits, misses }]) => [
-      [{ space, result: 'hit' }, hits],
-      [{ space, result: 'miss' }, misses],
-    ]),
-    insi_cache_leader_waiting: services.cacheGroup.isWaiting ? 1 : 0,
+    insi_key_reads_total: Object.entries(keyReads.totals).flatMap(([space, reads]) =>
+      Object.entries(reads).map(([result, count]) => [{ space, result }, count]),
+    ),
+    insi_cache_leader_waiting: cacheGroup.isWaiting,
+    insi_cache_size_bytes: cache.sizeBytes,
+    insi_cache_limit_bytes: cache.sizeBytesMax,
+    insi_cache_copies_out_of_sync: cache.outOfSyncCount,
+    insi_cache_emptied_timestamp_seconds: cache.emptiedAtMs / MS_PER_SECOND,
     insi_cache_entries: state.reader.cacheEntryCount,
     insi_cache_evictions: evictions,
     insi_entities: by('status', { active: activeCount, deleting: deletingCount }),

@@ -77,7 +77,11 @@ type Run<More extends unknown[]> = (
  * A command that needs more than the store, such as the connection's own state. It only runs when the permissions and rate limits of the route
  * that it `needs` allow it. See DataCommand for `arity`.
  */
-export type SessionCommand = { readonly arity: number } & (
+export type SessionCommand = {
+  readonly arity: number
+  /** It calls DataRunner.count(), unless it throws. */
+  readonly countsItself?: true
+} & (
   | { readonly needs: 'nothing'; readonly run: Run<[]> }
   | { readonly needs: (connection: RedisConnection) => Route; readonly run: Run<[caller: Caller]> }
 )
@@ -451,6 +455,7 @@ export class RedisConnection {
     this.#countEffort.left = COUNT_EFFORT_MAX
     const name = word(request?.[0])
     this.tenant.commandCount += 1
+    this.runner.begin()
     const isData = request !== null && this.transaction === null && Object.hasOwn(DATA_COMMANDS, name)
     return isData && this.#canRun(name) ? this.#runData(request) : this.#runOther(name, request)
   }
@@ -481,7 +486,14 @@ export class RedisConnection {
     // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
     if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== this.#number) this.#hasDatabase = false
     this.out.error(errorReplyText(error))
+    this.runner.noteFailure(word(name), error)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
+  }
+
+  /** Answers a known command that could not run, and counts it. */
+  fail(args: readonly Buffer[], error: unknown, startedMs: number): void {
+    this.#refuse(args, error)
+    this.runner.count(word(args[0]), true, this.deps.clock.monotonicMs() - startedMs)
   }
 
   #canRun(name: string): boolean {
@@ -503,12 +515,12 @@ export class RedisConnection {
     const { context } = this
     const all = [first, ...this.following((name) => Object.hasOwn(DATA_COMMANDS, name))]
     const commands = all.map((args) => this.prepare(args, context))
+    const startedMs = this.deps.clock.monotonicMs()
     try {
       const caller = this.authenticated()
       await this.runner.run(caller instanceof Promise ? await caller : caller, commands)
     } catch (error) {
-      for (const _command of commands) this.out.error(errorReplyText(error))
-      if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') this.#isEnding = true
+      for (const args of all) this.fail(args, error, startedMs)
     }
   }
 
@@ -562,16 +574,16 @@ export class RedisConnection {
 
   async #runSession(args: readonly Buffer[]): Promise<void> {
     const [name, command] = [word(args[0]), this.#sessionCommandOf(args)]
-    const { clock, metrics } = this.deps
+    const { clock } = this.deps
     const startedMs = clock.monotonicMs()
-    let result: 'ok' | 'error' = 'error'
+    let isError = true
     try {
       requireArity(name, command.arity, args)
       if (command.needs === 'nothing') await command.run(this, args)
       else await command.run(this, args, await this.#admittedTo(command.needs(this)))
-      result = 'ok'
+      isError = false
     } finally {
-      metrics.onCommand(name, result, clock.monotonicMs() - startedMs)
+      if (isError || command.countsItself !== true) this.runner.count(name, isError, clock.monotonicMs() - startedMs)
     }
   }
 
@@ -585,7 +597,9 @@ export class RedisConnection {
   async #flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
     const waiting = this.out.sizeBytes === 0 || this.#isInReply ? undefined : this.#sender.send(this.out)
-    if (waiting !== undefined) await waiting
+    if (waiting === undefined) return
+    this.runner.hasWaited = true
+    await waiting
   }
 
   /** Messages can arrive while a reply is being written. */

@@ -2,6 +2,7 @@
 import { delay } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { LineBudget } from '../base/log.ts'
+import { RequestTrace, runTraced } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
 import {
   FAILURE_LINES_PER_SECOND_MAX,
@@ -13,6 +14,7 @@ import {
 import type { Route } from '../contract/route.ts'
 import type { RateClass } from '../peers/service-messages.ts'
 import type { Caller } from '../services/caller.ts'
+import { SLOW_REQUEST_MS_MIN } from '../services/observe/request-history.ts'
 import type { StoreOperation } from '../services/operation-commands.ts'
 import type { RateVerdict } from '../services/rates/limiter.ts'
 import { hasLostAccess } from '../services/streams/stream-access.ts'
@@ -46,6 +48,7 @@ const OPERATION_OVERHEAD_BYTES = 64
 
 /** The connection whose commands are run. */
 interface Client {
+  readonly id: number
   readonly address: string
   readonly out: ReplyWriter
   readonly tenant: { hitCount: number; missCount: number }
@@ -58,6 +61,12 @@ export class DataRunner {
   /** Sends the replies, and waits until the client has read enough. Rejects if the client is gone. */
   readonly #flush: () => Promise<void>
   readonly #failures = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
+  /** The client itself has delayed the current command, so its duration says nothing about the server. */
+  hasWaited = false
+  #requestCount = 0
+  #admittedMs = 0
+  #wasSlow = false
+  #trace: RequestTrace | null = null
 
   constructor(deps: RedisDeps, client: Client, flush: () => Promise<void>) {
     this.#deps = deps
@@ -72,7 +81,13 @@ export class DataRunner {
     while (start < commands.length) {
       if (this.#out.sizeBytes > REDIS_REPLY_BYTES_AT_ONCE) await this.#flush()
       const end = endOfGroup(commands, start)
-      await this.#runGroup(caller, commands.slice(start, end))
+      const group = commands.slice(start, end)
+      this.begin()
+      if (this.#wasSlow) {
+        // Following a command into the services is slow, so only those after a slow one get all their phases.
+        this.#trace = new RequestTrace(this.#deps.clock, 'limiter', this.#deps.clock.monotonicMs())
+        await runTraced(this.#trace, () => this.#runGroup(caller, group))
+      } else await this.#runGroup(caller, group)
       start = end
     }
   }
@@ -119,6 +134,8 @@ export class DataRunner {
     for (const rateClass of ['data', 'events'] as const) {
       if (counts[rateClass] > 0) await this.#admitAll(caller, rateClass, counts[rateClass])
     }
+    this.#admittedMs = this.#deps.clock.monotonicMs()
+    this.#trace?.enter('run')
     this.#requireValid(caller)
   }
 
@@ -148,6 +165,7 @@ export class DataRunner {
 
   async #wait(caller: Caller, { limit, retryAfterMs }: NonNullable<RateVerdict>): Promise<void> {
     if (limit === 0) throw new RedisError('ERR the rate limit of this API key allows no requests')
+    this.hasWaited = true
     await this.#flush()
     await delay(this.#deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
     this.#requireValid(caller)
@@ -278,20 +296,54 @@ export class DataRunner {
         if (name === 'PUBLISH' && isUnavailable(failure)) this.#out.null()
         else this.#out.error(errorReplyText(failure))
       }
-      this.#deps.metrics.onCommand(name, failure === undefined ? 'ok' : 'error', durationMs)
+      this.count(name, failure !== undefined, durationMs)
       this.note(caller, { name, route }, durationMs, failure)
     }
   }
 
-  /** Reports a command that was answered. The metrics of commands count it elsewhere. */
+  /** Adds a command that was answered to the metrics. */
+  count(name: string, isError: boolean, durationMs: number): void {
+    this.#deps.metrics.onCommand(name, isError ? 'error' : 'ok', durationMs, this.hasWaited)
+  }
+
+  /** Adds a command that was answered to the load of the node, and to its slow requests. */
   note(caller: Caller, { name, route }: Omit<Prepared, 'plan'>, durationMs: number, failure?: unknown): void {
-    const { clock, log, services } = this.#deps
-    const isError = failure !== undefined && isServerError(failure)
-    const request = { status: isError ? 500 : 200, requestId: '', durationMs, caller, trace: null }
-    services.admission.done(route, request, isError)
-    if (!isError) return
+    const isError = failure !== undefined && this.noteFailure(name, failure)
+    this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
+    const trace = this.#wasSlow ? (this.#trace ?? this.#roughTrace(route, durationMs)) : null
+    const requestId = this.#wasSlow ? this.#requestId : ''
+    this.#deps.services.admission.done(
+      route,
+      { status: isError ? 500 : 200, requestId, durationMs, caller, trace },
+      isError,
+    )
+  }
+
+  /** Counts and logs the failure if the server is to blame, and returns whether it is. */
+  noteFailure(name: string, failure: unknown): boolean {
+    if (!isServerError(failure)) return false
+    const { clock, log, metrics } = this.#deps
+    metrics.onServerError()
     const skipped = this.#failures.take(clock.monotonicMs())
-    if (skipped !== null) log.warn({ command: name, durationMs, err: failure, skipped }, 'command failed')
+    if (skipped !== null)
+      log.warn({ requestId: this.#requestId, command: name, err: failure, skipped }, 'command failed')
+    return true
+  }
+
+  /** Call this before a command, or before several that run together. */
+  begin(): void {
+    this.#requestCount += 1
+    this.#trace = null
+    this.hasWaited = false
+  }
+
+  get #requestId(): string {
+    return `redis-${this.#client.id}-${this.#requestCount}`
+  }
+
+  #roughTrace({ kind }: Route, durationMs: number): Pick<RequestTrace, 'phasesMs'> {
+    const workMs = Math.min(durationMs, this.#deps.clock.monotonicMs() - this.#admittedMs)
+    return { phasesMs: () => ({ limiter: durationMs - workMs, [kind]: workMs }) }
   }
 }
 

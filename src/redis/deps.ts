@@ -8,5 +8,5 @@ export interface RedisDeps extends Pick<
 > {
   readonly nodeId: string
   readonly services: Services
-  readonly metrics: Pick<CommandReports, 'onCommand'>
+  readonly metrics: Pick<CommandReports, 'onCommand' | 'onServerError'>
 }

@@ -3,7 +3,7 @@ import { InsiError, messageOf } from '../base/errors.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 
-/** An error whose message is sent as it is. */
+/** An error whose message is sent as it is. The client is to blame for it, unless its `cause` is a server error. */
 export class RedisError extends Error {
   override readonly name = 'RedisError'
 }
@@ -52,6 +52,6 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Whether the node is to blame, not the client. */
 export function isServerError(error: unknown): boolean {
-  if (error instanceof RedisError) return false
+  if (error instanceof RedisError) return error.cause !== undefined && isServerError(error.cause)
   return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].status >= 500
 }

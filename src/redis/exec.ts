@@ -95,8 +95,8 @@ async function runAsJob(connection: RedisConnection, caller: Caller, queued: rea
         out.integer(connection.context.receiverCount(channelOf(must(args[1], 'it has run'))))
       else out.raw(reply)
       const durationMs = deps.clock.monotonicMs() - startedMs
-      deps.metrics.onCommand(counted.name, reply === undefined || isError(reply) ? 'error' : 'ok', durationMs)
-      runner.note(caller, counted, durationMs)
+      runner.count(counted.name, reply === undefined || isError(reply), durationMs)
+      runner.note(caller, counted, durationMs, error)
     }
   })
   // The client has its replies, so if it loses access now, its next command says so.

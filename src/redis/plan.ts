@@ -1,4 +1,5 @@
 // What a command does to the data, and how its results become a reply.
+import { insiError } from '../contract/errors.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { Route } from '../contract/route.ts'
@@ -9,7 +10,7 @@ import type { AppliedResult } from '../services/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands/commands.ts'
 import type { Update } from '../state/commands/update-codec.ts'
 import type { Database } from '../state/database-keys.ts'
-import { RedisError, codeText } from './errors.ts'
+import { RedisError, errorReplyText } from './errors.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
 const MS_PER_SECOND = 1_000
@@ -100,7 +101,8 @@ export function isRead(operation: StoreOperation): operation is UpdateOperation 
 /** Throws the error of a rejected operation. */
 export function applied(result: CommandResult | undefined): AppliedResult {
   if (result?.ok === true) return result
-  throw new RedisError(result === undefined ? 'ERR internal error' : codeText(result.code))
+  const cause = result === undefined ? new Error('an operation has no result') : insiError(result.code)
+  throw new RedisError(errorReplyText(cause), { cause })
 }
 
 /** The record that the operation found. Undefined if there was none. */

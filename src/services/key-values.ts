@@ -66,7 +66,6 @@ export type KeyValueService = ReturnType<typeof createKeyValues>
 
 /** Keys and values are UTF-8. The HTTP layer has already checked their length. Writes resolve with their result, including the new revision. */
 export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyValueDeps, space: Space) {
-  const reads = { hits: 0, misses: 0 }
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
   const pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
@@ -104,9 +103,6 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
   }
 
   return {
-    /** Reads of single keys since the process started. */
-    reads,
-
     /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. */
     get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
       return readGate.read(
@@ -115,11 +111,8 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
         [space],
         (entries) => {
           const record = entries.get(space, caller.entityId, key, clock.nowMs())
-          if (record === undefined) {
-            reads.misses += 1
-            throw insiError('KEY_NOT_FOUND')
-          }
-          reads.hits += 1
+          readGate.keyReads.count(caller.entityId, space, record !== undefined)
+          if (record === undefined) throw insiError('KEY_NOT_FOUND')
           readGate.count(caller, record.value.length)
           return record
         },
@@ -211,6 +204,7 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
       const result = await proposer.submitFor(caller, { type: 'txn', ...whole, compare: [], then, else: [] })
       if (!result.ok) throw rejectionError(result.code)
       const read = result.results?.[0]
+      readGate.keyReads.count(caller.entityId, space, read?.ok === true && read.value !== undefined)
       if (read?.ok !== true || read.value === undefined) throw insiError('KEY_NOT_FOUND')
       return { value: read.value, revision: result.revision }
     },

@@ -11,6 +11,7 @@ import type { Entries, Lists, StateReader } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { ReadPace } from './fairness/read-pace.ts'
 import { Turns } from './fairness/turns.ts'
+import { KeyReads } from './observe/key-reads.ts'
 
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
@@ -31,6 +32,7 @@ interface ReadGateDeps {
 }
 
 export class ReadGate {
+  readonly keyReads = new KeyReads()
   readonly #deps: ReadGateDeps
   readonly #forwarded: ForwardedReads
   readonly #pace: ReadPace

@@ -157,6 +157,7 @@ export function createServices(given: ServicesDeps) {
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,
+    keyReads: readGate.keyReads,
     claims: given.cacheState.gate.claims,
     proposer,
     blobs,

@@ -16,7 +16,7 @@ import {
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import { DATABASES_VERSION } from '../state/commands/command-codec.ts'
-import { placesUsedBy } from '../state/commands/command-needs.ts'
+import { isRead, placesUsedBy } from '../state/commands/command-needs.ts'
 import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
@@ -136,6 +136,7 @@ export class TransactionService {
     })
     // The entity may have been deleted or restored before the read.
     await readGate.enter(caller, 'linearizable')
+    this.#countReads(caller, whole.commands, result)
     if (!result.ok) throw rejectionError(result.code, result.details)
     return must(result.results, 'a batch returns the results of its operations')
   }
@@ -257,6 +258,7 @@ export class TransactionService {
           const revision = entries.revisionIn(space)
           try {
             const record = entries.get(space, caller.entityId, key, nowMs)
+            readGate.keyReads.count(caller.entityId, space, record !== undefined)
             if (record === undefined) return accepted(revision, { succeeded: true })
             const { expiresAtMs, value } = record
             readBytes += value.length
@@ -315,9 +317,22 @@ export class TransactionService {
   ): Promise<CommandResult> {
     const submit = async (): Promise<CommandResult> => {
       signal?.throwIfAborted()
-      return this.#deps.proposer.submitFor(caller, command)
+      const result = await this.#deps.proposer.submitFor(caller, command)
+      const branch = result.ok && result.succeeded === true ? 'then' : 'else'
+      this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)
+      return result
     }
     return this.#turns[placesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
+  }
+
+  /** Counts the reads that were part of a commit. */
+  #countReads({ entityId }: Caller, commands: readonly OperationCommand[], result: CommandResult): void {
+    if (!result.ok) return
+    commands.forEach((command, at) => {
+      const one = result.results?.[at]
+      if (one?.ok !== true || !isRead(command) || !('space' in command)) return
+      this.#deps.readGate.keyReads.count(entityId, command.space, (one.value ?? one.record) !== undefined)
+    })
   }
 
   #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {

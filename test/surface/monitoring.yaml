@@ -36,6 +36,10 @@ metrics:
       result:
         - ok
         - error
+      waited: any
+  insi_redis_server_errors_total:
+    type: counter
+    unit: count
   insi_http_connections:
     type: gauge
     unit: count
@@ -338,6 +342,18 @@ metrics:
   insi_cache_leader_waiting:
     type: gauge
     unit: none
+  insi_cache_size_bytes:
+    type: gauge
+    unit: bytes
+  insi_cache_limit_bytes:
+    type: gauge
+    unit: bytes
+  insi_cache_copies_out_of_sync:
+    type: gauge
+    unit: count
+  insi_cache_emptied_timestamp_seconds:
+    type: gauge
+    unit: seconds
   insi_cache_entries:
     type: gauge
     unit: entries
@@ -490,6 +506,17 @@ metrics:
   insi_entity_rate_limited_total:
     type: counter
     unit: requests
+    labels:
+      entity: any
+  insi_entity_cache_reads_total:
+    type: counter
+    unit: requests
+    labels:
+      entity: any
+      result: any
+  insi_entity_cache_evictions_total:
+    type: counter
+    unit: entries
     labels:
       entity: any
   insi_entity_quota_usage_ratio:

@@ -42,6 +42,8 @@ export class CacheSuccession {
   readonly #stored: StoredCache
   readonly #leases: GrantedLeases
   readonly mixed: MixedCommands
+  /** When this node last found that the cache was lost. 0 if it never has. */
+  emptiedAtMs = 0
   /** When the primary first saw that each entity was gone. */
   #departedMs = new Map<number, number>()
   #primary: CachePrimary | null = null
@@ -205,6 +207,7 @@ export class CacheSuccession {
     gate.isClosed = false
     if (!this.#backup.hasCopy) return
     this.#deps.log.warn({}, 'the cache is empty, because a member runs an earlier release')
+    this.emptiedAtMs = this.#deps.clock.nowMs()
     await this.#backup.drop()
   }
 
@@ -255,7 +258,10 @@ export class CacheSuccession {
       }
       // A lone node always loses it in a crash.
       const level = replicator.channel.memberCount > 1 ? 'warn' : 'info'
-      if (recorded.length > 0) log[level]({}, 'the cache is empty, because no up-to-date copy is left')
+      if (recorded.length > 0) {
+        log[level]({}, 'the cache is empty, because no up-to-date copy is left')
+        this.emptiedAtMs = clock.nowMs()
+      }
       backup.disown()
       const timeMs = clock.nowMs()
       await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {

@@ -18,7 +18,7 @@ const SCRIPTS_AT_ONCE_MAX = 32
 const NO_BYTES = Buffer.alloc(0)
 
 /** Each command of a script needs its own permission. */
-const EVALUATE: SessionCommand = { arity: -3, needs: 'nothing', run: evaluate }
+const EVALUATE: SessionCommand = { arity: -3, needs: 'nothing', countsItself: true, run: evaluate }
 
 export const RUN_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   EVAL: EVALUATE,
@@ -43,7 +43,7 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
     await runner.admitMany(caller, route, requests.length)
   } catch (error) {
     // Each command has a reply. The connection adds the last one.
-    for (const _other of requests.slice(1)) out.error(errorReplyText(error))
+    for (const other of requests.slice(1)) connection.fail(other, error, startedMs)
     throw error
   }
   const scripts: (Script | Error)[] = []
@@ -71,7 +71,7 @@ async function evaluate(connection: RedisConnection, first: readonly Buffer[]): 
       operationCount += outcome.operationCount
     }
     const durationMs = deps.clock.monotonicMs() - startedMs
-    if (at > 0) deps.metrics.onCommand(name, failure === undefined ? 'ok' : 'error', durationMs)
+    runner.count(name, outcome instanceof Error || outcome.replies?.some(isError) === true, durationMs)
     runner.note(caller, { name, route }, durationMs, failure)
   }
   // Each key of a command counts, like outside of scripts. The client has its replies, so if it loses access now, its next command says so.

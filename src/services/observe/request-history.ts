@@ -87,11 +87,11 @@ export class LoadHistory {
 
 /** The slowest requests that a node remembers: how many, and how long a request must take to be one of them. */
 const SLOW_REQUESTS_MAX = 50
-const SLOW_REQUEST_MS_MIN = 100
+export const SLOW_REQUEST_MS_MIN = 100
 
 export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
-  readonly trace: RequestTrace | null
+  readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }
 
 /** Has enough detail to see why a request was slow, but no keys, values or tokens. */
