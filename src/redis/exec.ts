@@ -1,8 +1,9 @@
 // Runs the commands of a transaction. If all of them are plain data commands, they become one command in the log. Otherwise, the executor
 // runs those that use data, and the connection runs the others afterward.
+import { isDeepStrictEqual } from 'node:util'
 import { must } from '../base/assert.ts'
-import { asError } from '../base/errors.ts'
-import { requireAccess } from '../services/authorization/grants.ts'
+import { InsiError, asError } from '../base/errors.ts'
+import { mayReceive, requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { databaseNumberOf, word } from './arguments.ts'
 import type { RedisConnection } from './connection.ts'
@@ -14,8 +15,9 @@ import type { JobCommand, Place } from './executor/formats.ts'
 import { channelOf } from './messages.ts'
 import { authorize, compareOf, routesOf } from './plan.ts'
 import type { CommandPlan } from './plan.ts'
-import { isError } from './reply-writer.ts'
+import { ReplyWriter, isError } from './reply-writer.ts'
 import { RUN_COMMANDS, scriptOf } from './scripts/script-commands.ts'
+import { writeMessage } from './subscriptions.ts'
 import type { Queued, Transaction } from './transaction.ts'
 
 /** For the commands that the connection runs. */
@@ -58,7 +60,7 @@ interface Step {
 }
 
 async function runAsJob(connection: RedisConnection, caller: Caller, queued: readonly Queued[]): Promise<void> {
-  const { deps, out, runner, watched } = connection
+  const { deps, out, runner, subscriptions, watched } = connection
   const startedMs = deps.clock.monotonicMs()
   const { number, space } = connection.context
   const { hints, steps } = await stepsOf(connection, caller, queued)
@@ -66,15 +68,21 @@ async function runAsJob(connection: RedisConnection, caller: Caller, queued: rea
     caller,
     steps.flatMap(({ counted }) => counted ?? []),
   )
+  const has = (name: string): boolean => queued.some(([first]) => word(first) === name)
   const job = {
     grants: caller.grants,
-    version: out.version,
+    // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
+    version: has('HELLO') ? 3 : out.version,
     number,
     watched,
     commands: steps.flatMap(({ command }) => command ?? []),
   }
   const outcome = await deps.jobs.run({ caller, job, hints: [...watched, ...hints] })
   if (outcome.replies === null) return out.nullArray()
+  // Subscriptions begin after the transaction's own events, so the connection writes those messages itself.
+  const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
+  if (subscribes) await deps.replicator.readBarrier().catch(() => {})
+  const messages = new ReplyWriter()
   const replies = outcome.replies.values()
   await connection.inOneReply(async () => {
     out.array(steps.length)
@@ -91,16 +99,58 @@ async function runAsJob(connection: RedisConnection, caller: Caller, queued: rea
         continue
       }
       if (reply === undefined) out.error(errorReplyText(error))
-      else if (counted.name === 'PUBLISH' && !isError(reply))
-        out.integer(connection.context.receiverCount(channelOf(must(args[1], 'it has run'))))
-      else out.raw(reply)
+      else if (counted.name === 'PUBLISH' && !isError(reply)) {
+        const topic = channelOf(must(args[1], 'it has run'))
+        out.integer(connection.context.receiverCount(topic))
+        messages.version = out.version
+        for (const head of subscribes && mayReceive(caller, topic) ? subscriptions.headsOf(topic) : []) {
+          // Like any subscriber that would miss messages, it is disconnected.
+          if (messages.sizeBytes > OWN_REPLY_BYTES_MAX) connection.finish()
+          else writeMessage(messages, head, must(args[2], 'it has run'))
+        }
+      } else if (job.version === out.version) out.raw(reply)
+      else writeAsResp2(out, reply)
       const durationMs = deps.clock.monotonicMs() - startedMs
       runner.count(counted.name, reply === undefined || isError(reply), durationMs)
       runner.note(caller, counted, durationMs, error)
     }
+    out.raw(messages.take())
   })
   // The client has its replies, so if it loses access now, its next command says so.
   await runner.admitMany(caller, routesOf(space).cas, outcome.operationCount).catch(() => {})
+}
+
+function writeAsResp2(out: ReplyWriter, reply: Buffer): void {
+  for (let at = 0; at < reply.length;) {
+    const end = reply.indexOf('\r\n', at)
+    const [sign, line] = [reply.toString('latin1', at, at + 1), reply.toString('latin1', at + 1, end)]
+    const start = at
+    at = end + 2
+    if (sign === '$' || sign === '=') {
+      out.bytes(reply.subarray(at + (sign === '=' ? 'txt:'.length : 0), at + Number(line)))
+      at += Number(line) + 2
+    } else if (sign === '_') out.null()
+    else if (sign === '%') out.map(Number(line))
+    else if (sign === '~') out.array(Number(line))
+    else if (sign === ',' || sign === '(') out.bytes(Buffer.from(line, 'latin1'))
+    else out.raw(reply.subarray(start, at))
+  }
+}
+
+/** Whether the command is an AUTH or HELLO that logs in with another valid key. */
+async function changesKey({ deps }: RedisConnection, caller: Caller, args: Queued): Promise<boolean> {
+  const name = word(args[0])
+  const tokens =
+    name === 'AUTH' ? args.slice(-1) : args.filter((_, at) => name === 'HELLO' && word(args[at - 2]) === 'AUTH')
+  for (const token of tokens) {
+    try {
+      const { grants, presentedKeyUuid } = await deps.services.authenticator.authenticate(String(token))
+      if (presentedKeyUuid !== caller.presentedKeyUuid || !isDeepStrictEqual(grants, caller.grants)) return true
+    } catch (error) {
+      if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
+    }
+  }
+  return false
 }
 
 /** Throws PERMISSION_DENIED, so that none of the commands runs. */
@@ -135,6 +185,9 @@ async function stepsOf(connection: RedisConnection, caller: Caller, queued: read
       steps.push({ args, command })
       context = connection.contextOf(numberOr(args[1], context.number))
     } else {
+      // A commit belongs to one API key, so the commands after it would use the data of the previous one.
+      if (args !== queued.at(-1) && (await changesKey(connection, caller, args)))
+        throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
       // A later command of this transaction may need it.
       if (name === 'SCRIPT' && word(args[1]) === 'LOAD' && args[2] !== undefined)
         deps.questions.addScript(caller.entityId, args[2])

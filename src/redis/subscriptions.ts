@@ -157,11 +157,16 @@ export class Subscriptions {
     const { data, topic } = must(event, 'only events are wanted')
     const message = fromEventData(data)
     this.#options.send((out) => {
-      const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
-      if (this.channels.has(topic)) heads.unshift(['message', topic])
+      const heads = this.headsOf(topic)
       for (const head of heads) writeMessage(out, head, message)
       return heads.length
     }, onSent)
+  }
+
+  /** How each of the messages begins that the connection gets for an event. */
+  headsOf(topic: string): readonly (readonly string[])[] {
+    const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
+    return this.channels.has(topic) ? [['message', topic], ...heads] : heads
   }
 
   /** Null if comparing them takes so long that it would delay others. */
@@ -180,7 +185,7 @@ export class Subscriptions {
 /** Names have no wildcards for the index, whatever they look like. */
 const memoryOf = (name: string): number => memoryOfFilter({ topic: name, pattern: null })
 
-function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
+export function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
   out.push(head.length + 1)
   for (const text of head) out.bytes(bytesOfTopic(text))
   out.bytes(message)

@@ -6,9 +6,6 @@ import { LIST_COMMANDS } from './executor/batch-lists.ts'
 /** Whether a command that is not a data command uses a database. */
 export const usesData = (name: string): boolean => name.startsWith('EVAL') || Object.hasOwn(LIST_COMMANDS, name)
 
-/** They would change the meaning of the commands after them, which have already run by then. */
-const REFUSED: ReadonlySet<string> = new Set(['AUTH', 'HELLO'])
-
 export type Queued = readonly Buffer[]
 
 export class Transaction {
@@ -20,7 +17,6 @@ export class Transaction {
 
   /** The arguments are copied, because they are kept for longer than the data that they arrived with. */
   add(name: string, args: Queued): void {
-    if (REFUSED.has(name)) throw new RedisError(`ERR ${name} is not possible between MULTI and EXEC`)
     if (this.commands.length >= GUARDED_COMMANDS_MAX) {
       throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
     }

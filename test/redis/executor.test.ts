@@ -3,6 +3,7 @@ import { Redis } from 'ioredis'
 import { batchFormat } from '../../src/redis/executor/formats.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
 import { Lua } from '../../src/redis/scripts/lua.ts'
+import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
@@ -250,4 +251,38 @@ test('the replies about the connection have a limit in a transaction', async () 
   const replies = (await exec(...Array.from({ length: 8_000 }, () => 'CLIENT LIST'), 'INCR n')) as unknown[]
   const tooLarge = new Error('ERR the replies of the transaction are too large. The limit is 4194304 bytes')
   expect([replies[0], ...replies.slice(-2)]).toEqual([expect.any(String), tooLarge, 1])
+})
+
+test('HELLO in a transaction changes the protocol of the replies after it', async () => {
+  const script = ['EVAL', 'return {{map = {a = false}}, "_\\r\\n", {ok = "fine"}}', '0']
+  const other = [
+    'EVAL',
+    'return {{double = 1.5}, {set = {7}}, {verbatim_string = {format = "txt", string = "a"}}}',
+    '0',
+  ]
+  expect(await exec(script, other, `HELLO 3 AUTH default ${key}`, script)).toEqual([
+    [['a', null], '_\r\n', 'fine'],
+    ['1.5', [1], 'a'],
+    expect.any(Map),
+    [new Map([['a', null]]), '_\r\n', 'fine'],
+  ])
+})
+
+test('AUTH works in a transaction, but no command can follow a change of the key', async () => {
+  const wrong = expect.objectContaining({ message: expect.stringMatching(/^WRONGPASS/) as string }) as Error
+  expect(await exec(`AUTH ${key}`, 'INCR a', 'AUTH wrong', 'INCR a')).toEqual(['OK', 1, wrong, 2])
+  const other = await node.http.createKey()
+  for (const login of [`AUTH ${other}`, `HELLO 2 AUTH default ${other}`])
+    expect(await exec('INCR a', login, 'INCR a')).toMatchObject({
+      message: expect.stringMatching(/^EXECABORT/) as string,
+    })
+  expect(await exec('INCR a', `AUTH ${other}`)).toEqual([3, 'OK'])
+  expect(await client.line('GET a')).toBeNull()
+})
+
+test('a transaction that subscribes gets what it publishes afterward, after its reply', async () => {
+  expect(await exec('PUBLISH c early', 'SUBSCRIBE c', 'PUBLISH c own')).toEqual([0, ['subscribe', 'c', 1], 1])
+  await (await node.connect(key)).line('PUBLISH c last')
+  await eventually('the last message has arrived', () => client.others[1])
+  expect(client.others).toEqual(['own', 'last'].map((text) => ['message', 'c', text]))
 })

@@ -197,14 +197,14 @@ describe('transactions', () => {
     expect(await client.line('EXEC')).toEqual([])
   })
 
-  test('are discarded after DISCARD, an unknown command, or one that is not possible in them', async () => {
+  test('are discarded after DISCARD, an unknown command, or one that lacks arguments', async () => {
     expect(await client.sendAll([['MULTI'], ['SET', 'a', 1], ['DISCARD'], ['EXEC']])).toEqual([
       'OK',
       'QUEUED',
       'OK',
       new Error('ERR EXEC without MULTI'),
     ])
-    for (const command of ['HSET a b c', 'GET', 'SCAN', 'AUTH key']) {
+    for (const command of ['HSET a b c', 'GET', 'SCAN', 'AUTH']) {
       expect((await client.sendAll([['MULTI'], ['SET', 'a', 1], command.split(' '), ['EXEC']])).at(-1)).toEqual(ABORTED)
     }
     expect(await client.line('GET a')).toBe(null)
