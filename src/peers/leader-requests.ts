@@ -36,6 +36,8 @@ export interface LeaderRequest<Result> {
   readonly attempt: (attempt: Attempt) => Promise<Result | 'forgotten'>
   /** Whether every possible leader recognizes a repeated request. */
   readonly canRepeat: () => boolean
+  /** Why this node no longer serves requests, or null. Only for requests that cannot be repeated. */
+  readonly refusal?: () => InsiError | null
   /** No attempt starts after this time. The default is 5 s. */
   readonly totalMs?: number
 }
@@ -61,6 +63,8 @@ export class LeaderRequests {
     /** The attempts that may have taken effect. */
     let open: Promise<Result | 'forgotten'>[] = []
     for (;;) {
+      const refusal = request.refusal?.()
+      if (refusal) throw refusal
       const isRepeated = open.length > 0
       const canRepeat = request.canRepeat()
       if (isRepeated && !canRepeat) {

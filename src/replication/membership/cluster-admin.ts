@@ -4,6 +4,9 @@ import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import type { MembershipStep } from '../../contract/cluster-routes.ts'
 import type { ClusterView, StepOutcome } from '../../contract/cluster-view.ts'
+import { LeaderRequests } from '../../peers/leader-requests.ts'
+import type { Attempt } from '../../peers/leader-requests.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { MemberId, MembershipChange, MembershipResult, RaftStatus } from '../../raft/types.ts'
 import { changeOf, planStep } from './cluster-plan.ts'
@@ -47,6 +50,7 @@ type Request =
 type Answer = { readonly ok: unknown } | { readonly error: { readonly code: string; readonly message: string } }
 
 interface ReplicaAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity' | 'log' | 'logger' | 'options'> {
+  readonly channel: PeerChannel
   readonly requests: PeerRequests
   readonly addresses: AddressBook
   /** Undefined until the node is a member. */
@@ -63,10 +67,12 @@ interface ReplicaAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity' | 'log
 /** Implements ClusterAdmin in services/cluster.ts, which describes the methods. */
 export class ReplicaAdmin {
   readonly #deps: ReplicaAdminDeps
+  readonly #leader: LeaderRequests
   readonly #permits: LeavePermits
 
   constructor(deps: ReplicaAdminDeps) {
     this.#deps = deps
+    this.#leader = new LeaderRequests(deps.clock, deps.channel)
     this.#permits = new LeavePermits(deps.clock)
     deps.requests.respond('admin', async (_from, { json }) => ({
       type: 'admin',
@@ -105,37 +111,25 @@ export class ReplicaAdmin {
     }
   }
 
-  async #onLeader(request: Request, waitMs: number): Promise<unknown> {
-    const { clock } = this.#deps
-    const deadlineMs = clock.monotonicMs() + waitMs
-    for (;;) {
-      const refusal = this.#deps.refusal()
-      if (refusal !== null) throw refusal
-      const answer = await this.#askLeader(request)
-      if (answer !== null && 'ok' in answer) return answer.ok
-      if (answer !== null && answer.error.code !== 'NO_LEADER') {
-        throw new InsiError(answer.error.code, answer.error.message)
-      }
-      if (clock.monotonicMs() >= deadlineMs) throw noLeader()
-      await delay(clock, POLL_INTERVAL_MS)
-    }
+  async #onLeader(request: Request, totalMs: number): Promise<unknown> {
+    const { refusal } = this.#deps
+    const attempt = ({ address }: Attempt) => this.#attempt(request, address)
+    return (await this.#leader.run({ attempt, canRepeat: () => false, refusal, totalMs })).ok
   }
 
-  /** Returns null if there is no leader or it did not respond. */
-  async #askLeader(request: Request): Promise<Answer | null> {
-    const { addresses, raft, requests } = this.#deps
-    const json = JSON.stringify(request)
-    const status = raft()
-    if (status?.role === 'leader') return this.#answer(json)
-    const address = status === undefined || status.leader === null ? undefined : addresses.addressOf(status.leader)
-    if (address === undefined) return null
+  async #attempt(request: Request, address: string | null): Promise<{ readonly ok: unknown }> {
+    const answer = await (address === null ? this.#answer(JSON.stringify(request)) : this.#ask(request, address))
+    if ('ok' in answer) return answer
+    throw new InsiError(answer.error.code, answer.error.message)
+  }
+
+  async #ask(request: Request, address: string): Promise<Answer> {
     const timeoutMs = request.op === 'view' ? VIEW_WAIT_MS : ANSWER_TIMEOUT_MS
-    const response = await requests.ask(address, { type: 'admin', json }, timeoutMs)
+    const response = await this.#deps.requests.ask(address, { type: 'admin', json: JSON.stringify(request) }, timeoutMs)
     if (response !== null) return JSON.parse(response.json) as Answer
-    if (request.op === 'step' && !request.planOnly) {
-      throw unknownOutcome('the leader did not respond. Check the members before you repeat the change')
-    }
-    return null
+    // Everything but a change can simply be asked again.
+    if (request.op !== 'step' || request.planOnly) throw noLeader()
+    throw unknownOutcome('the leader did not respond. Check the members before you repeat the change')
   }
 
   async #perform(request: Request): Promise<unknown> {

@@ -85,7 +85,6 @@ export class Replica {
     this.#requests.respond('join', (from, request) =>
       this.#quarantined === null ? (this.#member?.keeper.onJoinRequest(from, request) ?? null) : null,
     )
-    this.admin = this.#makeAdmin()
     this.channel = new ServiceChannel({
       ...deps,
       member: () => (this.#refusal === null ? this.#member : null),
@@ -93,6 +92,7 @@ export class Replica {
       requests: this.#requests,
       versions: this.#versions,
     })
+    this.admin = this.#makeAdmin()
   }
 
   /**
@@ -327,6 +327,7 @@ export class Replica {
   #makeAdmin(): ReplicaAdmin {
     return new ReplicaAdmin({
       ...this.#deps,
+      channel: this.channel,
       requests: this.#requests,
       addresses: this.#addresses,
       raft: () => this.raftStatus(),
