@@ -1,6 +1,8 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, who has subscribed, and to run scripts.
 import { RecentMap } from '../base/recent-map.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
+import { anything, choice, count, integer, mapOf, named, object, string } from '../contract/shape.ts'
+import type { Shape } from '../contract/shape.ts'
 import type { PeerChannel } from '../peers/replicator.ts'
 import { Turns } from '../services/fairness/turns.ts'
 import type { EntityId, Space } from '../state/commands/commands.ts'
@@ -55,6 +57,9 @@ function questionOf(json: string): Question {
   return value as Question
 }
 
+const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
+const COUNTS = object({ channels: mapOf(count()), patternCount: named('patternCount', count()) })
+
 type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
 
 export class ClusterQuestions {
@@ -95,11 +100,8 @@ export class ClusterQuestions {
   async placeOf(cursor: number): Promise<ScanPlace | undefined> {
     const own = this.#places.get(cursor)
     if (own !== undefined) return own
-    for (const answer of await this.#askAll({ cursor })) {
-      const found = answer as (Omit<ScanPlace, 'after'> & { readonly after: string }) | null
-      if (found !== null) return { ...found, after: Buffer.from(found.after, 'base64') }
-    }
-    return undefined
+    const [found] = await this.#askAll({ cursor }, PLACE)
+    return found && { ...found, after: Buffer.from(found.after, 'base64') }
   }
 
   /** Returns the hash by which every node finds the script while this one is running. */
@@ -111,7 +113,7 @@ export class ClusterQuestions {
   async scriptOf(entityId: EntityId, hash: string): Promise<Buffer | undefined> {
     const own = this.#scripts.get(entityId, hash)
     if (own !== undefined) return own
-    const found = (await this.#askAll({ script: hash, entityId })).find((answer) => typeof answer === 'string')
+    const [found] = await this.#askAll({ script: hash, entityId }, string())
     if (found === undefined) return undefined
     this.#scripts.add(entityId, Buffer.from(found, 'base64'))
     return this.#scripts.get(entityId, hash)
@@ -119,7 +121,7 @@ export class ClusterQuestions {
 
   async forgetScripts(entityId: EntityId): Promise<void> {
     this.#scripts.forget(entityId)
-    await this.#askAll({ forgetScriptsOf: entityId })
+    await this.#askAll({ forgetScriptsOf: entityId }, anything)
   }
 
   /** Returns undefined if no other node is the leader, and resolves with null if there is no answer. */
@@ -144,7 +146,7 @@ export class ClusterQuestions {
   }
 
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    const counts = [this.countsOf(entityId), ...((await this.#askAll({ channelsOf: entityId })) as ChannelCounts[])]
+    const counts = [this.countsOf(entityId), ...(await this.#askAll({ channelsOf: entityId }, COUNTS))]
     const channels = new Map<string, number>()
     for (const [name, count] of counts.flatMap((one) => Object.entries(one.channels))) {
       channels.set(name, (channels.get(name) ?? 0) + count)
@@ -169,11 +171,16 @@ export class ClusterQuestions {
     return JSON.stringify(place === undefined ? null : { ...place, after: place.after.toString('base64') })
   }
 
-  async #askAll(question: Question): Promise<unknown[]> {
+  /** Leaves out the answers that have another shape, such as null from a node that does not know. */
+  async #askAll<Answer>(question: Question, shape: Shape<Answer>): Promise<Answer[]> {
     const request = { type: 'redis', json: JSON.stringify(question) } as const
     const answers = this.#channel.otherAddresses().map(async (address) => {
       const response = await this.#channel.ask(address, request, ANSWER_WAIT_MS)
-      return response === null ? [] : [JSON.parse(response.json) as unknown]
+      try {
+        return response === null ? [] : [shape.fromWire(JSON.parse(response.json))]
+      } catch {
+        return []
+      }
     })
     return (await Promise.all(answers)).flat()
   }

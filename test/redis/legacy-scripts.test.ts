@@ -79,8 +79,30 @@ test('a paused leader delays scripts only until there is another one', async () 
   expect(await answer).toBeNull()
 })
 
-test('after a leader has not answered, scripts run on their own node again', async () => {
-  const answers = ['[]', null]
+test('the leader runs nothing of a message that is invalid', async () => {
+  const script = { text: 'return 1', keys: [], args: [], isReadOnly: false, space: 'value', grants: [] }
+  await expect(ask(JSON.stringify({ caller: ROOT_CALLER, scripts: [script] }))).rejects.toThrow('scripts: text')
+})
+
+test('invalid answers of other nodes are ignored', async () => {
+  const answers = ['{', 'null', '{"after":1,"channels":{"a":"b"}}', '"YQ=="', '{"channels":{"a":2},"patternCount":1}']
+  answers.push('{"entityId":3,"space":"cache","after":"YQ=="}')
+  const channel = { otherAddresses: () => answers, respond: () => {}, ask: async (json: string) => ({ json }) }
+  const replicator = { channel } as unknown as Replicator
+  const questions = new ClusterQuestions({ clock: new VirtualClock(), random: systemRandom, replicator })
+  expect(await questions.placeOf(1)).toEqual({ entityId: 3, space: 'cache', after: Buffer.from('a') })
+  expect(await questions.channelCounts(3)).toEqual({ channels: { a: 2 }, patternCount: 1 })
+})
+
+test.each([
+  null,
+  '{',
+  '[]',
+  '[{"error":1}]',
+  '[{"reply":[{"ok":1}],"operationCount":0}]',
+  '[{"error":"a"},{"error":"b"}]',
+])('after the answer %j from the leader, scripts run on their own node again', async (answer) => {
+  const answers = ['[]', answer]
   const run = await follower(async () => answers.shift() ?? null)
   await expect(run(submitted('return 1'))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(run(submitted('return 1'))).toBeUndefined()

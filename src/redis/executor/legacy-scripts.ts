@@ -3,9 +3,23 @@
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
-import type { Grant } from '../../contract/grant.ts'
-import type { Caller } from '../../services/caller.ts'
-import type { Space } from '../../state/commands/commands.ts'
+import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import {
+  UnexpectedShape,
+  anything,
+  boolean,
+  count,
+  integer,
+  listOf,
+  mapOf,
+  named,
+  nullable,
+  object,
+  optional,
+  quantity,
+  string,
+} from '../../contract/shape.ts'
+import type { Shape, ValueOf } from '../../contract/shape.ts'
 import { STANDARD_DATABASES } from '../../state/database-keys.ts'
 import { integerOf, word } from '../arguments.ts'
 import { RedisError, errorReplyText } from '../errors.ts'
@@ -21,23 +35,75 @@ const SHARED_MS = 10_000
 const LANES_MAX = 1_000
 const ARGUMENT_OVERHEAD_BYTES = 64
 
-interface Script {
-  readonly text: Buffer
-  readonly keys: readonly Buffer[]
-  readonly args: readonly Buffer[]
-  readonly isReadOnly: boolean
-  readonly space: Space
-  readonly grants: readonly Grant[]
+/** The members of these messages keep their names from the code. */
+const members: typeof object = (all) =>
+  object(Object.fromEntries(Object.entries(all).map(([name, one]) => [name, named(name, one)])) as typeof all)
+
+const checked = <Value>(is: (json: unknown) => json is Value): Shape<Value> => ({
+  ...anything,
+  fromWire: (json) => {
+    if (!is(json)) throw new UnexpectedShape('invalid')
+    return json
+  },
+})
+
+function isValue(json: unknown): json is ScriptValue {
+  if (json === null || Number.isInteger(json) || Buffer.isBuffer(json)) return true
+  if (Array.isArray(json)) return json.every(isValue)
+  return typeof json === 'object' && Buffer.isBuffer('ok' in json ? json.ok : 'err' in json && json.err)
 }
 
-interface Request {
-  readonly caller: Caller
-  readonly scripts: readonly Script[]
+const oneOf = <const Value>(...values: readonly Value[]) =>
+  checked((json): json is Value => values.includes(json as Value))
+const BYTES = checked((json) => Buffer.isBuffer(json))
+const GRANTS = listOf(
+  members({
+    permissions: listOf(oneOf(...PERMISSIONS)),
+    spaces: listOf(oneOf(...SPACES)),
+    keyPrefixes: nullable(listOf(string())),
+    topics: nullable(listOf(string())),
+    requestsPerSecond: nullable(quantity),
+  }),
+)
+const SCRIPT = members({
+  text: BYTES,
+  keys: listOf(BYTES),
+  args: listOf(BYTES),
+  isReadOnly: boolean(),
+  space: oneOf('value', 'cache'),
+  grants: GRANTS,
+})
+type Script = ValueOf<typeof SCRIPT>
+
+const REQUEST = members({
+  /** Absent if the node only asks whether the leader can run scripts. */
+  caller: optional(
+    members({
+      kind: oneOf('root', 'entity', 'alias', 'key'),
+      entityId: integer(),
+      keyUuid: string(),
+      presentedKeyUuid: string(),
+      scope: string(),
+      grants: GRANTS,
+      endsAtMs: nullable(quantity),
+    }),
+  ),
+  scripts: listOf(SCRIPT),
   /** The term of the leader that should run them. */
-  readonly term?: number
-}
+  term: optional(integer()),
+})
+const REPLY = members({ reply: checked(isValue), operationCount: count() })
+const FAILURE = members({ error: string() })
 
-type Answer = readonly ({ readonly reply: ScriptValue; readonly operationCount: number } | { readonly error: string })[]
+/** One for each of the first scripts. Empty unless the answer is valid. */
+function resultsOf(answer: string | null): readonly (ValueOf<typeof REPLY> | ValueOf<typeof FAILURE>)[] {
+  try {
+    const all = listOf(mapOf(anything)).fromWire(parsed(answer ?? '[]'))
+    return all.map((one) => ('error' in one ? FAILURE : REPLY).fromWire(one))
+  } catch {
+    return []
+  }
+}
 
 type LegacyDeps = Pick<ExecutorDeps, 'clock' | 'questions' | 'replicator'>
 
@@ -75,14 +141,19 @@ export class LegacyScripts {
     }
     if (all[0] === undefined || scripts.length === 0) return undefined
     // This node has just checked the token, and its clock means nothing to others.
-    const request: Request = { caller: { ...all[0].caller, endsAtMs: null }, scripts, term: replicator.term }
+    const request: ValueOf<typeof REQUEST> = {
+      caller: { ...all[0].caller, endsAtMs: null },
+      scripts,
+      term: replicator.term,
+    }
     return questions.runOnLeader(jsonOf(request))?.then((answer) => {
-      if (answer === null) {
+      const results = resultsOf(answer)
+      if (results.length === 0 || results.length > scripts.length) {
         // A new leader may be unable to run scripts.
         this.#untilMs.delete(lane)
         throw insiError('OUTCOME_UNKNOWN')
       }
-      return (parsed(answer) as Answer).map((one, at) => {
+      return results.map((one, at) => {
         if ('error' in one) return new RedisError(one.error)
         const out = new ReplyWriter()
         out.version = all[at]?.job.version === 3 ? 3 : 2
@@ -94,7 +165,8 @@ export class LegacyScripts {
 
   async #answer(question: string, run: (submitted: Submitted) => Promise<Outcome>): Promise<string> {
     const { replicator } = this.#deps
-    const { caller, scripts, term = replicator.term } = parsed(question) as Request
+    const { caller, scripts, term = replicator.term } = REQUEST.fromWire(parsed(question))
+    if (caller === undefined) return '[]'
     // After a pause, a leader finds out that there is a later one. Other nodes no longer expect their scripts to take effect.
     const isWanted = (): boolean => term === replicator.term
     let sizeBytes = 0
@@ -120,13 +192,13 @@ export class LegacyScripts {
 function scriptOf({ commands: [command, more], grants, number, watched }: Job): Script | null {
   const space = Object.values(STANDARD_DATABASES).find((one) => one.number === number)?.space
   if (!command?.text || more !== undefined || watched.length > 0 || space === undefined) return null
-  const [name, , count, ...others] = command.args
+  const [name, , keyCount, ...others] = command.args
   const { hasNoWrites, text } = withoutShebang(command.text)
   const isReadOnly = hasNoWrites || word(name).endsWith('_RO')
   return {
     text,
-    keys: others.slice(0, integerOf(count)),
-    args: others.slice(integerOf(count)),
+    keys: others.slice(0, integerOf(keyCount)),
+    args: others.slice(integerOf(keyCount)),
     isReadOnly,
     space,
     grants,
