@@ -48,7 +48,9 @@ export function errorText(error: unknown): string {
   }
   if (CLUSTER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message}`
   if (status === 409 || status === 412 || BLOB_CONFLICTS.has(error.code)) return CONFLICT_TEXT
-  if (isApiAnswer === true) return `server error (status ${status}): ${error.code} - ${error.message}`
+  // The server names the field of the request, but the user can only set the flag.
+  const message = error.message.replace('Set key_encoding', 'Set --key-encoding')
+  if (isApiAnswer === true) return `server error (status ${status}): ${error.code} - ${message}`
   return foreignText(error, status)
 }
 

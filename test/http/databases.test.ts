@@ -160,6 +160,7 @@ test('insic reaches a key that is not text', async () => {
   const flags = ['--db', '3', '--key-encoding', 'escaped']
   await insic(token, ['set', 'a\\xff', 'v', ...flags])
   expect((await insic(token, ['iterate', 'entries', 'a', ...flags])).stdout).toBe('a\\xff\tv\n')
+  expect((await insic(token, ['iterate', 'entries', 'a', '--db', '3'])).stderr).toContain('Set --key-encoding to')
   expect((await insic(token, ['get', 'Yf8=', '--db', '3', '--key-encoding', 'base64'])).stdout).toBe('v\n')
   expect(await insic(token, ['get', 'a', '--db', '16'])).toMatchObject({
     code: 1,

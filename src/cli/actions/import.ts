@@ -1,9 +1,10 @@
 // import: stores entries from an export, another program or a Redis server, in batches. Memory usage does not depend on their number.
 import { bytesOf } from '../../client/bytes.ts'
+import { SettingsClient } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
 import type { KeyValueStore } from '../../client/key-values.ts'
 import { Transactions } from '../../client/transactions.ts'
-import { BATCH_COMMANDS_MAX } from '../../contract/limits.ts'
+import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
 import { integerFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -31,6 +32,7 @@ export async function importEntries(context: CommandContext, store: KeyValueStor
   const [path = STDIO, ...prefixes] = context.args
   const isAddress = /^\w+:\/\//.test(path)
   if (prefixes.length > 0 && !isAddress) throw new UsageFailure('import: takes one file, and prefixes only for Redis')
+  if (isAddress) await warnIfHidden(context)
   const leftOut = new LeftOut()
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
@@ -58,6 +60,18 @@ export async function importEntries(context: CommandContext, store: KeyValueStor
   const lines = [{ text: `Imported ${entriesText(count)}.`, color: 'bright-green' } as const, ...leftOut.lines()]
   context.result(lines, { entries: count, ...(leftOut.isEmpty ? {} : { left_out: leftOut }) })
   if (!leftOut.isEmpty) context.exitWith(EXIT.failure)
+}
+
+/** Each database has values and a cache, but Redis clients see only one of them. */
+async function warnIfHidden(context: CommandContext): Promise<void> {
+  const isCache = context.command.path[0] === 'cache'
+  const db = integerFlag(context, 'db') ?? STANDARD_DATABASE[isCache ? 'cache' : 'value']
+  // A restricted key cannot read the settings, and an older server has none.
+  const settings = await new SettingsClient(context.http()).get().catch(() => null)
+  if ((settings?.cacheDatabases ?? [STANDARD_DATABASE.cache]).includes(db) === isCache) return
+  const [kind, command] = isCache ? ['durable', 'import'] : ['a cache', 'cache import']
+  const text = `Warning: Redis clients will not see these keys, because their database ${db} is ${kind}${settings === null ? ' by default' : ''}. Use "insic ${command}", or change it with "insic settings set".`
+  context.output.complain({ text, color: 'yellow' })
 }
 
 /** Returns how many entries were stored. Storing one twice is harmless, so an interrupted import can repeat a whole batch. */

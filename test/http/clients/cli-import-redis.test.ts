@@ -65,6 +65,15 @@ test('keys can be selected by prefix, and imported into the cache', async () => 
   expect((await insic('count *')).stdout).toBe('0\n')
 })
 
+test('a warning says if Redis clients will not see the keys', async () => {
+  const warningOf = async (line: string): Promise<string> => (await insic(`${line} redis://${host}/1`)).stderr
+  expect(await warningOf('import --db 1')).toContain('database 1 is a cache. Use "insic cache import"')
+  expect(await warningOf('cache import --db 2')).toContain('database 2 is durable. Use "insic import"')
+  await insic('settings set --cache-databases 0')
+  expect(await warningOf('import --db 1')).toBe('')
+  expect(await warningOf('import')).toContain('database 0 is a cache')
+})
+
 test('whatever cannot be imported is listed', async () => {
   redis.keys.set('a', { value: '1' })
   for (const size of [1_100_000, 4_000_000]) redis.keys.set(`size${size}`, { value: 'x'.repeat(size) })
