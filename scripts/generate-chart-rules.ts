@@ -5,12 +5,12 @@ import type { AlertRule, Platform, RecordingRule } from './chart-alerts.ts'
 import { plainSummary } from './generate-runbooks.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-/** The dashboards show only alerts with a `namespace` label. The chart adds it itself. */
-export const alertOf = (platform: Platform, rule: AlertRule): object => ({
+/** The labels say which cluster an alert is about. */
+export const alertOf = (rule: AlertRule): object => ({
   alert: rule.name,
   expr: rule.expression,
   for: rule.for,
-  labels: { severity: rule.severity, ...(platform === 'machines' ? { namespace: 'NAMESPACE' } : {}) },
+  labels: { severity: rule.severity, namespace: 'NAMESPACE', release: 'RELEASE' },
   annotations: { summary: rule.summary, description: rule.advice, runbook: `docs/runbooks/${rule.name}.md` },
 })
 
@@ -30,7 +30,7 @@ export function renderRules(platform: Platform): string {
     ...Object.entries(ALERT_GROUPS).map(([name, rules]) => ({
       name: `insi-${name}`,
       ...(name === 'quorum' ? { interval: QUORUM_INTERVAL } : {}),
-      rules: alertsOn(platform, rules).map((rule) => alertOf(platform, rule)),
+      rules: alertsOn(platform, rules).map(alertOf),
     })),
     {
       name: 'insi-records',
@@ -65,6 +65,8 @@ export function renderAlertsDocument(): string {
 On Kubernetes, set \`monitoring.enabled=true\` in the Helm chart. This needs the CRDs of the Prometheus Operator. Without the operator, use \`scrape.yaml\` and \`rules.yaml\` in \`charts/insi/files\`, and replace \`NAMESPACE\` and \`RELEASE\` in both.
 
 On machines without Kubernetes, copy the two files in \`examples/prometheus\`. \`prometheus.yml\` lists the nodes, and \`insi-rules.yaml\` contains the alerts, except those about the reconciler. If your Prometheus already has a configuration, copy only the scrape jobs from ours. The alerts need the labels \`namespace\` and \`pod\` that these jobs set.
+
+The labels \`namespace\` and \`release\` of an alert say which cluster it is about. The alerts about failed and slow requests check HTTP and Redis clients separately, so that busy clients of one kind cannot hide the problems of the other.
 
 Each alert has a runbook that explains what it means, how to find the cause, how to fix it, and how to tell that it is resolved. To link the alerts to their runbooks, set \`monitoring.alerts.runbookBaseUrl\` to the URL of your copy of \`docs/runbooks\`.
 

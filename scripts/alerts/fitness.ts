@@ -317,6 +317,30 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiCacheEmptied',
+    severity: 'warning',
+    for: '0m',
+    expression: `time() - (max(${ours('insi_cache_emptied_timestamp_seconds')}) > 0) < 900`,
+    summary: 'All cache entries were lost {{ $value | humanizeDuration }} ago.',
+    advice:
+      'Values are not affected. Applications have to fill the cache again. Find out why the nodes lost their memory.',
+    companions: ['InsiCacheNoLeader', 'InsiNoLeader'],
+    cases: [
+      {
+        when: 'all nodes crashed three minutes ago',
+        series: onNodes('insi_cache_emptied_timestamp_seconds', ['0 _ 120x30', '0 _ 0x30']),
+        atMinute: 5,
+        fires: [{ labels: {}, summary: 'All cache entries were lost 3m 0s ago.' }],
+      },
+      {
+        when: 'the cache was lost a while ago',
+        series: onNodes('insi_cache_emptied_timestamp_seconds', ['0 _ 120x30']),
+        atMinute: 20,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiDeclarationRefused',
     severity: 'warning',
     for: '15m',

@@ -17,7 +17,7 @@ export const LEADERSHIP_ALERTS: readonly AlertRule[] = [
     expression:
       `(max(${ours('insi_raft_has_leader')}) or max(${ours('up')})) == 0` +
       ` unless max(${ours('insi_raft_term')}) == 0` +
-      ` or max(ALERTS{alertname="InsiNoLeader",alertstate="firing",namespace=~"NAMESPACE|",release=~"RELEASE|"})` +
+      ` or max(ALERTS{alertname="InsiNoLeader",alertstate="firing",namespace="NAMESPACE",release="RELEASE"})` +
       ` unless max(${ours('insi_raft_has_leader')}) == 1`,
     summary: 'No write can succeed: there is no leader, or no node responds.',
     advice: CURES.InsiNoLeader,

@@ -1,5 +1,6 @@
 // Alerts about the service level: failed and slow requests, and tenants near their limits.
-import { OF_USERS } from './records.ts'
+import { PROTOCOLS } from './records.ts'
+import type { Protocol } from './records.ts'
 import { growing, lasting, onNodes, onPod, ours, recorded } from './rule.ts'
 import type { AlertRule, InputSeries } from './rule.ts'
 
@@ -10,10 +11,23 @@ import type { AlertRule, InputSeries } from './rule.ts'
 const FAST_BURN = 0.0144
 const SLOW_BURN = 0.006
 
+/** True if the condition is true for any protocol. */
+const inAny = (condition: (protocol: Protocol) => string): string => PROTOCOLS.map(condition).join(' or ')
+
 const burning = (long: string, short: string, ratio: number, failuresMin: number): string =>
-  `max(${recorded(`insi:request_errors:ratio_rate${long}`)}) > ${ratio}` +
-  ` and max(${recorded(`insi:request_errors:ratio_rate${short}`)}) > ${ratio}` +
-  ` and sum(increase(${ours('insi_http_requests_total', `${OF_USERS},status="5xx"`)}[${long}])) > ${failuresMin}`
+  inAny(
+    ({ failed, prefix }) =>
+      `max(${recorded(`${prefix}_errors:ratio_rate${long}`)}) > ${ratio}` +
+      ` and max(${recorded(`${prefix}_errors:ratio_rate${short}`)}) > ${ratio}` +
+      ` and sum(increase(${ours(...failed)}[${long}])) > ${failuresMin}`,
+  )
+
+/** Command counters of one node, with the samples for successful commands and for server errors. */
+const commands = (good: string, bad: string): InputSeries[] => [
+  onPod('insi_redis_command_duration_seconds_count', 'RELEASE-0', good, 'result="ok"'),
+  onPod('insi_redis_command_duration_seconds_count', 'RELEASE-0', bad, 'result="error"'),
+  onPod('insi_redis_server_errors_total', 'RELEASE-0', bad),
+]
 
 /** Request counters of one node, with the samples for successful and for failed requests. */
 const requests = (good: string, bad: string, route = 'set'): InputSeries[] => [
@@ -33,6 +47,8 @@ const histogram = (series: string, bounds: readonly number[], above: number, lab
   )
 const requestTimes = (above: number, route: string): InputSeries[] =>
   histogram('insi_http_request_duration_seconds', [0.01, 0.1, 0.5, 2.5], above, `route="${route}"`)
+const commandTimes = (labels: string): InputSeries[] =>
+  histogram('insi_redis_command_duration_seconds', [0.01, 0.1, 0.5, 2.5], 0.5, labels)
 const replicateTimes = (above: number): InputSeries[] =>
   histogram('insi_write_phase_duration_seconds', [0.01, 0.1, 0.25, 1], above, 'phase="replicate"')
 
@@ -51,6 +67,12 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         when: '5% of requests fail',
         series: requests(growing(950, 40), growing(50, 40)),
         pendingAtMinute: 2,
+        atMinute: 20,
+        fires: [{ labels: {}, summary: '5% of the requests in the last hour failed, and requests are still failing.' }],
+      },
+      {
+        when: '5% of a few Redis commands fail, and many HTTP requests succeed',
+        series: [...commands(growing(95, 40), growing(5, 40)), ...requests(growing(100_000, 40), growing(0, 40))],
         atMinute: 20,
         fires: [{ labels: {}, summary: '5% of the requests in the last hour failed, and requests are still failing.' }],
       },
@@ -104,6 +126,14 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         ],
       },
       {
+        when: '1% of Redis commands fail',
+        series: commands(growing(990, 40), growing(10, 40)),
+        atMinute: 30,
+        fires: [
+          { labels: {}, summary: '1% of the requests in the last six hours failed, and requests are still failing.' },
+        ],
+      },
+      {
         when: 'there was a ten-minute outage an hour ago',
         series: requests(growing(1000, 200), `${lasting(0, 30)} 0+300x10 ${lasting(3000, 160)}`),
         atMinute: 120,
@@ -121,7 +151,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiLatencyHigh',
     severity: 'warning',
     for: '10m',
-    expression: `max(${recorded('insi:request_latency_seconds:p99_5m')}) > 0.5`,
+    expression: inAny(({ prefix }) => `max(${recorded(`${prefix}_latency_seconds:p99_5m`)}) > 0.5`),
     summary: 'The slowest 1% of requests take more than {{ $value | humanizeDuration }}.',
     advice: 'Run `insic --explain get KEY` to see how long each part of a request takes.',
     companions: ['InsiFsyncSlow', 'InsiReplicationSlow', 'InsiEventLoopSlow', 'InsiApplyLag'],
@@ -132,6 +162,18 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 8,
         atMinute: 20,
         fires: [{ labels: {}, summary: 'The slowest 1% of requests take more than 2.48s.' }],
+      },
+      {
+        when: 'Redis commands take one to two seconds',
+        series: commandTimes('result="ok"'),
+        atMinute: 20,
+        fires: [{ labels: {}, summary: 'The slowest 1% of requests take more than 2.48s.' }],
+      },
+      {
+        when: 'Redis commands wait for their rate limit',
+        series: commandTimes('result="ok",waited="true"'),
+        atMinute: 20,
+        fires: [],
       },
       { when: 'requests take a few milliseconds', series: requestTimes(0.01, 'set'), atMinute: 20, fires: [] },
       {

@@ -25,6 +25,12 @@ const everywhere = (key: string): Promise<(string | undefined)[]> =>
     }),
   )
 
+/** The highest value of a metric on these nodes. */
+async function highest(name: string, nodeIds = cluster.nodeIds): Promise<number> {
+  const pages = await Promise.all(nodeIds.map((one) => cluster.call(one, '/metrics', { private: true, token: null })))
+  return Math.max(...pages.map(({ text }) => Number(new RegExp(`^${name} (.+)`, 'm').exec(text)?.[1])))
+}
+
 test('all entries are still there after all nodes were stopped in an orderly way', async () => {
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.end(nodeId, 'SIGTERM')))
   cluster.startAll()
@@ -42,6 +48,10 @@ test('an entry is on every node, and still there after the leader was killed', a
   const others = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
   await cluster.ready(others)
   await set('new', 'yes', others[0])
+  await eventually(
+    'one copy is out of sync',
+    async () => (await highest('insi_cache_copies_out_of_sync', others)) === 1 || undefined,
+  )
   cluster.start(leader)
   await cluster.ready()
   expect(await everywhere('kept')).toEqual(['yes', 'yes', 'yes'])
@@ -73,6 +83,7 @@ test('no node shows half of a txn with a value and a cache entry', async () => {
 }, 60_000)
 
 test('after all nodes were killed, the cache is empty and works', async () => {
+  expect(await highest('insi_cache_emptied_timestamp_seconds')).toBe(0)
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)))
   cluster.startAll()
   await cluster.ready()
@@ -82,4 +93,5 @@ test('after all nodes were killed, the cache is empty and works', async () => {
   })
   await set('kept', 'again')
   expect(await everywhere('kept')).toEqual(['again', 'again', 'again'])
+  expect(await highest('insi_cache_emptied_timestamp_seconds')).toBeGreaterThan(0)
 }, 60_000)

@@ -5,6 +5,7 @@ import path from 'node:path'
 import { stringify } from 'yaml'
 import { ALERT_GROUPS, alertsOn } from '../../scripts/chart-alerts.ts'
 import type { AlertRule, Platform } from '../../scripts/chart-alerts.ts'
+import { renderRules } from '../../scripts/generate-chart-rules.ts'
 import { caseFile, mistakenlyWritten, namedRules, rulesWith, withNames } from './alert-rules.ts'
 import { QUIET_SCENES } from './alert-scenes.ts'
 import { promtool, requirePrometheus } from './prometheus.ts'
@@ -44,11 +45,31 @@ async function runCases(platform: Platform, rules: readonly AlertRule[], mark: s
   const files = await Promise.all(
     rules.map(async (rule, at) => {
       const ruleFile = await written(`${mark}-${at}.rules.yaml`, rulesWith(platform, rule))
-      return written(`${mark}-${at}.cases.yaml`, caseFile(platform, ruleFile, rule, `${mark} ${at}, `))
+      return written(`${mark}-${at}.cases.yaml`, caseFile(ruleFile, rule, `${mark} ${at}, `))
     }),
   )
   return promtool('test', 'rules', ...files)
 }
+
+test('an outage of one of two clusters fires InsiNoLeader only for that one, and the alert names it', async () => {
+  const releases = { down: '0x10', other: '1 1 stale' }
+  const rule_files = await Promise.all(
+    Object.keys(releases).map((one) => written(`${one}.yaml`, withNames(renderRules('kubernetes'), one))),
+  )
+  const input_series = Object.entries(releases).map(([one, values]) => ({
+    series: `insi_raft_has_leader{namespace="insi",pod="${one}-0"}`,
+    values,
+  }))
+  const expr = 'count by (namespace, release) (ALERTS{alertname="InsiNoLeader"})'
+  const exp_samples = [{ labels: '{namespace="insi",release="down"}', value: 1 }]
+  const tests = [{ interval: '1m', input_series, promql_expr_test: [{ expr, eval_time: '8m', exp_samples }] }]
+  expect(await promtool('test', 'rules', await written('two.yaml', stringify({ rule_files, tests })))).toContain(
+    'SUCCESS',
+  )
+})
+
+const differsOnMachines = ({ cases, expressionOnMachines }: AlertRule): boolean =>
+  expressionOnMachines !== undefined || cases.some(({ needsKubernetes = false }) => needsKubernetes)
 
 describe.each(['kubernetes', 'machines'] as const)('on %s', (platform) => {
   const rules = alertsOn(platform, alerts)
@@ -79,8 +100,11 @@ describe.each(['kubernetes', 'machines'] as const)('on %s', (platform) => {
   test(
     'inverting any operator or dropping the `for` duration of an alert makes one of its cases fail',
     async () => {
-      const mistaken = rules.flatMap(mistakenlyWritten)
-      expect(mistaken.length).toBeGreaterThan(2 * rules.length)
+      // The others have the same operators and cases as on Kubernetes.
+      const own = platform === 'kubernetes' ? rules : alertsOn(platform, alerts.filter(differsOnMachines))
+      const mistaken = own.flatMap(mistakenlyWritten)
+      expect(mistaken).not.toEqual([])
+      expect(rules.flatMap(mistakenlyWritten).length).toBeGreaterThan(2 * rules.length)
       const report = await runCases(platform, mistaken, 'mistake').catch(({ message }: Error) => message)
       const unnoticed = mistaken.filter((_, at) => !report.includes(`name: mistake ${at}, `))
       expect(unnoticed.map((rule) => `${rule.name} for ${rule.for}: ${rule.expression}`)).toEqual([])

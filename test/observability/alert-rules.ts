@@ -7,19 +7,15 @@ import { alertOf, recordOf, renderRules } from '../../scripts/generate-chart-rul
 const INTERVAL = '1m'
 
 /** Replaces the placeholders in the rules, as the chart does. */
-export const withNames = (text: string): string => text.replaceAll('NAMESPACE', 'insi').replaceAll('RELEASE', 'insi')
+export const withNames = (text: string, release = 'insi'): string =>
+  text.replaceAll('NAMESPACE', 'insi').replaceAll('RELEASE', release)
 
 /** Returns all rules for the release `insi` in the namespace `insi`. */
 export const namedRules = (platform: Platform): string => withNames(renderRules(platform))
 
 const evaluated = (minute: number): string => `${minute}m`
 
-function testOf(
-  platform: Platform,
-  rule: AlertRule,
-  { atMinute, fires, pendingAtMinute, series, when }: AlertCase,
-  mark: string,
-): object {
+function testOf(rule: AlertRule, { atMinute, fires, pendingAtMinute, series, when }: AlertCase, mark: string): object {
   return {
     name: `${mark}${rule.name}: ${when}`,
     interval: INTERVAL,
@@ -35,7 +31,8 @@ function testOf(
           exp_labels: {
             ...labels,
             severity: rule.severity,
-            ...(platform === 'machines' ? { namespace: 'NAMESPACE' } : {}),
+            namespace: 'NAMESPACE',
+            release: 'RELEASE',
           },
           exp_annotations: { summary, description: rule.advice, runbook: `docs/runbooks/${rule.name}.md` },
         })),
@@ -45,8 +42,8 @@ function testOf(
 }
 
 /** Creates a promtool test file that runs the cases against the rules in `ruleFile`. The names of its tests start with `mark`. */
-export function caseFile(platform: Platform, ruleFile: string, rule: AlertRule, mark = ''): string {
-  const tests = rule.cases.map((one) => testOf(platform, rule, one, mark))
+export function caseFile(ruleFile: string, rule: AlertRule, mark = ''): string {
+  const tests = rule.cases.map((one) => testOf(rule, one, mark))
   return withNames(stringify({ rule_files: [ruleFile], evaluation_interval: INTERVAL, tests }, { lineWidth: 0 }))
 }
 
@@ -55,7 +52,7 @@ export function rulesWith(platform: Platform, rule: AlertRule): string {
   const needed = RECORDING_RULES.filter(({ record }) => rule.expression.includes(`${record}{`))
   const groups = [
     { name: 'records', rules: needed.map((record) => recordOf(platform, record)) },
-    { name: 'alert', rules: [alertOf(platform, rule)] },
+    { name: 'alert', rules: [alertOf(rule)] },
   ]
   return withNames(stringify({ groups }, { lineWidth: 0 }))
 }

@@ -393,6 +393,7 @@ monitoring:
           - InsiBackupTooOld
           - InsiDeclarationRefused
           - InsiCacheNoLeader
+          - InsiCacheEmptied
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -534,6 +534,11 @@ recording rules:
   - insi:request_latency_seconds:p99_5m
   - insi:raft_commit_latency_seconds:p99_5m
   - insi:log_fsync_seconds:p99_5m
+  - insi:redis_errors:ratio_rate5m
+  - insi:redis_errors:ratio_rate30m
+  - insi:redis_errors:ratio_rate1h
+  - insi:redis_errors:ratio_rate6h
+  - insi:redis_latency_seconds:p99_5m
 alerts:
   InsiNoLeader: critical
   InsiScaledBelowQuorum: critical
@@ -560,6 +565,7 @@ alerts:
   InsiCertRefused: warning
   InsiClockSkew: warning
   InsiCacheNoLeader: critical
+  InsiCacheEmptied: warning
   InsiDeclarationRefused: warning
   InsiVersionSkew: warning
   InsiOverloaded: warning

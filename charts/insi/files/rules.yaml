@@ -4,10 +4,12 @@ groups:
     interval: 15s
     rules:
       - alert: InsiNoLeader
-        expr: (max(insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) or max(up{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"})) == 0 unless max(insi_raft_term{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 0 or max(ALERTS{alertname="InsiNoLeader",alertstate="firing",namespace=~"NAMESPACE|",release=~"RELEASE|"}) unless max(insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1
+        expr: (max(insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) or max(up{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"})) == 0 unless max(insi_raft_term{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 0 or max(ALERTS{alertname="InsiNoLeader",alertstate="firing",namespace="NAMESPACE",release="RELEASE"}) unless max(insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1
         for: 15s
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: 'No write can succeed: there is no leader, or no node responds.'
           description: A majority of the nodes must be running and able to reach each other on the raft port. Bring nodes back, and do not delete any disks.
@@ -17,6 +19,8 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: 'Too few pods for a quorum. Scale up again: kubectl -n NAMESPACE scale statefulset/RELEASE --replicas={{ $value }}'
           description: The StatefulSet was scaled down, but the removed pods are still voters. Writes fail until these pods are back.
@@ -26,6 +30,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Nodes are running, but no cluster was created within 15 minutes.
           description: All nodes must be running and able to reach each other on the raft port before the default leader can bootstrap the cluster.
@@ -35,6 +41,8 @@ groups:
         for: 3m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Two nodes have claimed to be the leader for several minutes.
           description: Writes are safe if the terms of the two leaders differ, because only the one with a majority can commit. The cause is a network partition, a frozen node or a second cluster.
@@ -44,6 +52,8 @@ groups:
         for: 0m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: 'Two nodes are leaders in term {{ $labels.term }}: there are two clusters, or a node has voted twice.'
           description: This must never happen. Leave every disk as it is, and first find out which nodes belong to which cluster.
@@ -53,6 +63,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The leader keeps changing, and each change briefly stops writes.
           description: The usual causes are slow disks, too little CPU and packet loss. Check the latency of fsync and of the event loop.
@@ -62,6 +74,8 @@ groups:
         for: 5m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: If one more node fails, all writes stop.
           description: Find the missing voter (`insic cluster status`) and bring it back before you restart anything else.
@@ -71,6 +85,8 @@ groups:
         for: 30m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: A member has been a learner for half an hour.
           description: It does not improve availability until it can vote. `insic cluster members` shows which member it is, and how far behind it is.
@@ -80,6 +96,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The log of {{ $labels.peer }} is {{ $value }} entries behind the leader.
           description: A node that is behind cannot become the leader, and reads on it wait. Check its disk and CPU.
@@ -89,6 +107,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} still has to apply {{ $value }} committed entries.'
           description: Reads on this node are delayed. Check how long it takes to apply a batch, its CPU limit and its disk.
@@ -100,6 +120,8 @@ groups:
         for: 5m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Prometheus is not scraping any node of the cluster, so the other alerts cannot fire.
           description: Either no node is running, or Prometheus cannot reach them. Its Targets page shows which.
@@ -109,6 +131,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} is not responding.'
           description: The other nodes serve requests as long as most nodes are running. The end of the node's log shows why it stopped.
@@ -118,6 +142,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The cluster has more voters than the {{ $value }} nodes that Prometheus knows about.
           description: A voter no longer exists, was never started, or is not a scrape target. `insic cluster members` lists all voters.
@@ -127,6 +153,8 @@ groups:
         for: 3m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} is running but does not know who the leader is, although other nodes do.'
           description: It cannot reach the others on the raft port, is rejected by them, or is waiting to join. /readyz?verbose on this node shows the reason.
@@ -138,6 +166,8 @@ groups:
         for: 0m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} has started {{ $value }} times within half an hour.'
           description: The end of its previous log shows why it stopped. If it gives no reason, the node probably exceeded its memory limit.
@@ -147,6 +177,8 @@ groups:
         for: 0m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} found damaged data and serves no requests.'
           description: The log names the damaged data. If the node does not repair itself, give it an empty disk.
@@ -156,6 +188,8 @@ groups:
         for: 0m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $value }} values were damaged on disk and are lost.'
           description: Reading their keys fails with `VALUE_LOST`. Write the values again or delete the keys, and replace the disk that damaged them.
@@ -165,6 +199,8 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} has an empty disk but does not bootstrap a cluster, because one may already exist.'
           description: Bring the other nodes back with their disks. Start a new cluster only if all disks are lost.
@@ -174,6 +210,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The event loop of {{ $labels.pod }} is delayed by {{ $value }} s.
           description: The CPU limit is too low, or a single request is too large. Check the CPU usage of the node and its slow requests.
@@ -183,6 +221,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.
           description: Every write waits for a majority, and slow heartbeats cause elections. Check the network between the machines, and the event loops of both nodes.
@@ -192,6 +232,8 @@ groups:
         for: 1h
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}.
           description: Clients reject an expired certificate. Renew it, and check that the nodes use the new one.
@@ -201,6 +243,8 @@ groups:
         for: 5m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The certificate of {{ $labels.pod }} expires within a day, or has already expired.
           description: Once it has expired, all requests from clients that verify certificates fail. Renew it now. The nodes use the new one without a restart.
@@ -210,6 +254,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} cannot use its new certificate.'
           description: It keeps serving the old certificate until that expires. The log says what is wrong with the new files.
@@ -219,6 +265,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The clock of {{ $labels.peer }} is {{ $value }} seconds off.
           description: Data does not expire early, and clients can keep using the node. Correct the machine's clock.
@@ -228,15 +276,30 @@ groups:
         for: 15s
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The cache has no leader, so requests to it fail.
           description: Values still work. The leader's log says what it is waiting for. Restarting nodes can empty the cache.
           runbook: docs/runbooks/InsiCacheNoLeader.md
+      - alert: InsiCacheEmptied
+        expr: time() - (max(insi_cache_emptied_timestamp_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0) < 900
+        for: 0m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: All cache entries were lost {{ $value | humanizeDuration }} ago.
+          description: Values are not affected. Applications have to fill the cache again. Find out why the nodes lost their memory.
+          runbook: docs/runbooks/InsiCacheEmptied.md
       - alert: InsiDeclarationRefused
         expr: max(insi_declarations_refused{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The declarations of {{ $value }} entities cannot be applied.
           description: The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.
@@ -246,6 +309,8 @@ groups:
         for: 1h
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The nodes have been running {{ $value }} different versions for an hour.
           description: An upgrade is stuck or was not finished. Find out why the remaining nodes were not upgraded.
@@ -255,6 +320,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $value }} writes per second are rejected because too many are waiting.'
           description: Clients are sending more writes than the cluster can handle. Find out what is slow (disk or CPU), or slow down the clients.
@@ -262,28 +329,34 @@ groups:
   - name: insi-requests
     rules:
       - alert: InsiErrorBudgetFast
-        expr: max(insi:request_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*",status="5xx"}[1h])) > 10
+        expr: max(insi:request_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*",status="5xx"}[1h])) > 10 or max(insi:redis_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:redis_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h])) > 10
         for: 2m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests in the last hour failed, and requests are still failing.'
           description: At this rate, the monthly error budget will be used up in two days. Check which other alerts are firing.
           runbook: docs/runbooks/InsiErrorBudgetFast.md
       - alert: InsiErrorBudgetSlow
-        expr: max(insi:request_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*",status="5xx"}[6h])) > 30
+        expr: max(insi:request_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*",status="5xx"}[6h])) > 30 or max(insi:redis_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:redis_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h])) > 30
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests in the last six hours failed, and requests are still failing.'
           description: At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.
           runbook: docs/runbooks/InsiErrorBudgetSlow.md
       - alert: InsiLatencyHigh
-        expr: max(insi:request_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5
+        expr: max(insi:request_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5 or max(insi:redis_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The slowest 1% of requests take more than {{ $value | humanizeDuration }}.
           description: Run `insic --explain get KEY` to see how long each part of a request takes.
@@ -293,6 +366,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The slowest 1% of writes wait more than {{ $value | humanizeDuration }} for a majority.
           description: The network between the nodes is slow, or the disks of the followers are. Compare the fsync latency of the nodes.
@@ -302,6 +377,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $value | humanize }} requests per second are rejected with 429 by limiter {{ $labels.limiter }}.'
           description: A client is sending more requests than it is allowed to, and ignores the Retry-After header. `insic --root top` shows the tenants with the most requests.
@@ -311,6 +388,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: A tenant uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.
           description: At 100%, its writes are rejected. Other tenants are not affected. `insic --root top` shows which tenant it is.
@@ -322,6 +401,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk space of {{ $labels.pod }} is free.
           description: Enlarge the disks, or lower the tenants' limits. All nodes store the same data, so all disks fill up together.
@@ -331,6 +412,8 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The disk of {{ $labels.pod }} is almost full.
           description: Enlarge the disk now, or delete data. Do not delete files from the data directory by hand.
@@ -340,6 +423,8 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The disks of most nodes are almost full, so writes that add data are rejected.
           description: Delete data or enlarge the disks. Reads and deletes still work. Writes resume once there is enough space.
@@ -349,6 +434,8 @@ groups:
         for: 1h
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The disk of {{ $labels.pod }} will be full within a day at the rate of the last six hours.
           description: Find out which tenant is growing (`insic --root top`), then enlarge the disks or lower the limit of that tenant.
@@ -358,6 +445,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The slowest 1% of log syncs on {{ $labels.pod }} take more than {{ $value | humanizeDuration }}.
           description: Every write waits for the disks of a majority. Look for a throttled volume or a noisy neighbor, or use a faster storage class.
@@ -367,6 +456,8 @@ groups:
         for: 0m
         labels:
           severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The disk of {{ $labels.pod }} did not respond for {{ $value }} s within the last five minutes.
           description: Check the volume and the machine's kernel log. If the node was the leader, another one takes over automatically.
@@ -376,6 +467,8 @@ groups:
         for: 0m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Snapshots on {{ $labels.pod }} keep failing (direction {{ $labels.direction }}).
           description: A node that needs a snapshot cannot catch up without one. Check the disk of the receiving node.
@@ -385,6 +478,8 @@ groups:
         for: 30m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: '{{ $labels.pod }} is missing the files of {{ $value | humanize }} blobs.'
           description: It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.
@@ -396,6 +491,8 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The reconciler last read both the cluster and the StatefulSet {{ $value | humanizeDuration }} ago.
           description: 'The cluster works, but scaling and the replacement of lost disks are on hold. The log shows the reason: no leader, no API server, or a missing permission.'
@@ -405,6 +502,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The reconciler is not running or is not scraped.
           description: The cluster works, but scaling and the replacement of lost disks are on hold. See `kubectl -n NAMESPACE get deploy`.
@@ -414,6 +513,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: Requests from the reconciler to the API server keep failing.
           description: The log names each request and its status. A 403 means that the Role of the chart was changed or is not bound.
@@ -423,6 +524,8 @@ groups:
         for: 0m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The reconciler has changed the membership {{ $value | humanize }} times within half an hour.
           description: Something keeps adding and removing members. Pause the reconciler (`kubectl -n NAMESPACE annotate statefulset RELEASE insi.io/paused=true`) and check the Events of the StatefulSet.
@@ -432,6 +535,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: The cluster has {{ $value }} voters, but the StatefulSet has a different number of replicas.
           description: A member is waiting to join or to be removed. The Events of the StatefulSet show which step was rejected, and why.
@@ -441,6 +546,8 @@ groups:
         for: 30m
         labels:
           severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
         annotations:
           summary: No backup has succeeded for {{ $value | humanizeDuration }}.
           description: A backup counts only after it has been verified. The log of the backup job shows which part fails, and why.
@@ -469,6 +576,26 @@ groups:
           release: RELEASE
       - record: insi:request_latency_seconds:p99_5m
         expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_http_request_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join"}[5m])))
+        labels:
+          release: RELEASE
+      - record: insi:redis_errors:ratio_rate5m
+        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]))
+        labels:
+          release: RELEASE
+      - record: insi:redis_errors:ratio_rate30m
+        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[30m])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[30m]))
+        labels:
+          release: RELEASE
+      - record: insi:redis_errors:ratio_rate1h
+        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h]))
+        labels:
+          release: RELEASE
+      - record: insi:redis_errors:ratio_rate6h
+        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h]))
+        labels:
+          release: RELEASE
+      - record: insi:redis_latency_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_redis_command_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",waited=""}[5m])))
         labels:
           release: RELEASE
       - record: insi:raft_commit_latency_seconds:p99_5m

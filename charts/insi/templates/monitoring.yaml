@@ -49,7 +49,7 @@ spec:
     {{- $kept = append $kept $rule }}
     {{- else if and (hasPrefix "InsiReconciler" $rule.alert) (not $.Values.reconciler.enabled) }}
     {{- else if not (has $rule.alert $.Values.monitoring.alerts.disabled) }}
-    {{- $_ := set $rule "labels" (merge $rule.labels (dict "namespace" $.Release.Namespace "release" $name) $.Values.monitoring.alerts.labels) }}
+    {{- $_ := set $rule "labels" (merge (dict "namespace" $.Release.Namespace "release" $name) $rule.labels $.Values.monitoring.alerts.labels) }}
     {{- with $.Values.monitoring.alerts.runbookBaseUrl }}
     {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s.md" (trimSuffix "/" .) $rule.alert) }}
     {{- end }}
