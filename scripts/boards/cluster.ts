@@ -1,12 +1,19 @@
 // The dashboard for a whole cluster: service level, leadership and members, requests, replication, and the reconciler.
+import { HTTP, PROTOCOLS, REDIS } from '../alerts/records.ts'
+import type { Protocol } from '../alerts/records.ts'
 import { STRIP_HEIGHT, alertList, graph, stat, table, timeline } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { ANSWERED_AT_ONCE, OF_USERS, cluster, quantile, rate, ratio } from './promql.ts'
+import { cluster, hitRatio, quantile, rate, ratio, recently } from './promql.ts'
 import { RECONCILER } from './reconciler.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
-const REQUESTS = 'insi_http_requests_total'
-const LATENCIES = cluster('insi_http_request_duration_seconds_bucket', ANSWERED_AT_ONCE)
+/** One query for each protocol. */
+const byProtocol = (query: (protocol: Protocol) => string) => PROTOCOLS.map((one) => [query(one), one.name] as const)
+const perSecond = (series: string, matchers?: string): string => `sum(${rate(cluster(series, matchers))})`
+const alertCount = (state: string) =>
+  [`count(ALERTS{namespace="$namespace",alertname=~"Insi.+",alertstate="${state}"}) or vector(0)`, state] as const
+
+const REDIS_ERRORS = perSecond(REDIS.all[0], 'result="error"')
 const PHASES = 'insi_write_phase_duration_seconds_bucket'
 
 const SERVICE_LEVEL: readonly Panel[] = [
@@ -14,7 +21,7 @@ const SERVICE_LEVEL: readonly Panel[] = [
     3,
     'Availability',
     {
-      description: 'Share of user requests in the selected time range without a 5xx response.',
+      description: 'Share of user requests in the selected time range that did not fail because of the server.',
       unit: 'percentunit',
       decimals: 3,
       max: 1,
@@ -25,19 +32,16 @@ const SERVICE_LEVEL: readonly Panel[] = [
         [0.9995, 'green'],
       ],
     },
-    [
-      `1 - ${ratio(
-        `sum(increase(${cluster(REQUESTS, `${OF_USERS},status="5xx"`)}[$__range]))`,
-        `sum(increase(${cluster(REQUESTS, OF_USERS)}[$__range]))`,
-      )}`,
-      'available',
-    ],
+    ...byProtocol(
+      ({ all, failed }) =>
+        `1 - ${ratio(`sum(increase(${cluster(...failed)}[$__range]))`, `sum(increase(${cluster(...all)}[$__range]))`)}`,
+    ),
   ),
   stat(
     3,
     'Latency, p99',
     {
-      description: 'Excludes streams and administration.',
+      description: 'Excludes streams, administration, and commands that their own client has delayed.',
       unit: 's',
       height: STRIP_HEIGHT,
       thresholds: [
@@ -46,7 +50,7 @@ const SERVICE_LEVEL: readonly Panel[] = [
         [0.5, 'red'],
       ],
     },
-    [quantile(0.99, LATENCIES), 'p99'],
+    ...byProtocol(({ latencies }) => `${quantile(0.99, cluster(...latencies))} >= 0`),
   ),
   stat(
     3,
@@ -63,10 +67,12 @@ const SERVICE_LEVEL: readonly Panel[] = [
     },
     [quantile(0.99, cluster(PHASES, 'phase="replicate"')), 'p99'],
   ),
-  stat(3, 'Requests', { description: 'User requests per second on all nodes.', unit: 'reqps', height: STRIP_HEIGHT }, [
-    `sum(${rate(cluster(REQUESTS, OF_USERS))})`,
-    'requests',
-  ]),
+  stat(
+    3,
+    'Requests',
+    { description: 'User requests per second on all nodes.', unit: 'reqps', height: STRIP_HEIGHT },
+    ...byProtocol(({ all }) => perSecond(...all)),
+  ),
   stat(
     3,
     'Leader',
@@ -110,14 +116,16 @@ const SERVICE_LEVEL: readonly Panel[] = [
     3,
     'Alerts',
     {
-      description: 'Firing alerts in this namespace.',
+      description: 'Alerts in this namespace. A pending one fires if its cause lasts long enough.',
+      colors: { pending: 'blue' },
       height: STRIP_HEIGHT,
       thresholds: [
         [null, 'green'],
         [1, 'red'],
       ],
     },
-    ['count(ALERTS{namespace="$namespace",alertname=~"Insi.+",alertstate="firing"}) or vector(0)', 'firing'],
+    alertCount('firing'),
+    alertCount('pending'),
   ),
 ]
 
@@ -167,7 +175,9 @@ const MEMBERS: readonly Panel[] = [
     [`max by (pod, version, runtime) (${cluster('insi_build_info')})`, ''],
     [`max by (pod) (${cluster('insi_raft_is_leader')})`, ''],
     [
-      `clamp_min(scalar(max(${cluster('insi_raft_commit_index')})) - max by (pod) (${cluster('insi_raft_applied_index')}), 0)`,
+      // The nodes are scraped at different times, so only the leader can compare them.
+      `max by (pod) (label_replace(${cluster('insi_raft_peer_lag_entries')}, "pod", "$1", "peer", "(.*)"))` +
+        ` or max by (pod) (${cluster('insi_raft_is_leader')} == 1) * 0`,
       '',
     ],
     [`max by (pod) (${cluster('process_start_time_seconds')}) * 1000`, ''],
@@ -179,7 +189,12 @@ const REPLICATION: readonly Panel[] = [
   graph(
     12,
     'Entries behind the leader',
-    { description: 'How far behind the log of each node is, as seen by the leader.', unit: 'count:entries', min: 0 },
+    {
+      description: 'How far behind the log of each node is, as seen by the leader.',
+      unit: 'count:entries',
+      decimals: 0,
+      min: 0,
+    },
     [`max by (peer) (${cluster('insi_raft_peer_lag_entries')})`, '{{peer}}'],
   ),
   graph(
@@ -188,21 +203,22 @@ const REPLICATION: readonly Panel[] = [
     {
       description: 'Started by each node in ten minutes. A healthy cluster has none.',
       unit: 'count:elections',
+      decimals: 0,
       min: 0,
     },
-    [`increase(${cluster('insi_raft_elections_total')}[10m])`, '{{pod}}'],
+    [recently(cluster('insi_raft_elections_total')), '{{pod}}'],
   ),
   graph(
     12,
     'Writes by outcome',
     {
-      description: 'All nodes. In normal operation, only `applied` is above 0.',
+      description: 'All nodes. In normal operation, there is only `applied`.',
       unit: 'wps',
       min: 0,
       isStacked: true,
       colors: { applied: 'green' },
     },
-    [`sum by (outcome) (${rate(cluster('insi_proposals_total'))})`, '{{outcome}}'],
+    [`sum by (outcome) (${rate(cluster('insi_proposals_total'))}) > 0`, '{{outcome}}'],
   ),
   graph(
     12,
@@ -219,7 +235,7 @@ const REPLICATION: readonly Panel[] = [
 const USERS: readonly Panel[] = [
   graph(
     12,
-    'Requests by status',
+    'HTTP requests',
     {
       description: 'User requests per second on all nodes. 4xx are normal, for example for keys that do not exist.',
       unit: 'reqps',
@@ -227,21 +243,35 @@ const USERS: readonly Panel[] = [
       isStacked: true,
       colors: { '2xx': 'green', '3xx': 'blue', '4xx': 'blue', '5xx': 'red' },
     },
-    [`sum by (status) (${rate(cluster(REQUESTS, OF_USERS))})`, '{{status}}'],
+    [`sum by (status) (${rate(cluster(...HTTP.all))}) > 0`, '{{status}}'],
   ),
   graph(
     12,
-    'Latency',
-    { description: 'Excludes streams.', unit: 's', min: 0 },
-    [quantile(0.5, LATENCIES), 'p50'],
-    [quantile(0.95, LATENCIES), 'p95'],
-    [quantile(0.99, LATENCIES), 'p99'],
+    'Redis commands',
+    {
+      description: 'On all nodes. Client errors are like 4xx responses, and server errors like 5xx.',
+      unit: 'reqps',
+      min: 0,
+      isStacked: true,
+      colors: { ok: 'green', 'client errors': 'blue', 'server errors': 'red' },
+    },
+    [perSecond(...REDIS.failed), 'server errors'],
+    [`clamp_min(${REDIS_ERRORS} - ${perSecond(...REDIS.failed)}, 0)`, 'client errors'],
+    [perSecond(REDIS.all[0], 'result="ok"'), 'ok'],
+  ),
+  ...PROTOCOLS.map(({ latencies, name }) =>
+    graph(
+      12,
+      `${name} latency`,
+      { description: 'Excludes streams, and commands that their own client has delayed.', unit: 's', min: 0 },
+      ...[50, 95, 99].map((percent) => [quantile(percent / 100, cluster(...latencies)), `p${percent}`] as const),
+    ),
   ),
   graph(
     12,
     'Requests by node',
     { description: 'Shows whether clients are spread over the nodes.', unit: 'reqps', min: 0 },
-    [`sum by (pod) (${rate(cluster(REQUESTS, OF_USERS))})`, '{{pod}}'],
+    [`sum by (pod) (${PROTOCOLS.map(({ all }) => rate(cluster(...all))).join(' or ')})`, '{{pod}}'],
   ),
   graph(
     12,
@@ -249,6 +279,52 @@ const USERS: readonly Panel[] = [
     { description: 'Published, and sent to subscribers.', unit: 'count:events/s', min: 0 },
     [`max(${rate(cluster('insi_event_applied_total'))})`, 'published'],
     [`sum(${rate(cluster('insi_event_frames_sent_total'))})`, 'sent'],
+  ),
+]
+
+const CACHE: readonly Panel[] = [
+  graph(
+    12,
+    'Memory of the cache',
+    {
+      description:
+        'Share of its limit on each node. At 100%, the largest tenant loses entries, or writes are rejected.',
+      unit: 'percentunit',
+      min: 0,
+      max: 1,
+    },
+    [`${cluster('insi_cache_size_bytes')} / ${cluster('insi_cache_limit_bytes')}`, '{{pod}}'],
+  ),
+  graph(
+    12,
+    'Cache hits',
+    { description: 'Share of the reads on each node that found their entry.', unit: 'percentunit', min: 0, max: 1 },
+    [hitRatio('pod', (result) => cluster('insi_key_reads_total', `space="cache",${result}`)), '{{pod}}'],
+  ),
+  graph(
+    12,
+    'Evictions',
+    {
+      description: 'Entries that were removed to make room. The tenant dashboard shows whose.',
+      unit: 'count:entries/s',
+      min: 0,
+    },
+    // It is not a counter, because it goes down when a tenant is deleted.
+    [`clamp_min(max(deriv(${cluster('insi_cache_evictions')}[$__rate_interval])), 0)`, 'evicted'],
+  ),
+  graph(
+    12,
+    'Copies out of sync',
+    {
+      description: 'Nodes that are down, too slow, or still receiving their copy. They cannot take over the cache.',
+      unit: 'count:copies',
+      decimals: 0,
+      min: 0,
+    },
+    [
+      `max(${cluster('insi_cache_copies_out_of_sync')} and on (pod) ${cluster('insi_raft_is_leader')} == 1)`,
+      'out of sync',
+    ],
   ),
 ]
 
@@ -262,6 +338,7 @@ export const CLUSTER_BOARD: Board = {
     { title: 'Service level', panels: SERVICE_LEVEL },
     { title: 'Leadership and members', panels: MEMBERS },
     { title: 'Requests', panels: USERS },
+    { title: 'Cache', panels: CACHE },
     { title: 'Replication', panels: REPLICATION },
     { title: 'Reconciler', panels: RECONCILER },
   ],

@@ -1,12 +1,13 @@
 // The dashboard for one or more nodes, to find out which part of a node is slow.
+import { HTTP, REDIS } from '../alerts/records.ts'
 import { STRIP_HEIGHT, graph, stat } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { ANSWERED_AT_ONCE, OF_USERS, nodes, quantile, rate } from './promql.ts'
+import { nodes, quantile, rate, recently } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES, NODE_VARIABLE } from './variables.ts'
 
-const LATENCIES = nodes('insi_http_request_duration_seconds_bucket', ANSWERED_AT_ONCE)
+const LATENCIES = nodes(...HTTP.latencies)
 const FSYNCS = nodes('insi_log_fsync_duration_seconds_bucket')
-const REDIS_LATENCIES = nodes('insi_redis_command_duration_seconds_bucket', 'result="ok"')
+const REDIS_LATENCIES = nodes(...REDIS.latencies)
 
 const NOW: readonly Panel[] = [
   stat(4, 'CPU', { description: 'Used by the busiest node.', unit: 'count:cores', decimals: 2, height: STRIP_HEIGHT }, [
@@ -75,7 +76,7 @@ const REQUESTS: readonly Panel[] = [
     12,
     'Requests by route',
     { description: 'The ten routes with the most user requests.', unit: 'reqps', min: 0, isStacked: true },
-    [`topk(10, sum by (route) (${rate(nodes('insi_http_requests_total', OF_USERS))}) > 0)`, '{{route}}'],
+    [`topk(10, sum by (route) (${rate(nodes(...HTTP.all))}) > 0)`, '{{route}}'],
   ),
   graph(12, 'Latency by route, p99', { description: 'The ten slowest routes, excluding streams.', unit: 's', min: 0 }, [
     `topk(10, ${quantile(0.99, LATENCIES, 'route')} >= 0)`,
@@ -130,10 +131,12 @@ const WRITES: readonly Panel[] = [
     quantile(0.99, FSYNCS, 'pod'),
     '{{pod}}',
   ]),
-  graph(8, 'Waiting writes', { description: 'Writes that wait for their result.', unit: 'count:writes', min: 0 }, [
-    nodes('insi_proposals_pending'),
-    '{{pod}}',
-  ]),
+  graph(
+    8,
+    'Waiting writes',
+    { description: 'Writes that wait for their result.', unit: 'count:writes', decimals: 0, min: 0 },
+    [nodes('insi_proposals_pending'), '{{pod}}'],
+  ),
   graph(
     8,
     'Compaction, share of time',
@@ -169,11 +172,12 @@ const PEERS: readonly Panel[] = [
     {
       description: 'In ten minutes: dropped messages, rejected connections, and failed connection attempts.',
       unit: 'count:problems',
+      decimals: 0,
       min: 0,
     },
-    [`sum by (pod) (increase(${nodes('insi_peer_messages_dropped_total')}[10m]))`, 'dropped {{pod}}'],
-    [`sum by (pod) (increase(${nodes('insi_peer_refused_total')}[10m]))`, 'rejected {{pod}}'],
-    [`sum by (pod) (increase(${nodes('insi_peer_dials_failed_total')}[10m]))`, 'failed {{pod}}'],
+    [`sum by (pod) (${recently(nodes('insi_peer_messages_dropped_total'))})`, 'dropped {{pod}}'],
+    [`sum by (pod) (${recently(nodes('insi_peer_refused_total'))})`, 'rejected {{pod}}'],
+    [`sum by (pod) (${recently(nodes('insi_peer_dials_failed_total'))})`, 'failed {{pod}}'],
   ),
   graph(
     8,

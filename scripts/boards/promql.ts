@@ -5,11 +5,6 @@ export const CLUSTER = 'namespace="$namespace",pod=~"$cluster-?[0-9]+"'
 const NODES = 'namespace="$namespace",pod=~"$pod"'
 const RECONCILERS = 'namespace="$namespace",pod=~"$cluster-reconciler-.*"'
 
-/** Routes whose latency matters to users: excludes probes, scrapes, streams and membership changes. */
-export const ANSWERED_AT_ONCE = 'route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join"'
-/** Excludes probes and scrapes. */
-export const OF_USERS = 'route!~"ops[.].*"'
-
 const selector =
   (matchers: string) =>
   (series: string, more = ''): string =>
@@ -22,6 +17,13 @@ export const nodes = selector(NODES)
 export const reconcilers = selector(RECONCILERS)
 
 export const rate = (selected: string): string => `rate(${selected}[$__rate_interval])`
+
+/** How often something has happened in ten minutes. Prometheus extrapolates, which gives fractions. */
+export const recently = (selected: string): string => `round(increase(${selected}[10m]))`
+
+/** The share of hits among the reads that `select` selects with a matcher. `by`: the label to keep. */
+export const hitRatio = (by: string, select: (matcher: string) => string): string =>
+  ratio(`sum by (${by}) (${rate(select('result="hit"'))})`, `sum by (${by}) (${rate(select('result=~"hit|miss"'))})`)
 
 /** `buckets`: a selector for the buckets of a histogram. `by`: labels to keep. */
 export const quantile = (part: number, buckets: string, by = ''): string =>

@@ -1,7 +1,7 @@
 // The reconciler's panels in the cluster dashboard.
 import { STRIP_HEIGHT, graph, stat } from './board.ts'
 import type { Panel } from './board.ts'
-import { rate, reconcilers } from './promql.ts'
+import { rate, recently, reconcilers } from './promql.ts'
 
 export const RECONCILER: readonly Panel[] = [
   stat(
@@ -74,10 +74,11 @@ export const RECONCILER: readonly Panel[] = [
     {
       description: 'In ten minutes: membership changes, changes rejected by guards, and writes to Kubernetes.',
       unit: 'count:actions',
+      decimals: 0,
       min: 0,
     },
-    [`sum by (action) (increase(${reconcilers('insi_reconciler_actions_total')}[10m]))`, '{{action}}'],
-    [`sum by (guard) (increase(${reconcilers('insi_reconciler_refusals_total')}[10m]))`, 'refused: {{guard}}'],
-    [`sum by (object) (increase(${reconcilers('insi_reconciler_writes_total')}[10m]))`, 'wrote {{object}}'],
+    [`sum by (action) (${recently(reconcilers('insi_reconciler_actions_total'))})`, '{{action}}'],
+    [`sum by (guard) (${recently(reconcilers('insi_reconciler_refusals_total'))})`, 'refused: {{guard}}'],
+    [`sum by (object) (${recently(reconcilers('insi_reconciler_writes_total'))})`, 'wrote {{object}}'],
   ),
 ]

@@ -1,7 +1,7 @@
-// The dashboard for usage by tenant. The first row needs only /metrics. The second one needs /metrics/entities, which is optional.
+// The dashboard for usage by tenant. The first row needs only /metrics. The others need /metrics/entities, which is optional.
 import { STRIP_HEIGHT, bars, graph, stat, table } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { cluster, rate } from './promql.ts'
+import { cluster, hitRatio, rate } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
 /** Usage is part of the replicated state, so all nodes report the same value, except those that are behind. */
@@ -14,6 +14,9 @@ const named = (expression: string): string => `${expression} * on (entity) group
 const usageOf = (series: string): string => named(`max by (entity) (${cluster(series)})`)
 const topOf = (series: string): string => named(`topk(10, max by (entity) (${cluster(series, 'entity!="other"')}))`)
 const busiestOf = (series: string): string => named(`topk(10, sum by (entity) (${rate(cluster(series))}))`)
+
+const HITS = named(hitRatio('entity', (result) => cluster('insi_entity_cache_reads_total', result)))
+const EVICTIONS = named(`max by (entity) (${rate(cluster('insi_entity_cache_evictions_total'))})`)
 
 const ALL: readonly Panel[] = [
   stat(4, 'Tenants', { description: 'Without root.', height: STRIP_HEIGHT }, [
@@ -146,6 +149,47 @@ const LARGEST: readonly Panel[] = [
   ),
 ]
 
+const CACHES: readonly Panel[] = [
+  table(
+    24,
+    'Caches',
+    {
+      description:
+        'A cache is too small if it is full, evicts entries, and has few hits. Raise the memory limit of its tenant. If it evicts although it is not full, the cache of the whole cluster is.',
+      height: 9,
+      columns: {
+        name: { title: 'Tenant' },
+        A: {
+          title: 'Evictions',
+          unit: 'count:entries/s',
+          thresholds: [
+            [null, 'green'],
+            [0.01, 'orange'],
+          ],
+        },
+        B: { title: 'Hits', unit: 'percentunit' },
+        C: { title: 'Share of its limit', unit: 'percentunit' },
+        entity: { title: 'Key UUID' },
+      },
+    },
+    [`sort_desc(${EVICTIONS})`, ''],
+    [HITS, ''],
+    [named(`max by (entity) (${cluster('insi_entity_quota_usage_ratio', 'resource="memory"')})`), ''],
+  ),
+  graph(
+    12,
+    'Cache hits',
+    { description: 'The ten tenants whose reads find their entries least often.', unit: 'percentunit', min: 0, max: 1 },
+    [`bottomk(10, ${HITS})`, '{{name}}'],
+  ),
+  graph(
+    12,
+    'Evictions',
+    { description: 'The ten tenants that lose the most entries to make room.', unit: 'count:entries/s', min: 0 },
+    [`topk(10, ${EVICTIONS})`, '{{name}}'],
+  ),
+]
+
 export const TENANTS_BOARD: Board = {
   uid: 'insi-tenants',
   title: 'Insi / Tenants',
@@ -155,5 +199,6 @@ export const TENANTS_BOARD: Board = {
   rows: [
     { title: 'All tenants', panels: ALL },
     { title: 'Per tenant (needs metrics.entities and a scrape of /metrics/entities)', panels: LARGEST },
+    { title: 'Is the cache of a tenant too small?', panels: CACHES },
   ],
 }

@@ -45,7 +45,7 @@ describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_titl
   test('its queries use only variables that it defines', () => {
     const known = [...(dashboard?.templating.list ?? []).map(({ name }) => name), '__rate_interval', '__range']
     const used = queriesOf(board).flatMap(({ expression }) =>
-      [...expression.matchAll(/\$\{?(\w+)/g)].map(([, name = '']) => name),
+      [...expression.matchAll(/\$\{?([a-z_]\w*)/gi)].map(([, name = '']) => name),
     )
     expect(used.filter((name) => !known.includes(name))).toEqual([])
     expect(known).toContain('datasource')

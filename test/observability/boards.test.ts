@@ -1,7 +1,11 @@
 // Runs every query of every dashboard against a Prometheus that has scraped three busy nodes.
 import { BOARDS, queriesOf } from '../../scripts/boards/boards.ts'
+import { TENANTS_BOARD } from '../../scripts/boards/tenants.ts'
+import { must } from '../../src/base/assert.ts'
 import { choicesOf, filledIn, numbersOf } from './board-queries.ts'
 import { BusyCluster } from './busy-cluster.ts'
+import { SMALL_CACHE_TENANT } from './cluster-load.ts'
+import { linesOf } from './picture/panel-data.ts'
 
 const START_TIMEOUT_MS = 150_000
 const CALM_SECONDS = 12
@@ -10,7 +14,12 @@ const SERIES_MAX = 1_500
 
 let busy: BusyCluster
 beforeAll(async () => {
-  busy = await BusyCluster.start({ calmSeconds: CALM_SECONDS })
+  busy = await BusyCluster.start()
+  await busy.load.shrinkCache()
+  await busy.load.lowerRateLimit()
+  await busy.seen(CALM_SECONDS)
+  await busy.loseLeader()
+  await busy.seen(CALM_SECONDS)
 }, START_TIMEOUT_MS)
 afterAll(() => busy?.stop())
 
@@ -47,6 +56,16 @@ describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_titl
       ])
     }
   })
+})
+
+test('the table of caches shows the tenant whose cache is too small', async () => {
+  const { cluster, prometheus } = busy.scraped
+  const panel = TENANTS_BOARD.rows.flatMap(({ panels }) => panels).find(({ title }) => title === 'Caches')
+  const question = { prometheus, nodeIds: cluster.nodeIds, range: busy.range(STEP_SECONDS), rateSeconds: 60 }
+  const lines = (await linesOf(must(panel, 'it exists'), question)).map((line) => Object.fromEntries(line))
+  expect(lines.filter(({ A }) => Number(A) > 0).map(({ name }) => name)).toEqual([SMALL_CACHE_TENANT])
+  expect(lines[0]?.['B']).toBeLessThan(1)
+  expect(lines[0]?.['C']).toBeGreaterThan(0.5)
 })
 
 test('a query that matches no series is detected', async () => {

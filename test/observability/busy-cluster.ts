@@ -1,5 +1,4 @@
-// A cluster with a history for dashboards: three nodes under load, a reconciler, a leader that was killed and restarted, and a Prometheus
-// that has scraped all of it.
+// A cluster with a history for dashboards: three nodes under load, a reconciler, and a Prometheus that has scraped all of it.
 import { eventually } from '../support/eventually.ts'
 import type { RangeOptions } from '../support/connections/prometheus-api.ts'
 import { ClusterLoad } from './cluster-load.ts'
@@ -8,11 +7,6 @@ import { ScrapedCluster, chartRules } from './scraped-cluster.ts'
 const MS_PER_SECOND = 1_000
 /** How long a node may take to restart on a busy machine. */
 const BACK_TIMEOUT_MS = 60_000
-
-export interface BusyTimes {
-  /** How long the cluster runs before the leader is killed, and again after it is back. */
-  readonly calmSeconds: number
-}
 
 export class BusyCluster {
   readonly scraped: ScrapedCluster
@@ -24,18 +18,12 @@ export class BusyCluster {
     this.load = load
   }
 
-  /** Resolves after the leader was killed and restarted. The load continues. */
-  static async start({ calmSeconds }: BusyTimes): Promise<BusyCluster> {
+  /** Resolves when the load has begun. */
+  static async start(): Promise<BusyCluster> {
     const scraped = await ScrapedCluster.start({ hasReconciler: true, rules: await chartRules() })
-    let busy: BusyCluster | undefined
     try {
-      busy = new BusyCluster(scraped, await ClusterLoad.start(scraped.cluster))
-      await busy.#seen(calmSeconds)
-      await busy.#loseLeader()
-      await busy.#seen(calmSeconds)
-      return busy
+      return new BusyCluster(scraped, await ClusterLoad.start(scraped.cluster))
     } catch (error) {
-      await busy?.load.stop()
       await scraped.stop()
       throw error
     }
@@ -52,7 +40,7 @@ export class BusyCluster {
   }
 
   /** Waits until all targets have been scraped for this long. */
-  async #seen(seconds: number): Promise<void> {
+  async seen(seconds: number): Promise<void> {
     const { prometheus } = this.scraped
     const fromMs = Date.now()
     await eventually(
@@ -67,7 +55,7 @@ export class BusyCluster {
     )
   }
 
-  async #loseLeader(): Promise<void> {
+  async loseLeader(): Promise<void> {
     const { cluster } = this.scraped
     const leader = await cluster.leader()
     await cluster.kill(leader)

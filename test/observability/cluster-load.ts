@@ -1,5 +1,6 @@
-// Generates a steady, moderate load on all nodes of a cluster. Its tenants write, read, cache, publish, subscribe and watch, and some
-// are near their limits. Requests may fail while there is no leader.
+// Generates a steady, moderate load on all nodes of a cluster. Its tenants write, read, cache, publish, subscribe and watch.
+// Requests may fail while there is no leader.
+import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { setInterval as every } from 'node:timers/promises'
@@ -7,9 +8,13 @@ import { type SocketReader, openSocket } from '../support/connections/event-clie
 import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const ROUND_INTERVAL_MS = 25
-const TENANTS = ['shop', 'blog', 'billing', 'chat', 'forum', 'wiki', 'newsletter', 'analytics']
+export const SMALL_CACHE_TENANT = 'analytics'
+const TENANTS = ['shop', 'blog', 'billing', 'chat', 'forum', 'wiki', 'newsletter', SMALL_CACHE_TENANT]
 const TOPICS = ['orders', 'users', 'audit']
 const KEYS = 200
+const CACHE_KEYS = 20
+/** For six entries of that tenant. */
+const SMALL_CACHE_BYTES = 10_000
 const SMALL_LIMIT_BYTES = 400_000
 const RATE_LIMITED_PER_SECOND = 20
 
@@ -48,7 +53,7 @@ export class ClusterLoad {
         bytes_in_memory: SMALL_LIMIT_BYTES,
         events_emitted: 20_000,
         subscribers: 10,
-        rate_per_second_data_limit: at === 0 ? RATE_LIMITED_PER_SECOND : 1_000,
+        rate_per_second_data_limit: 1_000,
       }
       await cluster.call(node, '/db/api/v1/admin/limits/set', { private: true, body: { api_key: token, limits } })
       tenants.push({ token, valueBytes: 200 * (at + 1) })
@@ -57,6 +62,21 @@ export class ClusterLoad {
     await load.#connect(cluster.nodeIds)
     load.#running = load.#run()
     return load
+  }
+
+  /** Makes the cache of SMALL_CACHE_TENANT too small for its keys. */
+  shrinkCache(): Promise<void> {
+    return this.#setLimits(SMALL_CACHE_TENANT, { bytes_in_memory: SMALL_CACHE_BYTES })
+  }
+
+  /** Makes a tenant exceed its rate limit. */
+  lowerRateLimit(): Promise<void> {
+    return this.#setLimits('shop', { rate_per_second_data_limit: RATE_LIMITED_PER_SECOND })
+  }
+
+  async #setLimits(name: string, limits: object): Promise<void> {
+    const body = { api_key: this.#tenants[TENANTS.indexOf(name)]?.token, limits }
+    await this.#cluster.call(this.#cluster.nodeIds[0] ?? '', '/db/api/v1/admin/limits/set', { private: true, body })
   }
 
   /** Sends no requests to a node that is down, like a load balancer. */
@@ -126,21 +146,29 @@ export class ClusterLoad {
     const nodeId = nodeIds[round % nodeIds.length] ?? ''
     const { token = '', valueBytes = 0 } = this.#tenants[round % this.#tenants.length] ?? {}
     const key = `k${round % KEYS}`
-    const call = async (target: string, body?: object): Promise<void> => {
+    const call = async (target: string, body?: object): Promise<number> => {
       const options = { token, timeoutMs: 5_000, ...(body === undefined ? {} : { body }) }
       const status = await this.#cluster.call(nodeId, target, options).then(
         (answer) => answer.status,
         () => 0,
       )
       this.statuses.set(status, (this.statuses.get(status) ?? 0) + 1)
+      return status
     }
+    const readThrough = async (cached: string): Promise<number> =>
+      (await call(`/db/api/v1/cache/get?key=${cached}`)) === 404
+        ? call('/db/api/v1/cache/set', {
+            key: cached,
+            value: 'c'.repeat(valueBytes),
+            ttl_ms: randomInt(20_000, 120_000),
+          })
+        : 200
     const work = [
       call('/db/api/v1/set', { key, value: 'x'.repeat(valueBytes) }),
       call(`/db/api/v1/get?key=${key}`),
       call(`/db/api/v1/get?key=k${(round * 7) % KEYS}`),
-      call(`/db/api/v1/cache/get?key=${key}`),
+      readThrough(`k${randomInt(CACHE_KEYS)}`),
     ]
-    if (round % 2 === 0) work.push(call('/db/api/v1/cache/set', { key, value: 'c'.repeat(valueBytes), ttl_ms: 60_000 }))
     if (round % 4 === 1) work.push(call('/db/api/v1/events', { topic: TOPICS[round % TOPICS.length], data: { round } }))
     if (round % 8 === 0)
       work.push(call('/db/api/v1/get?key=absent'), call('/db/api/v1/iterate/prefix?prefix=k&limit=20'))

@@ -88,8 +88,8 @@ async function tableChart(panel: Panel, question: Question): Promise<EChartsOpti
 }
 
 async function alertChart(question: Question): Promise<EChartsOption> {
-  const alerts = await question.prometheus.alerts()
-  const lines = alerts.map(({ labels, state }) => `${labels['alertname'] ?? ''}: ${state}, ${labels['severity'] ?? ''}`)
+  const alerts = await question.prometheus.query('ALERTS', question.range.endSeconds)
+  const lines = alerts.map(({ metric }) => ['alertname', 'alertstate', 'severity'].map((one) => metric[one]).join(', '))
   const textStyle = { fontSize: 11, color: alerts.length === 0 ? COLORS.green : COLORS.orange }
   return { title: { text: lines.join('\n') || 'No alerts', left: 8, top: 34, textStyle } }
 }
@@ -156,6 +156,7 @@ function lineChart(
       min: 0,
       ...(panel.max === undefined ? {} : { max: panel.max }),
       splitNumber: 2,
+      ...(panel.decimals === 0 ? { minInterval: 1 } : {}),
       axisLabel: { ...SMALL, formatter: (value: number) => formatted(value, panel.unit, panel.decimals) },
     },
     series: series.map(({ name, values }, at) => ({
