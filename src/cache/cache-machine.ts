@@ -4,8 +4,9 @@ import { latin1Of } from '../base/latin1.ts'
 import type { Entry } from '../raft/types.ts'
 import { tryTxn } from '../state/apply/transactions.ts'
 import type { TriedTxn } from '../state/apply/transactions.ts'
-import { ChangeCollector } from '../state/changes.ts'
+import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
 import type { WriteChange } from '../state/changes.ts'
+import { isPage } from '../state/collection-records.ts'
 import type { CommandResult, TxnCommand } from '../state/commands/commands.ts'
 import { loadState } from '../state/loaded-state.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
@@ -16,7 +17,7 @@ import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
 import type { EntityTable } from '../state/tables/entity-table.ts'
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
+import { PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
@@ -163,7 +164,7 @@ export class CacheMachine extends StateMachine {
       const { store, tables } = this.loaded
       const changes = new ChangeCollector(this.listener)
       for (const { key, type } of ops) {
-        if (key[0] !== PREFIXES.cache) continue
+        if (key[0] !== PREFIXES.cache || isPage(key)) continue
         const isNew = store.get(key) === undefined
         if (isNew === (type === 'put')) tables.cacheCount.add(isNew ? 1 : -1)
         const [entityId, text] = [entityIdOfKey(key as Buffer), (key as Buffer).toString('latin1')]
@@ -178,8 +179,8 @@ export class CacheMachine extends StateMachine {
       const changed: WriteChange[] = []
       for (const op of ops) {
         const key = op.key as Buffer
-        if (key[0] === PREFIXES.cache) changed.push(changeOf(op))
-        else tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
+        if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
+        else if (!isPage(key)) changed.push(changeOf(op))
       }
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
       changes.tell()
@@ -249,8 +250,7 @@ async function loadCache(store: OrderedStore, parts: MemoryParts): Promise<Loade
 
 function changeOf(op: WriteOp): WriteChange {
   const storeKey = op.key as Buffer
-  const owner = { entityId: entityIdOfKey(storeKey), space: 'cache', key: storeKey.subarray(DATA_KEY_OFFSET) } as const
-  if (op.type === 'del') return { type: 'write', ...owner, revision: op.revision ?? 0, value: null, expiresAtMs: 0 }
-  const { expiresAtMs, payload: value, revision } = decodeRecord(storeKey, op.value as Buffer)
-  return { type: 'write', ...owner, revision, value, expiresAtMs }
+  if (op.type === 'del') return writeChangeOf(storeKey, op.revision ?? 0, null)
+  const record = decodeRecord(storeKey, op.value as Buffer)
+  return writeChangeOf(storeKey, record.revision, record)
 }

@@ -1,5 +1,6 @@
 // Reads the cache entries in the replicated state while the cache moves into memory or back, and the in-sync set.
 import { isExpired } from '../base/expiry.ts'
+import { KeptPages, pagesKeyOf } from '../state/collection-records.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import { isMarked } from '../state/database-keys.ts'
@@ -89,8 +90,11 @@ export class StoredCacheReader {
     const isWhole = sizeBytes <= sizeBytesMax
     const keptCount = isWhole ? revisions.length : Math.floor((revisions.length * sizeBytesMax) / sizeBytes)
     const first = isWhole ? 0 : (Float64Array.from(revisions).sort()[revisions.length - keptCount] ?? 0)
+    const pages = new KeptPages()
     for await (const { key, record, value } of this.#unmoved()) {
-      if (record.revision >= first) await to.putData(key, value, record)
+      // A collection is copied with all of its pages, or not at all.
+      const isCopied = isWhole || (record.revision >= first && pagesKeyOf(key, record) === null)
+      if (isCopied && pages.keeps(key, record)) await to.putData(key, value, record)
     }
     return isWhole
   }

@@ -1,5 +1,6 @@
 // The order in which the entries of a cache in memory were last used, so that the others are evicted first. It is not part of the state:
 // each node has its own, and only the one that applies commands evicts.
+import { isPage } from '../state/collection-records.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { EvictionOrder } from '../state/tables/tables.ts'
 import { PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
@@ -39,7 +40,7 @@ export class UseOrder implements EvictionOrder {
   async load(store: OrderedStore): Promise<void> {
     const found: { readonly key: Buffer; readonly revision: number }[] = []
     for await (const { key, value } of entriesOf(store, prefixRange(PREFIXES.cache))) {
-      found.push({ key, revision: decodeRecord(key, value).revision })
+      if (!isPage(key)) found.push({ key, revision: decodeRecord(key, value).revision })
     }
     this.#keys.clear()
     // Sorting millions of entries would stop everything else for seconds.

@@ -183,6 +183,11 @@ export const ERRORS = {
     'The value of this key was damaged on disk and is lost',
     'Write the key again or delete it. The operator may still have the value in a backup.',
   ),
+  WRONG_TYPE: entry(
+    409,
+    'The key holds a hash, list, set, sorted set or stream, not a value',
+    'Use a Redis client for this key, or delete it.',
+  ),
   CAS_MISMATCH: entry(409, 'conflict: value has changed', 'Read the key again and retry with its current value.'),
   CAS_KEY_MISSING: entry(412, 'key does not exist', 'Create the key with setnx.'),
   REVISION_MISMATCH: entry(

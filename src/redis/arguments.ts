@@ -1,6 +1,7 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { must } from '../base/assert.ts'
 import { isInt64, parseInt64 } from '../base/int64.ts'
+import { KEY_BYTES_MAX } from '../contract/limits.ts'
 import { checkedKeySize } from '../services/names.ts'
 import { STRICT_INTEGER_TEXT } from '../state/apply/updated.ts'
 import type { Update } from '../state/commands/update-codec.ts'
@@ -40,6 +41,10 @@ export function keyOf(name: Buffer | undefined, database: Database): Buffer {
   if (name === undefined) throw new RedisError(SYNTAX_ERROR)
   return storedKeyOf(database, checkedKeySize(name))
 }
+
+/** Leaves out the names that are too long. */
+export const placesOf = (names: readonly Buffer[], database: Database): { space: Database['space']; key: Buffer }[] =>
+  names.flatMap((one) => (one.length > KEY_BYTES_MAX ? [] : { space: database.space, key: keyOf(one, database) }))
 
 /** `arity` includes the command's name. If it is negative, there can be more arguments. */
 export const isArityMet = (arity: number, args: readonly Buffer[]): boolean =>

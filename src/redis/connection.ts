@@ -9,6 +9,7 @@ import type { Route } from '../contract/route.ts'
 import { requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
+import type { Waiter } from '../services/streams/key-waiters.ts'
 import { hasLostAccess } from '../services/streams/stream-access.ts'
 import type { Database } from '../state/database-keys.ts'
 import { isArityMet, word } from './arguments.ts'
@@ -111,6 +112,8 @@ export class RedisConnection {
   tenant = NO_TENANT
   transaction: Transaction | null = null
   watched: Seen[] = []
+  /** Null unless a command blocks. */
+  waiter: Waiter | null = null
   readonly #socket: Socket
   readonly #sender: ReplySender
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
@@ -146,7 +149,7 @@ export class RedisConnection {
     this.#sender = new ReplySender(socket, this.memory, deps)
     this.#startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
-    this.runner = new DataRunner(deps, this, () => this.#flush())
+    this.runner = new DataRunner(deps, this, () => this.flush())
     this.subscriptions = new Subscriptions({
       events: deps.services.events,
       held: this.memory.subscriptions,
@@ -160,6 +163,7 @@ export class RedisConnection {
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
+      this.waiter?.interrupt()
       this.subscriptions.close()
       this.#leaveTenant()
       // A command in progress still needs its memory.
@@ -170,6 +174,15 @@ export class RedisConnection {
   /** The entity that has logged in. */
   get caller(): Caller | null {
     return this.#caller
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed
+  }
+
+  /** Whether either side has begun to close the connection. */
+  get isLeaving(): boolean {
+    return this.isClosed || this.#acceptsUntilMs < Number.POSITIVE_INFINITY
   }
 
   /** A line of CLIENT LIST. */
@@ -214,6 +227,7 @@ export class RedisConnection {
   /** Answers what has been received, and then closes the connection. What arrives in the meantime is answered too. */
   finish(): void {
     this.#acceptsUntilMs = Math.min(this.#acceptsUntilMs, this.deps.clock.monotonicMs() + LAST_COMMANDS_MS)
+    this.waiter?.interrupt()
     if (this.#isBusy) return
     this.#isEnding = true
     if (!this.#socket.writableEnded) this.#socket.end()
@@ -375,14 +389,13 @@ export class RedisConnection {
           await this.#answer(request)
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
-          if (this.out.sizeBytes > 0 && !canWait) await this.#flush()
+          if (this.out.sizeBytes > 0 && !canWait) await this.flush()
           this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
           answerCount += 1
           // Many commands never wait for anything.
-          if (answerCount % ANSWERS_PER_TURN_MAX === 0)
-            await new Promise<void>((resolve) => this.deps.replicator.channel.schedule(resolve))
+          if (answerCount % ANSWERS_PER_TURN_MAX === 0) await this.nextTurn()
         } else if (this.out.sizeBytes > 0) {
-          await this.#flush()
+          await this.flush()
         } else if (this.#protocolError !== null) {
           throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
         } else if (this.#parser.isHeldBack || !this.#expectRest()) {
@@ -593,8 +606,13 @@ export class RedisConnection {
     await write().finally(() => (this.#isInReply = false))
   }
 
+  /** Lets other connections run. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.deps.replicator.channel.schedule(resolve))
+  }
+
   /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
-  async #flush(): Promise<void> {
+  async flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
     const waiting = this.out.sizeBytes === 0 || this.#isInReply ? undefined : this.#sender.send(this.out)
     if (waiting === undefined) return
@@ -625,5 +643,5 @@ function requireArity(name: string, arity: number, args: readonly Buffer[]): voi
 
 function unknownCommand([name, ...args]: readonly Buffer[]): string {
   const shown = args.slice(0, 3).map((one) => `'${one.toString('utf8', 0, 32)}'`)
-  return `ERR unknown command '${name?.toString('utf8', 0, 64) ?? ''}', with args beginning with: ${shown.join(' ')}`
+  return `ERR unknown command '${name?.toString('utf8', 0, 64) ?? ''}', with args beginning with: ${shown.join(' ')}. docs/REDIS.md lists what Insi leaves out`
 }

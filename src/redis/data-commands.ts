@@ -6,15 +6,13 @@ import { EVENTS } from '../contract/event-routes.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { checkedValue } from '../services/names.ts'
-import type { Space } from '../state/commands/commands.ts'
-import type { Copy, UpdateCondition } from '../state/commands/update-codec.ts'
+import type { UpdateCondition } from '../state/commands/update-codec.ts'
 import { nameOf } from '../state/database-keys.ts'
-import type { Database } from '../state/database-keys.ts'
 import { databaseNumberOf, int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from './arguments.ts'
 import type { Expiry, TimeOption } from './arguments.ts'
-import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, wrongCount } from './errors.ts'
+import { NOT_A_FLOAT, RedisError, SAME_KEYS, SYNTAX_ERROR, WRONG_TYPE, wrongCount } from './errors.ts'
 import { channelOf, toEventData } from './messages.ts'
-import { applied, foundRecord, routesOf, updateOf } from './plan.ts'
+import { applied, foundRecord, routesOf, targetOf, typeOf, updateOf } from './plan.ts'
 import type { CommandPlan, DataCommand, PlanContext, Replies } from './plan.ts'
 
 const MS_PER_SECOND = 1_000
@@ -42,14 +40,16 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   MGET: command(-2, READ, ([, ...keys], context) => ({
     operations: keys.map((key) => updateOf(keyOf(key, context), context, { withValue: true })),
     reply: (out, results) => {
-      const values = results.map((found) => foundRecord(found)?.value)
+      const values = results.map((found) =>
+        found.ok || found.code !== 'WRONG_TYPE' ? foundRecord(found)?.value : null,
+      )
       out.array(values.length)
       for (const value of values) out.bytes(value)
     },
   })),
   STRLEN: command(2, READ, ([, key], context) => ({
     operations: [updateOf(keyOf(key, context), context)],
-    reply: (out, [found]) => out.integer(foundRecord(found)?.sizeBytes ?? 0),
+    reply: (out, [found]) => out.integer(lengthOf(found)),
   })),
   GETRANGE: command(4, READ, rangeOf),
   SUBSTR: command(4, READ, rangeOf),
@@ -57,7 +57,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   TOUCH: command(-2, READ, countOf),
   TYPE: command(2, READ, ([, key], context) => ({
     operations: [updateOf(keyOf(key, context), context)],
-    reply: (out, [found]) => out.status(foundRecord(found) === undefined ? 'none' : 'string'),
+    reply: (out, [found]) => out.status(typeOf(found)),
   })),
   MEMORY: command(-2, READ, ([, kind, key, ...options], context) => {
     if (word(kind) !== 'USAGE') throw new RedisError('ERR unknown subcommand. Try MEMORY USAGE.')
@@ -132,7 +132,7 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
     return {
       operations: [updateOf(keyOf(key, context), context, { change })],
       reply: (out, [found]) => {
-        const sizeBytes = foundRecord(found)?.sizeBytes ?? 0
+        const sizeBytes = lengthOf(found)
         out.integer(added.length === 0 ? sizeBytes : Math.max(sizeBytes, offset + added.length))
       },
     }
@@ -204,29 +204,14 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
       out.integer(applied(result).succeeded === true ? 1 : 0)
     },
   })),
-  COPY: command(-3, CHANGE, ([, key, target, ...options], context) => {
-    let isReplace = false
-    let database: Database = context
-    for (let at = 0; at < options.length; at += 1) {
-      if (word(options[at]) === 'REPLACE') isReplace = true
-      else if (word(options[at]) === 'DB') {
-        at += 1
-        database = targetOf(options[at], context)
-      } else throw new RedisError(SYNTAX_ERROR)
+  MOVE: command(3, CHANGE, ([, name, number], context) => {
+    const [key, target] = [keyOf(name, context), keyOf(name, targetOf(databaseNumberOf(number), context))]
+    if (key.equals(target)) throw new RedisError(SAME_KEYS)
+    return {
+      operations: [{ op: 'copy', space: context.space, key, target, isMove: true, isNew: true }],
+      reply: replySuccess,
     }
-    return planCopy(keyOf(key, context), keyOf(target, database), {
-      space: context.space,
-      isMove: false,
-      isNew: !isReplace,
-    })
   }),
-  MOVE: command(3, CHANGE, ([, key, number], context) =>
-    planCopy(keyOf(key, context), keyOf(key, targetOf(number, context)), {
-      space: context.space,
-      isMove: true,
-      isNew: true,
-    }),
-  ),
 
   EXPIRE: expireCommand('EX'),
   PEXPIRE: expireCommand('PX'),
@@ -254,18 +239,6 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
       }
     },
   },
-}
-
-/** The database that COPY or MOVE names. */
-function targetOf(text: Buffer | undefined, { space, spaceOf }: PlanContext): Database {
-  const number = databaseNumberOf(text)
-  if (spaceOf(number) === space) return { space, number }
-  throw new RedisError('ERR keys cannot be copied or moved between a cache and a durable database')
-}
-
-function planCopy(key: Buffer, target: Buffer, how: { readonly space: Space } & Omit<Copy, 'target'>): CommandPlan {
-  if (key.equals(target)) throw new RedisError('ERR source and destination objects are the same')
-  return { operations: [{ op: 'copy', key, target, ...how }], reply: replySuccess }
 }
 
 function valueOf(value: Buffer | undefined, { valueBytesMax }: PlanContext): Buffer {
@@ -394,6 +367,13 @@ function countOf([, ...keys]: readonly Buffer[], context: PlanContext): CommandP
 }
 
 type Results = Parameters<CommandPlan['reply']>[1]
+
+/** Of a string. */
+function lengthOf(result: Results[number] | undefined): number {
+  const { sizeBytes = 0, type } = foundRecord(result) ?? {}
+  if (type !== undefined) throw new RedisError(WRONG_TYPE)
+  return sizeBytes
+}
 
 /** How many of the keys exist, or did. */
 function replyCount(out: Replies, results: Results): void {

@@ -11,6 +11,10 @@ export class RedisError extends Error {
 export const SYNTAX_ERROR = 'ERR syntax error'
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'
 export const NOT_A_FLOAT = 'ERR value is not a valid float'
+export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
+export const SAME_KEYS = 'ERR source and destination objects are the same'
+export const OLD_CURSOR =
+  'ERR invalid cursor: the node that returned it has restarted, or it is too old. Start again with 0'
 export const NO_AUTH = 'NOAUTH Authentication required.'
 export const NO_DATABASE = 'ERR no database is selected, because SELECT has failed. Use a database from 0 to 15'
 export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
@@ -22,6 +26,7 @@ export const wrongCount = (command: string): string =>
 const TEXTS: Readonly<Record<string, string>> = {
   AUTHENTICATION_FAILED: 'NOAUTH The API key was deleted or has expired',
   NOT_AN_INTEGER,
+  WRONG_TYPE,
   INTEGER_OVERFLOW: 'ERR increment or decrement would overflow',
   OUTCOME_UNKNOWN: 'ERR The outcome is unknown: the command may or may not have taken effect',
 }

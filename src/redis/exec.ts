@@ -3,20 +3,22 @@
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../base/assert.ts'
 import { InsiError, asError } from '../base/errors.ts'
-import { mayReceive, requireAccess } from '../services/authorization/grants.ts'
+import { mayReceive, requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { databaseNumberOf, word } from './arguments.ts'
+import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import type { Prepared } from './data-runner.ts'
 import { RedisError, errorReplyText } from './errors.ts'
 import { LIST_COMMANDS } from './executor/batch-lists.ts'
 import type { JobCommand, Place } from './executor/formats.ts'
+import { collectionPartOf } from './job-commands.ts'
 import { channelOf } from './messages.ts'
 import { authorize, compareOf, routesOf } from './plan.ts'
 import type { CommandPlan } from './plan.ts'
 import { ReplyWriter, isError } from './reply-writer.ts'
-import { RUN_COMMANDS, scriptOf } from './scripts/script-commands.ts'
+import { SCRIPT_NAMES, scriptOf } from './scripts/script-commands.ts'
 import { writeMessage } from './subscriptions.ts'
 import type { Queued, Transaction } from './transaction.ts'
 
@@ -173,7 +175,15 @@ async function stepsOf(connection: RedisConnection, caller: Caller, queued: read
       const route = routesOf(context.space)[must(LIST_COMMANDS[name], 'it is known').route]
       requireAccess(caller, route)
       steps.push({ args, command, counted: { name, route } })
-    } else if (Object.hasOwn(RUN_COMMANDS, name)) {
+    } else if (COLLECTION_COMMANDS.has(name)) {
+      const route = routesOf(context.space)[must(COLLECTION_COMMANDS.get(name), 'it is known').route]
+      requireAccess(caller, route)
+      for (const hint of collectionPartOf(args, context).hints) {
+        requireKeys(caller, hint.key)
+        hints.push(hint)
+      }
+      steps.push({ args, command, counted: { name, route } })
+    } else if (SCRIPT_NAMES.has(name)) {
       const counted = { name, route: routesOf(context.space).cas }
       const script = await scriptOf(deps.questions, caller, context, args).catch(asError)
       if (!(script instanceof Error)) for (const hint of script.hints) hints.push(hint)

@@ -10,7 +10,7 @@ import type { Database } from '../state/database-keys.ts'
 import { integerOf, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import type { RedisDeps } from './deps.ts'
-import { RedisError, SYNTAX_ERROR } from './errors.ts'
+import { OLD_CURSOR, RedisError, SYNTAX_ERROR } from './errors.ts'
 import { globOf, literalStart } from './glob.ts'
 import type { Replies } from './plan.ts'
 
@@ -93,24 +93,26 @@ export async function pageOf(
   return { keys: found, last: null }
 }
 
-/** Null if no key can match. */
-export function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]):
-  (PageOptions & { readonly cursor: number }) | null {
+/** `typeName` is null for all types. */
+export function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]): PageOptions & {
+  readonly cursor: number
+  readonly typeName: string | null
+} {
   const cursor = integerOf(cursorText, 'ERR invalid cursor')
   if (!Number.isSafeInteger(cursor) || cursor < 0) throw new RedisError('ERR invalid cursor')
   let pattern: Buffer = ALL_KEYS
   let limit = PAGE_KEYS_MIN
-  let hasStrings = true
+  let typeName: string | null = null
   for (let at = 0; at < options.length; at += 2) {
     const [name, value] = [word(options[at]), options[at + 1]]
     if (value === undefined) throw new RedisError(SYNTAX_ERROR)
     if (name === 'MATCH') pattern = value
     else if (name === 'COUNT' && integerOf(value) > 0) {
       limit = Math.min(Math.max(integerOf(value), PAGE_KEYS_MIN), ITERATE_LIMIT_MAX)
-    } else if (name === 'TYPE') hasStrings = word(value) === 'STRING'
+    } else if (name === 'TYPE') typeName = word(value).toLowerCase()
     else throw new RedisError(SYNTAX_ERROR)
   }
-  return hasStrings ? { cursor, pattern, limit } : null
+  return { cursor, pattern, limit, typeName }
 }
 
 /** The page at a cursor, which begins after the key `after`, and the next cursor. */
@@ -125,11 +127,7 @@ export async function scanPage(
     place?.entityId === owner.entityId &&
     place.space === owner.space &&
     databaseOfKey(place.space, place.after).number === database.number
-  if (cursor !== 0 && !isOwn) {
-    throw new RedisError(
-      'ERR invalid cursor: the node that returned it has restarted, or it is too old. Start again with 0',
-    )
-  }
+  if (cursor !== 0 && !isOwn) throw new RedisError(OLD_CURSOR)
   const after = place?.after ?? NO_BYTES
   const page = await pageOf(lists, { pattern, after, limit })
   return { ...page, after, cursor: page.last === null ? 0 : questions.remember({ ...owner, after: page.last }) }

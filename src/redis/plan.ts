@@ -39,11 +39,20 @@ export function planContextOf(number: number, surroundings: Surroundings): PlanC
   return { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax, number, space, standardTtlMs }
 }
 
+/** The database that COPY or MOVE names. */
+export function targetOf(number: number, { space, spaceOf }: PlanContext): Database {
+  if (spaceOf(number) === space) return { space, number }
+  throw new RedisError('ERR keys cannot be copied or moved between a cache and a durable database')
+}
+
 /** The routes whose rules apply to the data in a database. */
 export const routesOf = (space: Space): StoreRoutes => (space === 'value' ? VALUES : CACHE)
 
 /** What the replies to data commands consist of. */
-export type Replies = Pick<ReplyWriter, 'array' | 'bytes' | 'integer' | 'null' | 'status'>
+export type Replies = Pick<
+  ReplyWriter,
+  'array' | 'bytes' | 'double' | 'integer' | 'map' | 'null' | 'nullArray' | 'set' | 'status' | 'text' | 'version'
+>
 
 /** What all data commands consist of. */
 export type PlannedOperation = Extract<
@@ -108,6 +117,12 @@ export function applied(result: CommandResult | undefined): AppliedResult {
 /** The record that the operation found. Undefined if there was none. */
 export function foundRecord(result: CommandResult | undefined): FoundRecord | undefined {
   return applied(result).record
+}
+
+/** The reply to TYPE. */
+export function typeOf(result: CommandResult | undefined): string {
+  const record = foundRecord(result)
+  return record === undefined ? 'none' : (record.type ?? 'string')
 }
 
 /** Throws PERMISSION_DENIED. */

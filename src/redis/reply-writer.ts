@@ -10,6 +10,8 @@ const LINE_BREAKS = /[\r\n]+/g
 /** Of an encoded reply. */
 export const isError = (reply: Buffer): boolean => reply.toString('latin1', 0, 1) === '-'
 
+export const isNull = (reply: Buffer): boolean => reply.length <= 5 && /^(_|[$*]-1)\r/.test(reply.toString('latin1'))
+
 export class ReplyWriter {
   version: 2 | 3 = 2
   /** Small replies together, with one character per byte. */
@@ -47,6 +49,16 @@ export class ReplyWriter {
     this.#add(`$${bytes.length}\r\n`)
     this.raw(bytes)
     this.#add('\r\n')
+  }
+
+  /** `text` has one character for each byte. */
+  text(text: string): void {
+    this.#add(`$${text.length}\r\n${text}\r\n`)
+  }
+
+  double(text: string): void {
+    if (this.version === 3) this.#add(`,${text}\r\n`)
+    else this.text(text)
   }
 
   /** Adds what another writer has encoded. */
@@ -96,6 +108,11 @@ export class ReplyWriter {
   /** Alternating names and values follow. */
   map(count: number): void {
     this.#add(this.version === 3 ? `%${count}\r\n` : `*${2 * count}\r\n`)
+  }
+
+  /** The members follow. */
+  set(count: number): void {
+    this.#add(`${this.version === 3 ? '~' : '*'}${count}\r\n`)
   }
 
   /** A message that does not answer a command. Its items follow. */

@@ -6,9 +6,14 @@ import { requireAccess, requireKeys } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { nameOf } from '../state/database-keys.ts'
 import { databaseNumberOf, integerOf, keyOf, word } from './arguments.ts'
+import { runBlocking } from './blocking.ts'
+import { isPlainRead, runReads } from './collection-reads.ts'
+import type { CollectionCommand } from './collections/call.ts'
+import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection, SessionCommand } from './connection.ts'
 import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from './errors.ts'
 import { runTransaction } from './exec.ts'
+import { runJobs } from './job-commands.ts'
 import {
   ALL_KEYS,
   checkFlushOptions,
@@ -24,8 +29,8 @@ import {
   scanPage,
 } from './key-lists.ts'
 import type { KeyLists } from './key-lists.ts'
-import { routesOf } from './plan.ts'
-import { SCRIPT_COMMANDS } from './scripts/script-commands.ts'
+import { routesOf, typeOf } from './plan.ts'
+import { SCRIPT, SCRIPT_NAMES } from './scripts/script-commands.ts'
 import { SERVER_COMMANDS } from './server-commands.ts'
 import { SUBSCRIPTION_COMMANDS } from './subscription-commands.ts'
 import { Transaction } from './transaction.ts'
@@ -35,6 +40,14 @@ type Run = Extract<SessionCommand, { readonly needs: 'nothing' }>['run']
 
 /** A command that needs no permission. */
 const command = (arity: number, run: Run): SessionCommand => ({ arity, needs: 'nothing', run })
+
+/** Its permissions are checked together with each key that it uses. */
+const withData = (arity: number, run: Run): SessionCommand => ({ arity, needs: 'nothing', countsItself: true, run })
+
+function collectionCommand(name: string, one: CollectionCommand): SessionCommand {
+  if (one.wait !== undefined) return withData(one.arity, (connection, args) => runBlocking(connection, one, args))
+  return withData(one.arity, isPlainRead(name) ? runReads : runJobs)
+}
 
 /** A command for many keys, under the rules of a route. */
 function list(
@@ -106,10 +119,14 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     connection.out.status('OK')
   }),
 
-  SCAN: list(-2, 'iterate', async ({ memory, out }, args, lists) => {
+  SCAN: list(-2, 'iterate', async ({ deps, memory, out }, args, lists) => {
     memory.addKeys(args)
-    const options = scanOptionsOf(args)
-    replyScan(out, options === null ? { cursor: 0, keys: [] } : await scanPage(lists, options))
+    const { typeName, ...options } = scanOptionsOf(args)
+    const { cursor, keys } = await scanPage(lists, options)
+    if (typeName === null) return replyScan(out, { cursor, keys })
+    const places = keys.map((key) => ({ space: lists.database.space, key, withValue: false }))
+    const found = await deps.services.transactions.read(lists.caller, places, (read) => places.map(read))
+    replyScan(out, { cursor, keys: keys.filter((_, at) => found[at]?.ok === true && typeOf(found[at]) === typeName) })
   }),
   KEYS: list(2, 'iterate', async ({ memory, out }, [, pattern = ALL_KEYS], lists) => {
     memory.addKeys([pattern])
@@ -134,7 +151,9 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   }),
 
   ...SUBSCRIPTION_COMMANDS,
-  ...SCRIPT_COMMANDS,
+  SCRIPT,
+  ...Object.fromEntries([...SCRIPT_NAMES].map((name) => [name, withData(-3, runJobs)])),
+  ...Object.fromEntries([...COLLECTION_COMMANDS].map(([name, one]) => [name, collectionCommand(name, one)])),
   ...SERVER_COMMANDS,
 }
 

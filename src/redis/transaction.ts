@@ -1,10 +1,12 @@
 // The commands that a client has queued since MULTI. See exec.ts for how they run.
 import { GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
+import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import { RedisError } from './errors.ts'
 import { LIST_COMMANDS } from './executor/batch-lists.ts'
 
 /** Whether a command that is not a data command uses a database. */
-export const usesData = (name: string): boolean => name.startsWith('EVAL') || Object.hasOwn(LIST_COMMANDS, name)
+export const usesData = (name: string): boolean =>
+  name.startsWith('EVAL') || COLLECTION_COMMANDS.has(name) || Object.hasOwn(LIST_COMMANDS, name)
 
 export type Queued = readonly Buffer[]
 

@@ -113,6 +113,7 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
           const record = entries.get(space, caller.entityId, key, clock.nowMs())
           readGate.keyReads.count(caller.entityId, space, record !== undefined)
           if (record === undefined) throw insiError('KEY_NOT_FOUND')
+          if (record.collection !== undefined) throw insiError('WRONG_TYPE')
           readGate.count(caller, record.value.length)
           return record
         },

@@ -4,7 +4,7 @@ import type { Clock } from '../base/clock.ts'
 import type { ParsedVariant } from '../contract/parsed-input.ts'
 import type { OPERATIONS } from '../contract/transaction-routes.ts'
 import type { OperationCommand, ReceiptCommand, Space } from '../state/commands/commands.ts'
-import type { Copy, Update } from '../state/commands/update-codec.ts'
+import type { Copy, Put, Update } from '../state/commands/update-codec.ts'
 import type { Caller } from './caller.ts'
 
 export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
@@ -16,6 +16,7 @@ export type StoreOperation =
   | { readonly op: 'count'; readonly space: Space; readonly key: Buffer; readonly delta: bigint }
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
   | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
+  | ({ readonly op: 'put'; readonly space: Space; readonly key: Buffer } & Put)
   | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
 
 /** Parameters of operation `Op`. */
@@ -60,6 +61,10 @@ export function createCommandOf(
       case 'copy': {
         const { isMove, isNew, target: copied } = operation
         return { type: 'kv.copy', ...writeTarget, target: copied, isMove, isNew }
+      }
+      case 'put': {
+        const { expiresAtMs, isCollection, isFree, keepsPages, value } = operation
+        return { type: 'kv.put', ...writeTarget, value, expiresAtMs, isCollection, keepsPages, isFree }
       }
       case 'receipt':
         return { type: 'kv.receipt', ...target, sequence: operation.sequence, value: operation.value }

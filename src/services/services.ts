@@ -48,6 +48,7 @@ import type { RateObserver } from './rates/limiter.ts'
 import { ReadGate } from './read-gate.ts'
 import { Scrubber } from './scrubber.ts'
 import { StateClock } from './state-clock.ts'
+import { KeyWaiters } from './streams/key-waiters.ts'
 import { StreamPlaces } from './streams/stream-places.ts'
 import { WatchService } from './streams/watches.ts'
 import type { WatchRequest } from './streams/watches.ts'
@@ -137,9 +138,11 @@ export function createServices(given: ServicesDeps) {
   })
   const watches = new WatchService({ ...shared, data: reader }, watcherPlaces)
   const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherPlaces)
+  const waiters = new KeyWaiters(localClock)
   cacheGroup.setListener({
-    onApplied: cacheWatches.onApplied.bind(cacheWatches),
+    onApplied: (changes) => [cacheWatches, waiters].forEach((listener) => listener.onApplied(changes)),
     onMoved: () => {
+      waiters.wakeAll()
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
   })
@@ -199,6 +202,7 @@ export function createServices(given: ServicesDeps) {
         return (isInMemory ? cacheWatches : watches).admit(caller, request)
       },
     },
+    waiters,
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),
@@ -207,7 +211,7 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        for (const listener of [events.hub, watches, blobs, audit]) listener.onApplied(changes)
+        for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length === 0) return
         cacheWatches.onApplied(ends)

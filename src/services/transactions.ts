@@ -180,10 +180,7 @@ export class TransactionService {
   ): Promise<boolean> {
     const { clock, commandOf, proposer } = this.#deps
     const commands = operations.map((operation) => commandOf(caller, operation))
-    checkSize(
-      commands.filter(({ type }) => type !== 'kv.receipt'),
-      compare,
-    )
+    checkSize(commands, compare)
     const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands, compare }
     const result = await proposer.submitFor(caller, { type: 'guarded', ...whole, isAtomic: true }, isWanted)
     if (result.ok) return result.succeeded === true
@@ -200,10 +197,6 @@ export class TransactionService {
     const [only] = commands
     if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
       return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
-    }
-    if (commands.length > GUARDED_COMMANDS_MAX) {
-      const message = `There are too many operations: ${commands.length}. The limit is ${GUARDED_COMMANDS_MAX}`
-      throw insiError('BODY_TOO_LARGE', message)
     }
     checkSize(commands, compare)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
@@ -260,7 +253,11 @@ export class TransactionService {
             const record = entries.get(space, caller.entityId, key, nowMs)
             readGate.keyReads.count(caller.entityId, space, record !== undefined)
             if (record === undefined) return accepted(revision, { succeeded: true })
-            const { expiresAtMs, value } = record
+            const { collection, expiresAtMs, value } = record
+            if (collection !== undefined) {
+              const found = { sizeBytes: collection.sizeBytes, expiresAtMs, type: collection.type }
+              return withValue ? rejected('WRONG_TYPE') : accepted(revision, { succeeded: true, record: found })
+            }
             readBytes += value.length
             const sizeBytes = value.length
             const found = withValue ? { sizeBytes, expiresAtMs, value } : { sizeBytes, expiresAtMs }
@@ -363,8 +360,13 @@ function rejectedTxn({ code, details }: Extract<CommandResult, { readonly ok: fa
 }
 
 function checkSize(commands: readonly OperationCommand[], compare: readonly Compare[] = []): void {
+  if (commands.length > GUARDED_COMMANDS_MAX) {
+    const message = `There are too many operations: ${commands.length}. The limit is ${GUARDED_COMMANDS_MAX}`
+    throw insiError('BODY_TOO_LARGE', message)
+  }
+  const counted = commands.filter(({ type }) => type !== 'kv.receipt')
   const compareBytes = compare.reduce((sum, one) => sum + one.key.length + ('value' in one ? one.value.length : 0), 0)
-  const sizeBytes = commands.reduce((sum, command) => sum + operationSizeBytes(command), compareBytes)
+  const sizeBytes = counted.reduce((sum, command) => sum + operationSizeBytes(command), compareBytes)
   if (sizeBytes <= OPERATIONS_BYTES_MAX) return
   const message = `The operations together are too large: ${sizeBytes} bytes. The limit is ${OPERATIONS_BYTES_MAX} bytes`
   throw insiError('BODY_TOO_LARGE', message)

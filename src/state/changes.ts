@@ -1,4 +1,7 @@
 // The changes made by applying entries. Subscribers, watchers and open streams are notified of them.
+import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
+import { summaryOf } from './collection-records.ts'
+import type { CollectionSummary } from './collection-records.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 
@@ -19,9 +22,10 @@ export type Change =
       readonly key: Buffer
       /** Log index of the write. Keys written together have the same revision. */
       readonly revision: number
-      /** Null if the key was deleted, expired or evicted. */
+      /** Null if the key was deleted, expired or evicted. Empty for a collection. */
       readonly value: Uint8Array | null
       readonly expiresAtMs: number
+      readonly collection?: CollectionSummary
     }
   | {
       readonly type: 'blob'
@@ -51,6 +55,28 @@ export type Change =
   | { readonly type: 'installed'; readonly index: number }
 
 export type WriteChange = Extract<Change, { readonly type: 'write' }>
+
+const NO_BYTES = Buffer.alloc(0)
+
+/** `record` is null if the key is gone. */
+export function writeChangeOf(
+  storeKey: Buffer,
+  revision: number,
+  record: { readonly payload: Uint8Array; readonly expiresAtMs: number; readonly isCollection: boolean } | null,
+): WriteChange {
+  const change: WriteChange = {
+    type: 'write',
+    entityId: entityIdOfKey(storeKey),
+    space: storeKey[0] === PREFIXES.cache ? 'cache' : 'value',
+    key: storeKey.subarray(DATA_KEY_OFFSET),
+    revision,
+    value: record?.payload ?? null,
+    expiresAtMs: record?.expiresAtMs ?? 0,
+  }
+  return record?.isCollection === true
+    ? { ...change, value: NO_BYTES, collection: summaryOf(record.payload as Buffer) }
+    : change
+}
 
 export interface ChangeListener {
   /** Called in log order after each batch, when readers can see its changes. Also called if there are no changes. Must not throw. */

@@ -28,6 +28,8 @@ export const INSTALLED_KEY = metaKey('installed')
  * event IDs were 1,024 times the index of their log entry.
  */
 const APPLIED_VERSION = 2
+/** The same with collections. Earlier releases would take them for damaged records. */
+const COLLECTIONS_VERSION = 3
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -43,6 +45,8 @@ export interface AppliedPoint {
   readonly nextEntityId: number
   /** Event IDs are shared by all entities and increase by one. */
   readonly nextEventId: number
+  /** Whether a collection has ever been stored. */
+  readonly hasCollections: boolean
 }
 
 /** The state before the first entry. */
@@ -54,11 +58,12 @@ export const INITIAL_POINT: AppliedPoint = {
   timeMs: 0,
   nextEntityId: ROOT_ENTITY_ID + 1,
   nextEventId: 1,
+  hasCollections: false,
 }
 
 export function encodeAppliedPoint(point: AppliedPoint): Buffer {
   const payload = new ByteWriter(APPLIED_SIZE_BYTES)
-    .uint8(APPLIED_VERSION)
+    .uint8(point.hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION)
     .uint48(point.index)
     .uint48(point.term)
     .uint32(point.stateHash)
@@ -84,8 +89,10 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version !== 1 && version !== APPLIED_VERSION) {
-    throw unreadableState(`format version ${version}, but this release only supports versions up to ${APPLIED_VERSION}`)
+  if (version < 1 || version > COLLECTIONS_VERSION) {
+    throw unreadableState(
+      `format version ${version}, but this release only supports versions up to ${COLLECTIONS_VERSION}`,
+    )
   }
   const index = reader.uint48()
   return {
@@ -96,6 +103,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     timeMs: reader.uint48(),
     nextEntityId: reader.uint32(),
     nextEventId: version === 1 ? nextEventIdInVersion1(index) : reader.safeInteger(),
+    hasCollections: version === COLLECTIONS_VERSION,
   }
 }
 

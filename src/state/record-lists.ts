@@ -6,6 +6,8 @@ import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
+import { summaryOf } from './collection-records.ts'
+import type { CollectionSummary } from './collection-records.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -23,9 +25,11 @@ const GROUP_BYTES = 128
 
 /** A stored record. `revision` is the log index of its last write. `expiresAtMs` is 0 if it never expires. */
 export interface StoredRecord {
+  /** For a collection: its head, but empty in lists. */
   readonly value: Buffer
   readonly revision: number
   readonly expiresAtMs: number
+  readonly collection?: CollectionSummary
 }
 
 /** Reads that can take a long time reject with the reason of `signal` soon after it aborts. */
@@ -124,14 +128,15 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
       const entries = await iterator.next(wanted, STEP_SIZE_BYTES_MAX)
       if (entries.length === 0) return { records, hasMore: false }
       for (const { key: storeKey, value: bytes } of entries) {
-        const { payload, revision, expiresAtMs, isLost } = decodeRecord(storeKey, bytes)
+        const { payload, revision, expiresAtMs, isCollection, isLost } = decodeRecord(storeKey, bytes)
         if (isExpired(expiresAtMs, atMs)) continue
         const key = storeKey.subarray(DATA_KEY_OFFSET)
         sizeBytes += key.length + payload.length
         const isFull = records.length >= options.limit || (records.length > 0 && sizeBytes > options.sizeBytesMax)
         if (isFull) return { records, hasMore: true }
         if (isLost) throw valueLost(key)
-        records.push({ key, value: payload, revision, expiresAtMs })
+        const content = isCollection ? { value: Buffer.alloc(0), collection: summaryOf(payload) } : { value: payload }
+        records.push({ key, ...content, revision, expiresAtMs })
       }
     }
   } finally {
@@ -147,14 +152,15 @@ export async function readGroups(state: LoadedState, options: GroupOptions, nowM
   options.signal?.throwIfAborted()
   for await (const entries of batchesFrom(state.store.scan(rangeAfterCursor(options)))) {
     for (const { key: storeKey, value } of entries) {
-      const { expiresAtMs, payload } = decodeRecord(storeKey, value)
+      const { expiresAtMs, isCollection, payload } = decodeRecord(storeKey, value)
       const key = storeKey.subarray(DATA_KEY_OFFSET)
       readBytes += key.length + payload.length
       if (isExpired(expiresAtMs, atMs)) continue
       const group = groupOf(key, options.prefix.length)
       const { bytes, keys } = groups.get(group) ?? { keys: 0, bytes: 0 }
       if (keys === 0) groupsBytes += GROUP_BYTES + group.length
-      groups.set(group, { group, keys: keys + 1, bytes: bytes + key.length + payload.length })
+      const sizeBytes = key.length + (isCollection ? summaryOf(payload).sizeBytes : payload.length)
+      groups.set(group, { group, keys: keys + 1, bytes: bytes + sizeBytes })
     }
     readCount += entries.length
     if (readCount >= options.keysMax || readBytes >= options.sizeBytesMax || groupsBytes >= options.groupsBytesMax) {

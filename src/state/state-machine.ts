@@ -223,9 +223,9 @@ export class StateMachine {
   protected async applyBatch(entries: readonly Entry[], isCacheFull = false): Promise<(CommandResult | undefined)[]> {
     const { store, tables, applied, checkpoints } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
-    const { index, timeMs, nextEntityId, nextEventId } = applied
+    const { index, timeMs, nextEntityId, nextEventId, hasCollections } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId }
+    const ids = { nextEntityId, nextEventId, hasCollections }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
@@ -267,6 +267,7 @@ export class StateMachine {
       timeMs: tx.timeMs,
       nextEntityId: tx.nextEntityId,
       nextEventId: tx.nextEventId,
+      hasCollections: tx.hasCollections,
     }
     const ops = writes.ops()
     ops.push({ type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) })

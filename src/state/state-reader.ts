@@ -6,6 +6,7 @@ import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
 import type { EventWindow, StoredEvent } from './apply/events.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
+import { summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import { onceKeyOf } from './commands/command-codec.ts'
@@ -185,11 +186,12 @@ export class StateReader {
     const bytes = store.get(storeKey)
     if (bytes === undefined) return undefined
     this.#current().tables.useOrder?.touch(storeKey)
-    const { payload, revision, expiresAtMs, isLost } = decodeRecord(storeKey, bytes)
+    const { payload, revision, expiresAtMs, isCollection, isLost } = decodeRecord(storeKey, bytes)
     // Records that commands have treated as expired remain expired, even if this node's clock is behind.
     if (isExpired(expiresAtMs, Math.max(nowMs, applied.timeMs))) return undefined
     if (isLost) throw valueLost(key)
-    return { value: payload, revision, expiresAtMs }
+    const record = { value: payload, revision, expiresAtMs }
+    return isCollection ? { ...record, collection: summaryOf(payload) } : record
   }
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */

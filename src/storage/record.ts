@@ -4,12 +4,14 @@
 //           version  crc32    revision u48       expiresAtMs u48    payload
 //
 // The checksum covers the key and everything after the checksum, because LevelDB can return a wrong or misplaced value without an error.
-// Version 1 is a normal record. Version 2 has no payload, because the value was damaged and is lost.
+// Version 1 is a normal record. Version 2 has no payload, because the value was damaged and is lost. Version 4 is the head of a collection,
+// and its checksum also covers the version.
 import { crc32 } from 'node:zlib'
 import { InsiError } from '../base/errors.ts'
 
 const RECORD_VERSION = 1
 const LOST_VERSION = 2
+const COLLECTION_VERSION = 4
 const RECORD_HEADER_SIZE_BYTES = 17
 
 const NO_PAYLOAD = Buffer.alloc(0)
@@ -28,6 +30,8 @@ export interface RecordContent {
   readonly payload: Buffer
   /** The payload was damaged and is lost. */
   readonly isLost: boolean
+  /** The payload is the head of a collection. */
+  readonly isCollection: boolean
 }
 
 /** Encodes a record for `key`. Copies `payload`. */
@@ -37,6 +41,14 @@ export function encodeRecord(key: Uint8Array, revision: number, expiresAtMs: num
   bytes.writeUIntBE(revision, REVISION_OFFSET, 6)
   bytes.writeUIntBE(expiresAtMs, EXPIRY_OFFSET, 6)
   bytes.set(payload, RECORD_HEADER_SIZE_BYTES)
+  bytes.writeUInt32BE(checksum(key, bytes), CRC_OFFSET)
+  return bytes
+}
+
+/** The same for the head of a collection. */
+export function encodeHeadRecord(key: Uint8Array, revision: number, expiresAtMs: number, payload: Uint8Array): Buffer {
+  const bytes = encodeRecord(key, revision, expiresAtMs, payload)
+  bytes[0] = COLLECTION_VERSION
   bytes.writeUInt32BE(checksum(key, bytes), CRC_OFFSET)
   return bytes
 }
@@ -52,13 +64,16 @@ export function encodeLostRecord(key: Uint8Array, revision: number, expiresAtMs:
 export function decodeRecord(key: Uint8Array, bytes: Buffer): RecordContent {
   if (bytes.length < RECORD_HEADER_SIZE_BYTES) throw corrupt(key, 'it is too short')
   const isLost = bytes[0] === LOST_VERSION && bytes.length === RECORD_HEADER_SIZE_BYTES
-  if (bytes[0] !== RECORD_VERSION && !isLost) throw corrupt(key, `its version ${String(bytes[0])} is not supported`)
+  const isCollection = bytes[0] === COLLECTION_VERSION
+  if (bytes[0] !== RECORD_VERSION && !isLost && !isCollection)
+    throw corrupt(key, `its version ${String(bytes[0])} is not supported`)
   if (bytes.readUInt32BE(CRC_OFFSET) !== checksum(key, bytes)) throw corrupt(key, 'its checksum is wrong')
   return {
     revision: bytes.readUIntBE(REVISION_OFFSET, 6),
     expiresAtMs: bytes.readUIntBE(EXPIRY_OFFSET, 6),
     payload: bytes.subarray(RECORD_HEADER_SIZE_BYTES),
     isLost,
+    isCollection,
   }
 }
 
@@ -68,7 +83,7 @@ export function recordChecksum(bytes: Buffer): number {
 }
 
 function checksum(key: Uint8Array, bytes: Buffer): number {
-  return crc32(bytes.subarray(REVISION_OFFSET), crc32(key))
+  return crc32(bytes.subarray(REVISION_OFFSET), crc32(key, bytes[0] === COLLECTION_VERSION ? COLLECTION_VERSION : 0))
 }
 
 function corrupt(key: Uint8Array, reason: string): InsiError {

@@ -238,7 +238,8 @@ export class MixedCommands {
     const results = commands.map((one) => {
       if (!('key' in one) || readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
       try {
-        const value = reader.get(one.space, entityId, one.key, nowMs)?.value
+        const { collection, value } = reader.get(one.space, entityId, one.key, nowMs) ?? {}
+        if (collection !== undefined) return rejected('WRONG_TYPE')
         readBytes += value?.length ?? 0
         return accepted(reader.revisionIn(one.space), value && { value })
       } catch (error) {

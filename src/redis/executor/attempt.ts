@@ -3,11 +3,11 @@ import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
-import type { Space } from '../../state/commands/commands.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { Entries } from '../../state/state-reader.ts'
 import type { ClusterQuestions } from '../cluster-questions.ts'
 import type { RedisDeps } from '../deps.ts'
-import { RedisError } from '../errors.ts'
+import { OLD_CURSOR, RedisError } from '../errors.ts'
 import { keyListsOf, pageOf, permittedKeyCount, scanPage } from '../key-lists.ts'
 import { compareOf, updateOf } from '../plan.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
@@ -16,8 +16,12 @@ import type { Answer, Effects, Engine, Found, Place, Question, Work } from './fo
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
 const READ_COUNT_MAX = 2_048
+/** The replies of a job on the leader have to fit into a message between nodes. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024
+const LOCAL_REPLY_BYTES_MAX = 64 * 1024 * 1024
+const ID_START_BYTES = 8
 
-export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'reader' | 'services'> {
+export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'reader' | 'services'> {
   readonly engine: Engine
   readonly questions: ClusterQuestions
 }
@@ -46,13 +50,15 @@ export class Attempt {
   }
 
   async run(requests: readonly (Work & { readonly seed: number })[], jobCountMax: number): Promise<Effects> {
-    const { config, engine } = this.#deps
+    const { config, engine, random } = this.#deps
     const batch = batchFormat.encode({
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
       valueBytesMax: config.limits.valueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
       jobCountMax,
+      replyBytesMax: this.#leading === null ? LOCAL_REPLY_BYTES_MAX : REPLY_BYTES_MAX,
+      idStart: Buffer.from(random.bytes(ID_START_BYTES)),
       records: await this.#fetch(requests.flatMap(({ hints }) => hints)),
       requests,
     })
@@ -72,7 +78,7 @@ export class Attempt {
 
   /** Stores the changes, and `receipts` with them. Resolves with false, and has changed nothing, if other writers were faster. */
   async commit(
-    { changes, events, reads }: Effects,
+    { changes, events, freeSpaces, hasCollections, reads }: Effects,
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
     const { config, services } = this.#deps
@@ -90,7 +96,11 @@ export class Attempt {
       return holds
     }
     const { valueSizeBytesMax: valueBytesMax } = config.limits
-    const operations: StoreOperation[] = changes.map(({ expiresAtMs: ms, isDeleted, key, space, value }) => {
+    const operations: StoreOperation[] = changes.map((one) => {
+      const { expiresAtMs: ms, isDeleted, key, space, value } = one
+      // Earlier releases only know updates.
+      if (hasCollections && (isDeleted || value !== null))
+        return { op: 'put', ...one, isFree: freeSpaces.includes(space) }
       if (isDeleted) return updateOf(key, { space, valueBytesMax }, { change: { type: 'delete' } })
       const change = value === null ? ({ type: 'none' } as const) : ({ type: 'set', value } as const)
       return updateOf(key, { space, valueBytesMax }, { change, expiry: { type: 'at', ms } })
@@ -102,6 +112,15 @@ export class Attempt {
 
   async #answer(question: Question): Promise<Answer> {
     if (question.type === 'records') return { type: 'records', records: await this.#fetch(question.places) }
+    const { entityId } = this.#caller
+    const { questions } = this.#deps
+    if (question.type === 'cursor')
+      return { type: 'cursor', cursor: questions.remember({ entityId, space: question.space, after: question.key }) }
+    if (question.type === 'member') {
+      const place = await questions.placeOf(question.cursor)
+      if (place?.entityId !== entityId) throw new RedisError(OLD_CURSOR)
+      return { type: 'member', key: place.after }
+    }
     const { database, grants } = question
     if (this.#leading === null)
       throw new RedisError(
@@ -128,18 +147,22 @@ export class Attempt {
   #recordsOf(entries: Entries, places: readonly Place[]): Found[] {
     const records: Found[] = []
     let sizeBytes = 0
-    for (const { key, space } of places) {
-      const missing = { space, key, revision: 0, value: null, expiresAtMs: 0, isLost: false }
-      try {
-        const record = entries.get(space, this.#caller.entityId, key, this.#nowMs)
-        records.push({ ...missing, ...record })
-        sizeBytes += record?.value.length ?? 0
-      } catch (error) {
-        if (!(error instanceof InsiError) || error.code !== 'VALUE_LOST') throw error
-        records.push({ ...missing, isLost: true })
-      }
+    for (const place of places) {
+      const found = foundAt(entries, this.#caller.entityId, place, this.#nowMs)
+      records.push(found)
+      sizeBytes += found.value?.length ?? 0
       if (sizeBytes > READ_BYTES_MAX) break
     }
     return records
+  }
+}
+
+export function foundAt(entries: Entries, entityId: EntityId, { key, space }: Place, nowMs: number): Found {
+  try {
+    const { collection, expiresAtMs = 0, revision = 0, value = null } = entries.get(space, entityId, key, nowMs) ?? {}
+    return { space, key, revision, value, expiresAtMs, isLost: false, isCollection: collection !== undefined }
+  } catch (error) {
+    if (!(error instanceof InsiError) || error.code !== 'VALUE_LOST') throw error
+    return { space, key, revision: 0, value: null, expiresAtMs: 0, isLost: true, isCollection: false }
   }
 }

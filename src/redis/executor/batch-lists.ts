@@ -8,6 +8,7 @@ import { DATABASE_COUNT, databaseOfKey, nameOf } from '../../state/database-keys
 import type { Database } from '../../state/database-keys.ts'
 import { globOf } from '../glob.ts'
 import { ALL_KEYS, checkFlushOptions, checkKeyCount, replyKeys, replyScan, scanOptionsOf } from '../key-lists.ts'
+import { typeOf, updateOf } from '../plan.ts'
 import type { Replies } from '../plan.ts'
 import type { Overlay } from './overlay.ts'
 
@@ -34,9 +35,15 @@ export const LIST_COMMANDS: Readonly<Record<string, ListCommand>> = {
     arity: -2,
     route: 'iterate',
     run: (lists, args) => {
-      const options = scanOptionsOf(args)
-      const page = options === null ? { cursor: 0, keys: [] } : pageOf(lists, { ...options, after: NO_BYTES })
-      return (out) => replyScan(out, page)
+      const { typeName, ...options } = scanOptionsOf(args)
+      const { cursor, keys } = pageOf(lists, { ...options, after: NO_BYTES })
+      if (typeName === null) return (out) => replyScan(out, { cursor, keys })
+      const found = lists.overlay.run(keys.map((key) => updateOf(key, { ...lists.database, valueBytesMax: 0 })))
+      return (out) =>
+        replyScan(out, {
+          cursor,
+          keys: keys.filter((_, at) => found[at]?.ok === true && typeOf(found[at]) === typeName),
+        })
     },
   },
   KEYS: {

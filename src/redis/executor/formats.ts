@@ -47,6 +47,12 @@ export interface JobCommand {
   readonly text: Buffer | null
 }
 
+/** A command with the keys that it will probably read. */
+export interface JobPart {
+  readonly command: JobCommand
+  readonly hints: readonly Place[]
+}
+
 /** Commands that take effect together: a transaction, or a single script. */
 export interface Job {
   readonly grants: readonly Grant[]
@@ -147,7 +153,13 @@ export const failedOutcome = (error: unknown): Buffer =>
 export const outcomesFormat = payloadOf('outcomes', list(buffer))
 
 /** `value` is null if the key is missing, or if it is damaged. */
-const found = struct({ ...seen.fields, value: nullable(buffer), expiresAtMs: uint, isLost: boolean })
+const found = struct({
+  ...seen.fields,
+  value: nullable(buffer),
+  expiresAtMs: uint,
+  isLost: boolean,
+  isCollection: boolean,
+})
 export type Found = ValueOf<typeof found>
 
 export const batchFormat = payloadOf(
@@ -158,6 +170,10 @@ export const batchFormat = payloadOf(
     valueBytesMax: uint,
     cacheTtlMs: uint,
     jobCountMax: uint,
+    /** Of one job. */
+    replyBytesMax: uint,
+    /** The IDs of new collections begin with these random bytes. */
+    idStart: buffer,
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
     requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer })),
@@ -172,7 +188,19 @@ export const effectsFormat = payloadOf(
     outcomes: list(list(buffer)),
     reads: list(seen),
     /** Without a value, only the expiration changes. */
-    changes: list(struct({ ...place.fields, isDeleted: boolean, value: nullable(buffer), expiresAtMs: uint })),
+    changes: list(
+      struct({
+        ...place.fields,
+        isDeleted: boolean,
+        value: nullable(buffer),
+        expiresAtMs: uint,
+        isCollection: boolean,
+        keepsPages: boolean,
+      }),
+    ),
+    hasCollections: boolean,
+    /** Those in which the changes together need no more room. */
+    freeSpaces: list(space),
     events: list(struct({ topic: string, data: buffer })),
   }),
 )
@@ -185,6 +213,9 @@ export const questionFormat = payloadOf(
     records: struct({ places: list(place) }),
     page: struct({ database, grants, pattern: buffer, limit: uint, after: buffer, cursor: nullable(uint) }),
     count: struct({ database, grants }),
+    /** For the scan of a collection: the cursor for a member, and the other way around. */
+    cursor: place,
+    member: struct({ cursor: uint }),
   }),
 )
 export type Question = ReturnType<typeof questionFormat.decode>
@@ -196,6 +227,8 @@ export const answerFormat = payloadOf(
     records: struct({ records: list(found) }),
     page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint }),
     count: struct({ count: uint }),
+    cursor: struct({ cursor: uint }),
+    member: struct({ key: buffer }),
     /** Only the command fails. */
     error: struct({ text: string }),
     /** The batch is no longer needed. */

@@ -74,10 +74,10 @@ export class JobSender {
     return done.promise
   }
 
-  /** Runs a job that uses no keys on this node. */
-  async runHere(submitted: Submitted): Promise<Outcome> {
+  /** Runs a job that changes nothing on this node. Resolves with null if its keys have changed in the meantime. */
+  async runHere(submitted: Submitted): Promise<Outcome | null> {
     const { outcomes } = await this.#executor.runHere(this.#requestOf('', 'value', [submitted]))
-    const outcome = outcomeOf(must(outcomes[0], 'nothing can get in its way'))
+    const outcome = outcomes[0] === undefined ? null : outcomeOf(outcomes[0])
     if (outcome instanceof Error) throw outcome
     return outcome
   }

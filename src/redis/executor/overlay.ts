@@ -4,13 +4,19 @@ import { expiryOf } from '../../base/expiry.ts'
 import { placeId } from '../../cache/claims.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
-import { bumped, updated } from '../../state/apply/updated.ts'
+import { bumped, needsString, updated } from '../../state/apply/updated.ts'
+import { COLLECTION_ID_BYTES } from '../../state/collection-records.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult, Space } from '../../state/commands/commands.ts'
+import { decodeState } from '../collections/collection.ts'
+import type { CollectionState, PageStore } from '../collections/collection.ts'
 import { RedisError } from '../errors.ts'
 import type { PlannedOperation } from '../plan.ts'
 import { MIB } from '../scripts/lua-stack.ts'
+import { recordsOf } from './effects.ts'
+import type { Change } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
+import { OverlayPages } from './overlay-pages.ts'
 
 /** What one job can read, and what it can change or publish. */
 const KEYS_MAX = 16_384
@@ -25,32 +31,37 @@ export class NoRoom extends RedisError {}
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}
 
-interface Content {
+export interface Content {
+  /** Empty for a collection that has changed. */
   readonly payload: Buffer
   readonly expiresAtMs: number
+  readonly collection?: CollectionState
 }
 
-interface Change extends Place {
-  /** Undefined if the key is deleted. */
+/** A stored record that the results depend on. */
+interface Read {
+  readonly found: Found
   readonly content: Content | undefined
 }
+
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'nowMs' | 'records' | 'replyBytesMax'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
 export class Overlay {
-  readonly #batch: Batch
+  readonly #batch: Surroundings
   readonly #ask: (question: Question) => Answer
   readonly #stored = new Map<string, Found>()
-  /** The stored records that the results depend on. */
-  readonly #reads = new Map<string, Found>()
-  readonly #changes = new Map<string, Change>()
+  readonly #reads = new Map<string, Read>()
+  readonly #changes = new Map<string, Omit<Change, 'before'>>()
+  readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
   /** For the current job, and for its current script: the changes that it has replaced. */
-  readonly #replaced: Map<string, Change | undefined>[] = []
+  readonly #replaced: Map<string, Omit<Change, 'before'> | undefined>[] = []
   #readBytes = 0
   #commitBytes = 0
 
-  constructor(batch: Batch, ask: (question: Question) => Answer) {
+  constructor(batch: Surroundings, ask: (question: Question) => Answer) {
     this.#batch = batch
     this.#ask = ask
     this.#keep(batch.records)
@@ -72,7 +83,7 @@ export class Overlay {
   mark(kind: 'job' | 'script'): () => void {
     const [eventCount, readCount] = [this.#events.length, this.#reads.size]
     const [readBytes, commitBytes] = [this.#readBytes, this.#commitBytes]
-    const replaced = new Map<string, Change | undefined>()
+    const replaced = new Map<string, Omit<Change, 'before'> | undefined>()
     this.#replaced.splice(kind === 'job' ? 0 : 1, Number.POSITIVE_INFINITY, replaced)
     return () => {
       for (const [id, before] of replaced) {
@@ -89,17 +100,17 @@ export class Overlay {
 
   /** Whether neither other clients nor earlier jobs have changed the key. */
   isUnchanged({ key, revision, space }: Seen): boolean {
-    const stored = this.#read(space, key)
+    const stored = this.#read(space, key).found
     return stored.revision === revision && !stored.isLost && !this.#changes.has(placeId(space, key))
   }
 
   exists(space: Space, key: Buffer): boolean {
-    return this.#contentOf(space, key) !== undefined
+    return this.contentOf(space, key) !== undefined
   }
 
   /** Whether it existed before the batch. */
   wasStored(space: Space, key: Buffer): boolean {
-    const { isLost, value } = this.#read(space, key)
+    const { isLost, value } = this.#read(space, key).found
     return value !== null || isLost
   }
 
@@ -114,7 +125,7 @@ export class Overlay {
   }
 
   delete(space: Space, key: Buffer): void {
-    this.#store(space, key, undefined)
+    this.store(space, key, undefined)
   }
 
   /** Asks for the records of many keys at once. */
@@ -135,13 +146,27 @@ export class Overlay {
     })
   }
 
+  pagesOf(space: Space): PageStore {
+    return (this.#pages[space] ??= new OverlayPages({
+      fetch: (key, following) => {
+        const { value } = this.#found(space, key, following)
+        this.#countRead(value)
+        return value
+      },
+      count: (sizeBytes) => this.#count(sizeBytes - OPERATION_BYTES),
+    }))
+  }
+
   get effects(): Omit<Effects, 'outcomes'> {
-    const changes = [...this.#changes].map(([id, { content, key, space }]) => {
-      const isSame = content?.payload === this.#reads.get(id)?.value
-      const value = isSame ? null : (content?.payload ?? null)
-      return { space, key, isDeleted: content === undefined, value, expiresAtMs: content?.expiresAtMs ?? 0 }
-    })
-    return { reads: [...this.#reads.values()].filter(({ isLost }) => !isLost), changes, events: this.#events }
+    const changes = [...this.#changes].map(([id, change]) => ({ ...change, before: this.#reads.get(id)?.content }))
+    let idCount = 0
+    const newId = (): Buffer => {
+      const id = Buffer.concat([this.#batch.idStart], COLLECTION_ID_BYTES)
+      id.writeUInt32BE((idCount += 1), this.#batch.idStart.length)
+      return id
+    }
+    const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
+    return { reads, ...recordsOf(changes, (space) => this.pagesOf(space), newId), events: this.#events }
   }
 
   #change(operation: Exclude<PlannedOperation, { readonly op: 'publish' }>): CommandResult {
@@ -149,18 +174,19 @@ export class Overlay {
     const { key, space } = operation
     const expiryAfter = (ttlMs: number | null): number => expiryOf(ttlMs ?? (space === 'cache' ? cacheTtlMs : 0), nowMs)
     // It does not depend on the record, so other writers cannot get in its way.
-    const current = operation.op === 'set' ? undefined : this.#contentOf(space, key)
+    const current = operation.op === 'set' ? undefined : this.contentOf(space, key)
     if (current === 'lost') return rejected('VALUE_LOST')
     switch (operation.op) {
       case 'setnx':
       case 'set':
         if (current !== undefined) return rejected('KEY_EXISTS')
-        this.#store(space, key, { payload: operation.value, expiresAtMs: expiryAfter(operation.ttlMs) })
+        this.store(space, key, { payload: operation.value, expiresAtMs: expiryAfter(operation.ttlMs) })
         return accepted(0)
       case 'count': {
+        if (current?.collection !== undefined) return rejected('WRONG_TYPE')
         const value = bumped(current?.payload, { delta: operation.delta, min: null, isStrict: true })
         if (typeof value === 'string') return rejected(value)
-        this.#store(space, key, { payload: value, expiresAtMs: current?.expiresAtMs ?? expiryAfter(null) })
+        this.store(space, key, { payload: value, expiresAtMs: current?.expiresAtMs ?? expiryAfter(null) })
         return accepted(0, { value })
       }
       case 'copy': {
@@ -169,7 +195,7 @@ export class Overlay {
         if (current === undefined || (isNew && this.exists(space, target))) return accepted(0, { succeeded: false })
         if (key.equals(target)) return accepted(0, { succeeded: true })
         if (isMove) this.delete(space, key)
-        this.#store(space, target, current)
+        this.store(space, target, current)
         return accepted(0, { succeeded: true })
       }
       case 'update':
@@ -179,33 +205,61 @@ export class Overlay {
 
   #update(operation: Extract<StoreOperation, { readonly op: 'update' }>, current: Content | undefined): CommandResult {
     const { key, space } = operation
+    if (current?.collection !== undefined && needsString(operation)) return rejected('WRONG_TYPE')
     const { next, succeeded } = updated(current, operation, this.#batch.nowMs)
     if (typeof next === 'string') return rejected(next)
     if (next === null && current !== undefined) this.delete(space, key)
-    else if (next) this.#store(space, key, { payload: next.value as Buffer, expiresAtMs: next.expiresAtMs })
+    else if (next)
+      this.store(space, key, {
+        ...(operation.change.type === 'none' && current),
+        payload: next.value as Buffer,
+        expiresAtMs: next.expiresAtMs,
+      })
     if (current === undefined) return accepted(0, { succeeded })
-    const { expiresAtMs, payload: value } = current
-    return accepted(0, { succeeded, record: { sizeBytes: value.length, expiresAtMs, value } })
+    const { collection, expiresAtMs, payload: value } = current
+    const sizeBytes = sizeOf(current) + (collection?.pagesBytes ?? 0)
+    return accepted(0, {
+      succeeded,
+      record: { sizeBytes, expiresAtMs, ...(collection ? { type: collection.type } : { value }) },
+    })
   }
 
-  #contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
+  contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
     const change = this.#changes.get(placeId(space, key))
     if (change !== undefined) return change.content
-    const { expiresAtMs, isLost, value } = this.#read(space, key)
-    if (isLost) return 'lost'
-    return value === null ? undefined : { payload: value, expiresAtMs }
+    const { content, found } = this.#read(space, key)
+    return found.isLost ? 'lost' : content
   }
 
-  #read(space: Space, key: Buffer): Found {
+  #read(space: Space, key: Buffer): Read {
     const id = placeId(space, key)
-    if (!this.#stored.has(id)) this.#keep(this.ask({ type: 'records', places: [{ space, key }] }).records)
-    const found = must(this.#stored.get(id), 'the first record is always part of the answer')
-    if (this.#reads.has(id)) return found
-    this.#reads.set(id, found)
-    this.#readBytes += found.value?.length ?? 0
+    const known = this.#reads.get(id)
+    if (known !== undefined) return known
+    const found = this.#found(space, key)
+    const { expiresAtMs, isCollection, value: payload } = found
+    const content =
+      payload === null ? undefined : { payload, expiresAtMs, ...(isCollection && { collection: decodeState(payload) }) }
+    const read = { found, content }
+    this.#reads.set(id, read)
     this.#count(key.length)
-    if (this.#readBytes <= RECORDS_BYTES_MAX) return found
-    throw new NoRoom(`ERR the script or transaction uses too much data. The limit is ${RECORDS_BYTES_MAX / MIB} MiB`)
+    this.#countRead(payload)
+    return read
+  }
+
+  #found(space: Space, key: Buffer, following: () => readonly Buffer[] = () => []): Found {
+    const id = placeId(space, key)
+    if (!this.#stored.has(id)) {
+      const places = [key, ...following()].map((one) => ({ space, key: one }))
+      this.#keep(this.ask({ type: 'records', places }).records)
+    }
+    return must(this.#stored.get(id), 'the first record is always part of the answer')
+  }
+
+  #countRead(value: Buffer | null): void {
+    const bytesMax = Math.max(RECORDS_BYTES_MAX, 2 * this.#batch.replyBytesMax)
+    this.#readBytes += value?.length ?? 0
+    if (this.#readBytes > bytesMax)
+      throw new NoRoom(`ERR the script or transaction uses too much data. The limit is ${bytesMax / MIB} MiB`)
   }
 
   #keep(records: readonly Found[]): void {
@@ -215,12 +269,12 @@ export class Overlay {
     }
   }
 
-  #store(space: Space, key: Buffer, content: Content | undefined): void {
+  store(space: Space, key: Buffer, content: Content | undefined): void {
     const id = placeId(space, key)
     const before = this.#changes.get(id)
     this.#changes.set(id, { space, key, content })
     for (const replaced of this.#replaced) if (!replaced.has(id)) replaced.set(id, before)
-    const addedBytes = (content?.payload.length ?? 0) - (before?.content?.payload.length ?? 0)
+    const addedBytes = sizeOf(content) - sizeOf(before?.content)
     this.#count(before === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
   }
 
@@ -233,4 +287,9 @@ export class Overlay {
     if (Math.max(this.#reads.size, this.#changes.size + this.#events.length) <= KEYS_MAX) return
     throw new NoRoom(`ERR the script or transaction uses too many keys. The limit is ${KEYS_MAX}`)
   }
+}
+
+/** Of the key's own record, roughly. */
+function sizeOf(content: Content | undefined): number {
+  return content?.payload.length || (content?.collection?.roots.reduce((sum, root) => sum + root.sizeBytes, 0) ?? 0)
 }

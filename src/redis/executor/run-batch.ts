@@ -3,10 +3,12 @@
 import { requireAccess } from '../../services/authorization/grants.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databaseNumberOf, integerOf, isArityMet, word } from '../arguments.ts'
+import type { CollectionCommand } from '../collections/call.ts'
+import { COLLECTION_COMMANDS } from '../collections/commands.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
 import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
 import { authorize, isRead, planContextOf, routesOf, writeTime } from '../plan.ts'
-import type { Replies } from '../plan.ts'
+import type { PlanContext, Replies } from '../plan.ts'
 import { ReplyWriter } from '../reply-writer.ts'
 import { MIB, ScriptEnd } from '../scripts/lua-stack.ts'
 import type { Lua } from '../scripts/lua.ts'
@@ -14,6 +16,7 @@ import { ReplyValue, writeValue } from '../scripts/script-values.ts'
 import type { ScriptValue } from '../scripts/script-values.ts'
 import { withoutShebang } from '../scripts/shebang.ts'
 import { LIST_COMMANDS } from './batch-lists.ts'
+import { CollectionCall } from './collection-call.ts'
 import {
   answerFormat,
   batchFormat,
@@ -28,8 +31,6 @@ import { Ended, NoRoom, Overlay } from './overlay.ts'
 
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
-/** The replies of one job. No more jobs are added after half as much, so that all fit into a message between nodes. */
-const REPLY_BYTES_MAX = 4 * MIB
 /** No more jobs are added after this, because a batch has the same time limit as a single script. */
 const FULL_STEPS = 5_000_000
 const SEED_COUNT = 2 ** 31
@@ -47,7 +48,8 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
   const isFull = (): boolean =>
     jobCount >= batch.jobCountMax ||
     overlay.isFull ||
-    replyBytes > REPLY_BYTES_MAX / 2 ||
+    // The next job can add as much again.
+    replyBytes > batch.replyBytesMax / 2 ||
     lua.stepCount - startStepCount > FULL_STEPS
   all: for (const { jobs, seed, spaces } of batch.requests) {
     const own: Buffer[] = []
@@ -110,6 +112,7 @@ class JobRun {
     const scope: Scope = { number, isReadOnly: false }
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
+    const { replyBytesMax } = this.#parts.batch
     let sizeBytes = 0
     return commands.map(({ args, text }) => {
       try {
@@ -120,8 +123,8 @@ class JobRun {
         out.error(textOf(error))
       }
       sizeBytes += out.sizeBytes
-      if (sizeBytes <= REPLY_BYTES_MAX) return out.take()
-      throw new NoRoom(`ERR the replies of the transaction are too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`)
+      if (sizeBytes <= replyBytesMax) return out.take()
+      throw new NoRoom(`ERR the replies of the transaction are too large. The limit is ${replyBytesMax / MIB} MiB`)
     })
   }
 
@@ -168,6 +171,8 @@ class JobRun {
   /** Returns the number of operations. */
   #command(out: Replies, args: readonly Buffer[], scope: Scope): number {
     const name = word(args[0])
+    const command = COLLECTION_COMMANDS.get(name)
+    if (command !== undefined) return this.#collectionCommand(out, command, args, scope)
     if (Object.hasOwn(DATA_COMMANDS, name)) return this.#dataCommand(out, name, args, scope)
     if (Object.hasOwn(LIST_COMMANDS, name)) return this.#listCommand(out, name, args, scope)
     if (name === 'SELECT') {
@@ -183,12 +188,33 @@ class JobRun {
   }
 
   #dataCommand(out: Replies, name: string, args: readonly Buffer[], scope: Scope): number {
-    const { batch, job, overlay, spaces } = this.#parts
+    const { job, overlay } = this.#parts
     const command = DATA_COMMANDS[name]
     if (command === undefined || !isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
     const number = scope.number ?? (name === 'PUBLISH' ? job.number : null)
     if (number === null) throw new RedisError(NO_DATABASE)
-    const context = planContextOf(number, {
+    const context = this.#contextOf(number)
+    const plan = command.plan(args, context)
+    authorize(job, command.route(context.space, args), plan)
+    if (scope.isReadOnly && !plan.operations.every(isRead)) throw new RedisError(READ_ONLY)
+    const isPossible = plan.together?.compare.every(({ key, space }) => !overlay.exists(space, key as Buffer)) ?? true
+    plan.reply(out, isPossible ? overlay.run(plan.operations) : [])
+    return plan.operations.length
+  }
+
+  #collectionCommand(out: Replies, command: CollectionCommand, args: readonly Buffer[], scope: Scope): number {
+    const { batch, job, overlay } = this.#parts
+    if (!isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
+    if (scope.number === null) throw new RedisError(NO_DATABASE)
+    if (scope.isReadOnly && command.route !== 'get') throw new RedisError(READ_ONLY)
+    const [context, seed, { replyBytesMax }] = [this.#contextOf(scope.number), this.#nextSeed(), batch]
+    new CollectionCall({ overlay, context, grants: job.grants, out, seed, replyBytesMax }).run(command, args)
+    return 1
+  }
+
+  #contextOf(number: number): PlanContext {
+    const { batch, spaces } = this.#parts
+    return planContextOf(number, {
       spaceOf: (one) => spaces[one] ?? 'value',
       nowMs: () => batch.nowMs,
       valueBytesMax: batch.valueBytesMax,
@@ -196,12 +222,6 @@ class JobRun {
       // Only the client's node knows its subscribers.
       receiverCount: () => 0,
     })
-    const plan = command.plan(args, context)
-    authorize(job, command.route(context.space, args), plan)
-    if (scope.isReadOnly && !plan.operations.every(isRead)) throw new RedisError(READ_ONLY)
-    const isPossible = plan.together?.compare.every(({ key, space }) => !overlay.exists(space, key as Buffer)) ?? true
-    plan.reply(out, isPossible ? overlay.run(plan.operations) : [])
-    return plan.operations.length
   }
 
   #listCommand(out: Replies, name: string, args: readonly Buffer[], scope: Scope): number {

@@ -41,6 +41,7 @@ function writeResp3Value(out: ReplyWriter, value: Resp3Value): void {
 
 /** Makes a value of a reply. */
 export class ReplyValue implements Replies {
+  version = 2 as const
   value: ScriptValue = null
   /** The lists that still lack items, innermost last. */
   readonly #open: { readonly items: ScriptValue[]; readonly count: number }[] = []
@@ -53,6 +54,26 @@ export class ReplyValue implements Replies {
 
   bytes(value: Buffer | string | null | undefined): void {
     this.#add(typeof value === 'string' ? Buffer.from(value) : (value ?? null))
+  }
+
+  map(count: number): void {
+    this.array(2 * count)
+  }
+
+  set(count: number): void {
+    this.array(count)
+  }
+
+  text(text: string): void {
+    this.#add(Buffer.from(text, 'latin1'))
+  }
+
+  double(text: string): void {
+    this.text(text)
+  }
+
+  nullArray(): void {
+    this.#add(null)
   }
 
   integer(value: number | bigint | string): void {

@@ -4,7 +4,6 @@ import { decompressed } from '../../archive/compression.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
-import { isExpired } from '../../base/expiry.ts'
 import { decodeContentHead } from '../../contract/backup-stream.ts'
 import type { ContentHead } from '../../contract/backup-stream.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
@@ -12,6 +11,7 @@ import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { BACKUP_DURATION_MS_MAX, CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import { KeptPages } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from '../../state/database-keys.ts'
@@ -156,6 +156,7 @@ class EntityCopy {
   readonly #sourceId: EntityId
   readonly #entityId: EntityId | null
   readonly #files = new Set<Promise<void>>()
+  readonly #pages = new KeptPages()
   readonly #begunMs: number
   #batch: RestoredRecord[] = []
   #batchBytes = 0
@@ -220,22 +221,22 @@ class EntityCopy {
 
   async #addAll(records: Iterable<BackupRecord>): Promise<void> {
     for (const one of records) {
-      const record = datumOf(one, this.#sourceId)
-      if (record === null || isExpired(record.expiresAtMs, this.#deps.clock.nowMs())) continue
+      const record = datumOf(one, this.#sourceId, this.#pages, this.#deps.clock.nowMs())
+      if (record === null) continue
       if (record.space === 'blob') this.counts.lostFiles += 1
       else if (record.isLost) this.counts.lostValues += 1
       else await this.#add({ ...record, space: record.space, evict: record.space === 'cache' && this.#deps.evict })
     }
   }
 
-  async #add(record: RestoredRecord): Promise<void> {
+  async #add({ isPage, ...record }: RestoredRecord & { readonly isPage: boolean }): Promise<void> {
     const sizeBytes = record.key.length + record.value.length
     if (this.#batchBytes + sizeBytes > RESTORE_BATCH_BYTES_MAX || this.#batch.length === RESTORE_BATCH_RECORDS_MAX) {
       await this.#flush()
     }
     this.#batch.push(record)
     this.#batchBytes += sizeBytes
-    this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
+    if (!isPage) this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
     this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += sizeBytes
   }
 

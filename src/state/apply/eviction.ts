@@ -2,10 +2,12 @@
 import { InsiError } from '../../base/errors.ts'
 import { storeKeyOfEviction } from '../../storage/keyspace.ts'
 import { memoryOfEntry } from '../../storage/memory-store.ts'
+import { decodeHead, pagesKeyOf } from '../collection-records.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import type { MarkerWindow } from '../tables/marker-window.ts'
 import type { EntryContext } from './entry-context.ts'
+import { removePages } from './expiry-sweep.ts'
 import { removeRecord, cellAt } from './records.ts'
 
 /** Maximum number of evictions per log entry. Limits how long an entry can take to apply. */
@@ -94,6 +96,12 @@ class OldestEntries {
     this.#tx.evictionCount += 1
     this.freedBytes += memoryOfEntry(storeKey, cell.raw, cell.stored.expiresAtMs)
     const { usage } = this.#tx.tables
+    const pagesKey = pagesKeyOf(storeKey, cell.stored)
+    if (pagesKey !== null) {
+      // Otherwise, more keys would be evicted for the same room.
+      this.#tx.evictionCount += await removePages(this.#tx, pagesKey, EVICTION_COUNT_MAX)
+      this.freedBytes += decodeHead(cell.stored.payload).pagesBytes
+    }
     const row = usage.get(this.#entityId)
     usage.set(this.#tx, this.#entityId, { ...row, evictions: row.evictions + 1 })
     return true

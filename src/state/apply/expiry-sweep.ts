@@ -2,8 +2,10 @@
 import { SUM_CHARS_MAX } from '../../base/decimals.ts'
 import { InsiError } from '../../base/errors.ts'
 import { parseExpiryKey } from '../../storage/keyspace.ts'
+import { isRemovedPages } from '../collection-records.ts'
 import { accepted, directOf, operationsIn } from '../commands/commands.ts'
 import type { Command, CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { forgetResults } from './once.ts'
 import { removeRecord, cellAt } from './records.ts'
@@ -19,6 +21,7 @@ const STORING: ReadonlySet<Command['type']> = new Set([
   'kv.bump',
   'kv.update',
   'kv.copy',
+  'kv.put',
   'blob.put',
 ])
 
@@ -90,8 +93,18 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
     if (cell.stored?.expiresAtMs !== expiresAtMs) {
       throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')
     }
+    if (isRemovedPages(storeKey)) {
+      removed += await removePages(tx, storeKey, countMax - removed)
+      if (removed >= countMax || tx.writes.isEntryFull) break
+    }
     removeRecord(tx, cell)
     removed += 1
   }
   return removed
+}
+
+/** Removes the first pages of a collection that is gone, and returns their number. */
+export function removePages(tx: EntryContext, pagesKey: Buffer, countMax: number): Promise<number> {
+  const range = { start: Buffer.concat([pagesKey, Buffer.of(0)]), end: Buffer.concat([pagesKey, Buffer.of(0xff)]) }
+  return removeRange(tx, range, countMax, (key) => removeRecord(tx, cellAt(tx, key)))
 }

@@ -4,6 +4,7 @@ import { expiryOf } from '../../base/expiry.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { dataRange } from '../../storage/keyspace.ts'
 import type { RecordContent } from '../../storage/record.ts'
+import { pagesKeyOf, summaryOf } from '../collection-records.ts'
 import { entriesUsedBy } from '../commands/command-needs.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type {
@@ -17,6 +18,7 @@ import type {
   ExpireCommand,
   FoundRecord,
   KvCommand,
+  PutCommand,
   ReceiptCommand,
   UpdateCommand,
 } from '../commands/commands.ts'
@@ -29,7 +31,7 @@ import type { UsedEntries } from './eviction.ts'
 import { applyReceipt } from './once.ts'
 import { isEvictable, isLost, liveRecord, prefixOf, removeRecord, cellAt, cellOf, writeRecord } from './records.ts'
 import type { Cell } from './records.ts'
-import { bumped, changedSizeBytes, updated } from './updated.ts'
+import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
 
 /** Returns a promise only if cache entries have to be evicted. Never evicts those in `used`, by default the one that is being written. */
 export function applyKv(
@@ -64,6 +66,8 @@ function applyToCell(
   command: Exclude<KvCommand, ReceiptCommand>,
 ): CommandResult {
   if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
+  const isCollection = liveRecord(tx, cell)?.isCollection === true
+  if (isCollection && NEEDS_VALUE.has(command.type) && command.type !== 'kv.expire') return rejected('WRONG_TYPE')
   switch (command.type) {
     case 'kv.set':
       return write(tx, cell, limits, command, command.value)
@@ -82,6 +86,8 @@ function applyToCell(
       return applyUpdate(tx, cell, limits, command)
     case 'kv.copy':
       return applyCopy(tx, cell, limits, command)
+    case 'kv.put':
+      return applyPut(tx, cell, limits, command)
     case 'kv.get':
       return read(tx, cell)
     case 'kv.delete':
@@ -145,9 +151,23 @@ function applyCasRevision(
 function applyExpire(tx: EntryContext, cell: Cell, limits: EntityLimits, command: ExpireCommand): CommandResult {
   const record = liveRecord(tx, cell)
   if (record === undefined) return rejected('KEY_NOT_FOUND')
-  const { payload: value } = record
   const expiresAtMs = expiryOf(command.ttlMs, tx.timeMs)
-  return writeRecord(tx, cell, { limits, value, expiresAtMs, evict: isEvictable(tx, cell) }) ?? accepted(tx.index)
+  return writeRecord(tx, cell, { ...unchanged(tx, cell, record), limits, expiresAtMs }) ?? accepted(tx.index)
+}
+
+/** Writes the content of a cell's record again. */
+function unchanged(tx: EntryContext, cell: Cell, { expiresAtMs, isCollection, payload }: RecordContent) {
+  return { value: payload, expiresAtMs, evict: isEvictable(tx, cell), isCollection, keepsPages: true }
+}
+
+function applyPut(tx: EntryContext, cell: Cell, limits: EntityLimits, command: PutCommand): CommandResult {
+  const { evict = false, expiresAtMs, isCollection, isFree, keepsPages, value } = command
+  if (value !== null) {
+    const write = { limits: isFree ? UNLIMITED : limits, value, expiresAtMs, evict, isCollection, keepsPages }
+    return writeRecord(tx, cell, write) ?? accepted(tx.index)
+  }
+  if (cell.stored !== undefined) removeRecord(tx, cell, keepsPages)
+  return accepted(tx.index)
 }
 
 /** Keeps the expiration of an existing record. */
@@ -184,20 +204,21 @@ function canEverFit(limits: EntityLimits, command: KvCommand, currentBytes: numb
 function valueSizeBytes(command: KvCommand, currentBytes: number): number {
   if (command.type === 'kv.update') return changedSizeBytes(command.change, currentBytes)
   if ('newValue' in command) return command.newValue.length
-  return 'value' in command ? command.value.length : 0
+  return 'value' in command ? (command.value?.length ?? 0) : 0
 }
 
 function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command: UpdateCommand): CommandResult {
   const { withValue } = command
   if (needsValue(command) && isLost(tx, cell)) return rejected('VALUE_LOST')
   const current = liveRecord(tx, cell)
+  if (current?.isCollection === true && needsString(command)) return rejected('WRONG_TYPE')
   const { next, succeeded } = updated(current, command, tx.timeMs)
   if (typeof next === 'string') return rejected(next)
   const { change, evict = false } = command
   if (next === null && cell.stored !== undefined) removeRecord(tx, cell)
   else if (next !== null && next !== undefined) {
-    const write = { ...next, limits, evict: change.type === 'none' ? isEvictable(tx, cell) : evict }
-    const rejection = writeRecord(tx, cell, write)
+    const kept = change.type === 'none' && current !== undefined ? unchanged(tx, cell, current) : { evict }
+    const rejection = writeRecord(tx, cell, { ...kept, ...next, limits })
     if (rejection !== undefined) return rejection
   }
   if (current === undefined) return accepted(tx.index, { succeeded })
@@ -214,24 +235,25 @@ function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: 
     return accepted(tx.index, { succeeded: false })
   }
   if (to.storeKey.equals(cell.storeKey)) return accepted(tx.index, { succeeded: true })
-  const { expiresAtMs, payload: value } = source
-  const write = { value, expiresAtMs, evict: isEvictable(tx, cell) }
+  // Only the executor can copy pages.
+  if (!isMove && pagesKeyOf(cell.storeKey, source) !== null) return rejected('WRONG_TYPE')
+  const write = { ...unchanged(tx, cell, source), keepsPages: false }
   if (!isMove) return writeRecord(tx, to, { ...write, limits }) ?? accepted(tx.index, { succeeded: true })
   // Only a longer key takes up more space, unless there is a record to replace. The value is never stored twice.
   const addedBytes = to.stored === undefined ? target.length - key.length : 0
   const rejection = quotaRejection(limits, space, tx.tables.usage.bytesIn(entityId, space), addedBytes)
   if (rejection !== undefined) return rejection
   writeRecord(tx, to, { ...write, limits: UNLIMITED })
-  removeRecord(tx, cell)
+  removeRecord(tx, cell, true)
   return accepted(tx.index, { succeeded: true })
 }
 
-function needsValue({ change, conditions, expiry, withValue }: UpdateCommand): boolean {
-  if (withValue || conditions.some(({ type }) => type === 'equal')) return true
-  return change.type === 'none' ? expiry.type !== 'keep' : change.type !== 'set' && change.type !== 'delete'
+function needsValue(update: UpdateCommand): boolean {
+  return needsString(update) || (update.change.type === 'none' && update.expiry.type !== 'keep')
 }
 
-function foundRecord({ expiresAtMs, payload }: RecordContent, withValue: boolean): FoundRecord {
-  const found = { sizeBytes: payload.length, expiresAtMs }
-  return withValue ? { ...found, value: payload } : found
+function foundRecord({ expiresAtMs, isCollection, payload }: RecordContent, withValue: boolean): FoundRecord {
+  if (!isCollection) return { sizeBytes: payload.length, expiresAtMs, ...(withValue && { value: payload }) }
+  const { sizeBytes, type } = summaryOf(payload)
+  return { sizeBytes, expiresAtMs, type }
 }

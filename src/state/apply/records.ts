@@ -4,10 +4,13 @@ import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
 import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
-import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
+import { writeChangeOf } from '../changes.ts'
+import { isPage, pagesKeyOf } from '../collection-records.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
@@ -67,12 +70,16 @@ export interface RecordWrite {
   readonly expiresAtMs: number
   /** Whether the record can be evicted. */
   readonly evict: boolean
+  /** The value is the head of a collection. */
+  readonly isCollection?: boolean
+  /** If the record has been the head of a collection, its pages are still in use. */
+  readonly keepsPages?: boolean
 }
 
 /** Writes a record. If it exceeds `limits`, returns the rejection and changes nothing. */
 export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): CommandResult | undefined {
   const { storeKey, space, entityId, raw, stored } = cell
-  const { limits, value, expiresAtMs } = write
+  const { limits, value, expiresAtMs, isCollection = false } = write
   const { usage } = tx.tables
   const deltaBytes =
     stored === undefined ? storeKey.length - DATA_KEY_OFFSET + value.length : value.length - stored.payload.length
@@ -84,17 +91,21 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
     addExpiry(tx, storeKey, expiresAtMs)
   }
   removeEvictable(tx, cell)
-  if (space === 'cache' && (write.evict || tx.tables.useOrder !== null)) addEvictable(tx, entityId, storeKey)
-  tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, expiresAtMs, value), raw)
+  const isKey = !isPage(storeKey)
+  if (space === 'cache' && isKey && (write.evict || tx.tables.useOrder !== null)) addEvictable(tx, entityId, storeKey)
+  tx.writes.put(storeKey, (isCollection ? encodeHeadRecord : encodeRecord)(storeKey, tx.index, expiresAtMs, value), raw)
+  tx.hasCollections ||= isCollection
   if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
-  if (space === 'cache' && stored === undefined) tx.tables.cacheCount.change(tx, 1)
+  if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
-  if (tx.changes.isHeard) addChange(tx, cell, value, expiresAtMs)
+  if (tx.changes.isHeard && isKey)
+    tx.changes.add(writeChangeOf(storeKey, tx.index, { payload: value, expiresAtMs, isCollection }))
+  if (write.keepsPages !== true) releasePages(tx, cell)
   return undefined
 }
 
 /** Removes a cell's record and subtracts its size from the usage. The cell must have a record. */
-export function removeRecord(tx: EntryContext, cell: Cell): void {
+export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): void {
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
   const { expiresAtMs, isLost, payload } = must(cell.stored, 'the cell has a record')
@@ -102,20 +113,21 @@ export function removeRecord(tx: EntryContext, cell: Cell): void {
   removeEvictable(tx, cell)
   tx.writes.delete(storeKey, raw)
   if (isLost) tx.tables.lostValues.change(tx, entityId, -1)
-  if (space === 'cache') tx.tables.cacheCount.change(tx, -1)
+  const isKey = !isPage(storeKey)
+  if (space === 'cache' && isKey) tx.tables.cacheCount.change(tx, -1)
   const releasedBytes = storeKey.length - DATA_KEY_OFFSET + payload.length
   if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
-  if (tx.changes.isHeard) addChange(tx, cell, null, 0)
+  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null))
+  if (!keepsPages) releasePages(tx, cell)
 }
 
-function addChange(
-  tx: EntryContext,
-  { storeKey, space, entityId }: Cell,
-  value: Uint8Array | null,
-  expiresAtMs: number,
-): void {
-  const key = storeKey.subarray(DATA_KEY_OFFSET)
-  tx.changes.add({ type: 'write', entityId, space, key, revision: tx.index, value, expiresAtMs })
+/** Leaves the pages of a cell's collection to the removal of expired records. */
+function releasePages(tx: EntryContext, { entityId, storeKey, stored }: Cell): void {
+  const pagesKey = pagesKeyOf(storeKey, stored)
+  // A purge removes all pages anyway.
+  if (pagesKey === null || tx.tables.entities.entity(entityId)?.status === 'deleting') return
+  const write = { limits: UNLIMITED, value: Buffer.alloc(0), expiresAtMs: Math.max(1, tx.timeMs), evict: false }
+  writeRecord(tx, cellAt(tx, pagesKey), write)
 }
 
 function readCell(tx: EntryContext, space: Space, entityId: EntityId, storeKey: Buffer): Cell {
@@ -166,6 +178,7 @@ export function isEvictable(tx: EntryContext, cell: Cell): boolean {
 /** Removes a cell's record from the eviction index, if it is there. */
 function removeEvictable(tx: EntryContext, cell: Cell): void {
   const { useOrder } = tx.tables
+  if (isPage(cell.storeKey)) return
   if (useOrder !== null) {
     const text = cell.storeKey.toString('latin1')
     useOrder.remove(cell.entityId, text)

@@ -54,8 +54,9 @@ function write(
 ): CommandResult {
   if (tx.isCacheFull) return rejected('CACHE_FULL')
   const changeCount = tx.changes.count
-  for (const { evict, expiresAtMs, key, space, value } of records) {
-    writeRecord(tx, cellOf(tx, space, entityId, key), { limits: UNLIMITED, value, expiresAtMs, evict })
+  for (const { key, space, ...record } of records) {
+    // A record is only replaced if the command is repeated.
+    writeRecord(tx, cellOf(tx, space, entityId, key), { ...record, limits: UNLIMITED, keepsPages: true })
   }
   // These keys cannot be watched yet.
   tx.changes.truncate(changeCount)

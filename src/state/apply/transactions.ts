@@ -80,6 +80,8 @@ async function compareAll(
     const cell = cellOf(tx, space, entityId, key)
     const needsValue = compares.some(({ type }) => type === 'value' || type === 'revision')
     if (needsValue && isLost(tx, cell)) return rejected('VALUE_LOST')
+    const isCollection = liveRecord(tx, cell)?.isCollection === true
+    if (isCollection && compares.some(({ type }) => type === 'value')) return rejected('WRONG_TYPE')
     succeeded &&= compares.every((compare) => holds(tx, cell, compare))
     await tx.writes.pause()
   }

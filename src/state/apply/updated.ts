@@ -46,6 +46,12 @@ export function updated(
   return { succeeded, next: typeof value === 'string' ? value : { value, expiresAtMs } }
 }
 
+/** Whether an update reads or changes the bytes of a string. */
+export function needsString({ change, conditions, withValue }: Update): boolean {
+  if (withValue || conditions.some(({ type }) => type === 'equal')) return true
+  return change.type !== 'none' && change.type !== 'set' && change.type !== 'delete'
+}
+
 /** The text of the sum, or why there is none. */
 export function bumped(
   current: Buffer | undefined,

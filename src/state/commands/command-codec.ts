@@ -75,6 +75,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'settings.set': 5,
   'entity.declare-settings': 5,
   'kv.receipt': 5,
+  'kv.put': 5,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
@@ -131,7 +132,8 @@ function isSinceDatabases(command: Command): boolean {
   if (command.type === 'kv.bump' && command.isStrict === true) return true
   if (command.type === 'kv.copy' && isMarked(command.target)) return true
   if (command.type === 'kv.delete-range') return isMarked(command.prefix)
-  if (command.type === 'restore.write') return command.records.some(({ key }) => isMarked(key))
+  if (command.type === 'restore.write')
+    return command.records.some(({ isCollection, key }) => isCollection || isMarked(key))
   if (command.type !== 'guarded') return command.type !== 'kv.receipt' && 'space' in command && isMarked(command.key)
   return Math.max(command.compare.length, command.commands.length) > GUARDED_COMMANDS_MAX_BEFORE
 }

@@ -49,6 +49,9 @@ const RESTORED_PLACES = [
   { space: 'value', evict: false },
   { space: 'cache', evict: false },
   { space: 'cache', evict: true },
+  { space: 'value', evict: false, isCollection: true },
+  { space: 'cache', evict: false, isCollection: true },
+  { space: 'cache', evict: true, isCollection: true },
 ] as const
 
 const restoredContent = struct({
@@ -62,12 +65,18 @@ const restoredContent = struct({
 export type RestoredRecord = ValueOf<typeof restoredContent> & {
   readonly space: ValueOf<typeof space>
   readonly evict: boolean
+  readonly isCollection?: boolean
 }
 
 /** Begins with its position in RESTORED_PLACES. */
 const restoredRecord: Field<RestoredRecord> = {
   write: (writer, record) => {
-    const code = RESTORED_PLACES.findIndex(({ evict, space }) => space === record.space && evict === record.evict)
+    const code = RESTORED_PLACES.findIndex(
+      (one) =>
+        one.space === record.space &&
+        one.evict === record.evict &&
+        'isCollection' in one === (record.isCollection ?? false),
+    )
     assert(code !== -1, 'only cache entries can be evicted')
     restoredContent.write(writer.uint8(code), record)
   },

@@ -1,7 +1,8 @@
 // The commands that change the state, and their results. They are encoded by command-codec.ts. A command contains everything that is needed
 // to apply it, including times, IDs, TTLs and limits. Applying it never depends on a clock, random numbers or the configuration.
+import type { CollectionType } from '../../contract/collection-types.ts'
 import type { DescribedCommand } from './command-kinds.ts'
-import type { Copy, Update } from './update-codec.ts'
+import type { Copy, Put, Update } from './update-codec.ts'
 
 export type { EntityLimits } from './entity-codec.ts'
 
@@ -110,6 +111,11 @@ export interface UpdateCommand extends WriteCommand, Update {
  */
 export interface CopyCommand extends WriteCommand, Copy {
   readonly type: 'kv.copy'
+}
+
+/** Stores what the executor has computed, in an atomic `guarded` that compares the records which it has read. */
+export interface PutCommand extends WriteCommand, Put {
+  readonly type: 'kv.put'
 }
 
 /**
@@ -221,6 +227,7 @@ export type KvCommand =
   | ExpireCommand
   | UpdateCommand
   | CopyCommand
+  | PutCommand
   | ReceiptCommand
 
 export type Command = DirectCommand | AuditedCommand | KeyActCommand | OnceCommand
@@ -252,6 +259,7 @@ export type RejectionCode =
   | 'KEY_EXISTS'
   | 'KEY_NOT_FOUND'
   | 'VALUE_LOST'
+  | 'WRONG_TYPE'
   | 'CAS_MISMATCH'
   | 'CAS_KEY_MISSING'
   | 'REVISION_MISMATCH'
@@ -290,6 +298,8 @@ export interface FoundRecord {
   readonly expiresAtMs: number
   /** Only if the command asked for it. */
   readonly value?: Buffer
+  /** Only for a collection. */
+  readonly type?: CollectionType
 }
 
 /** `revision` is the log index of the write. `details` has numbers for the response headers (`current`, `limit`). */

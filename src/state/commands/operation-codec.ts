@@ -9,7 +9,7 @@
 //     receipt       sequence u48 | value (the rest)
 //     expire        ttlMs u48
 //     get, delete   nothing
-//     update, copy  see update-codec.ts
+//     update, copy, put: see update-codec.ts
 //   event.publish entityId u32 | retainMs u48 | retainSizeBytes u48 | topic text | data (the rest)
 //   txn           entityId u32 | comparisons | operations of then | operations of else
 //   batch         entityId u32 | operations
@@ -34,7 +34,7 @@ import type {
   TxnCommand,
   UpdateCommand,
 } from './commands.ts'
-import { copy, update } from './update-codec.ts'
+import { copy, put, update } from './update-codec.ts'
 
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
 const EVICTING_CACHE_CODE = 2
@@ -128,6 +128,7 @@ export const OPERATION_FORMATS: {
   'kv.get': { code: 9, ...onlyKey },
   'kv.update': { code: 10, ...keyAnd(update) },
   'kv.copy': { code: 11, ...keyAnd(copy) },
+  'kv.put': { code: 61, ...keyAnd(put) },
   'kv.receipt': {
     code: 60,
     write: (writer, command) => void writeKey(writer, command).uint48(command.sequence).raw(command.value),
@@ -171,6 +172,8 @@ export function operationSizeBytes(command: OperationCommand): number {
       return FIXED_SIZE_BYTES + command.key.length
     case 'kv.update':
       return FIXED_SIZE_BYTES + command.key.length + updateSizeBytes(command)
+    case 'kv.put':
+      return FIXED_SIZE_BYTES + command.key.length + (command.value?.length ?? 0)
     case 'kv.copy':
       return FIXED_SIZE_BYTES + command.key.length + command.target.length
     case 'event.publish':

@@ -1,5 +1,5 @@
-// The binary format of the commands kv.update and kv.copy, after their key.
-import { boolean, choice, struct, tagged } from '../../base/binary-fields.ts'
+// The binary format of the commands kv.update, kv.copy and kv.put, after their key.
+import { boolean, choice, nullable, struct, tagged } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { countedList, longBytes, shortBytes, uint32, uint48, uint8 } from './fixed-size-fields.ts'
 
@@ -44,3 +44,15 @@ export type Update = ValueOf<typeof update>
 
 export const copy = struct({ target: shortBytes, isMove: boolean, isNew: boolean })
 export type Copy = ValueOf<typeof copy>
+
+export const put = struct({
+  /** Null deletes the record. */
+  value: nullable(longBytes),
+  expiresAtMs: uint48,
+  /** See RecordWrite. */
+  isCollection: boolean,
+  keepsPages: boolean,
+  /** All changes of its command together need no more room, so quotas and full disks do not stop it. */
+  isFree: boolean,
+})
+export type Put = ValueOf<typeof put>

@@ -24,6 +24,7 @@ import type { RecordContent } from '../../storage/record.ts'
 import { entityKeyOf } from '../apply/entities.ts'
 import { decodeEventPayload, sizeOfEvent } from '../apply/events.ts'
 import { shownKey } from '../apply/records.ts'
+import { KeptPages, isPage } from '../collection-records.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId } from '../commands/commands.ts'
@@ -194,10 +195,14 @@ async function salvageData(
   state: SalvagedState,
   report: SalvageReport,
 ): Promise<void> {
+  const pages = new KeptPages()
   for await (const entry of entriesOf(from, prefixRange(prefix))) {
     const { key, value } = entry
     const content = soundRecord(entry)
-    if (content !== undefined) await state.putData(key, value, content)
+    const headKey = isPage(key) ? pages.headOf(key) : undefined
+    if (content !== undefined) {
+      if (pages.keeps(key, content)) await state.putData(key, value, content)
+    } else if (headKey !== undefined) await markLost(key, 0, state, report, headKey)
     else if (isPlausible(key, state)) await markLost(key, 0, state, report)
     else {
       report.lost(`a ${spaceOf(prefix)} with a damaged key; remaining bytes of the key: ${key.toString('hex')}`)
@@ -214,13 +219,21 @@ function isPlausible(key: Buffer, { tables }: SalvagedState): boolean {
   return isValid && tables.entities.entity(entityIdOfKey(key)) !== undefined
 }
 
-async function markLost(key: Buffer, expiresAtMs: number, state: SalvagedState, report: SalvageReport): Promise<void> {
+async function markLost(
+  key: Buffer,
+  expiresAtMs: number,
+  state: SalvagedState,
+  report: SalvageReport,
+  headKey = key,
+): Promise<void> {
   const record = encodeLostRecord(key, state.applied.index, expiresAtMs)
   await state.putData(key, record, decodeRecord(key, record))
   const owner = entityNameOf(entityIdOfKey(key), state)
-  const storedKey = key.subarray(DATA_KEY_OFFSET)
+  const storedKey = headKey.subarray(DATA_KEY_OFFSET)
   const place = isMarked(storedKey) ? ` in database ${databaseOfKey('value', storedKey).number}` : ''
-  report.lost(`${owner}'s ${spaceOf(key[0])} for the key '${shownKey(storedKey)}'${place}`)
+  report.lost(
+    `${headKey === key ? '' : 'a part of '}${owner}'s ${spaceOf(key[0])} for the key '${shownKey(storedKey)}'${place}`,
+  )
 }
 
 function spaceOf(prefix: number | undefined): string {

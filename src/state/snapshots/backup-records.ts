@@ -1,10 +1,13 @@
 // Finds a single entity and its data in the records of a backup, which are sorted by key (storage/keyspace.ts).
 import { InsiError } from '../../base/errors.ts'
+import { isExpired } from '../../base/expiry.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, byPrefix } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
+import { isPage } from '../collection-records.ts'
+import type { KeptPages } from '../collection-records.ts'
 import { COMMAND_VERSION } from '../commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId, Space } from '../commands/commands.ts'
@@ -22,6 +25,8 @@ export interface EntityDatum {
   readonly value: Buffer
   readonly expiresAtMs: number
   readonly isLost: boolean
+  readonly isCollection: boolean
+  readonly isPage: boolean
 }
 
 /** What the restore of one entity takes from a backup. Everything else is derived from that, or stays as it is in the cluster. */
@@ -57,12 +62,27 @@ export function assertReadable({ commandVersion, insiVersion }: BackupManifest):
   )
 }
 
-/** The value, cache entry or blob in a record. Null if it is something else, or belongs to another entity. */
-export function datumOf({ key, value }: BackupRecord, entityId: EntityId): EntityDatum | null {
+/** The value, cache entry, page or blob in a record. Null if it is something else, has expired, or belongs to another entity. */
+export function datumOf(
+  { key, value }: BackupRecord,
+  entityId: EntityId,
+  pages: KeptPages,
+  nowMs: number,
+): EntityDatum | null {
   const space = RESTORED_AS.get(key[0]) ?? null
   if (space === null || entityIdOfKey(key) !== entityId) return null
-  const { expiresAtMs, isLost, payload } = decodeRecord(key, value)
-  return { space, key: key.subarray(DATA_KEY_OFFSET), value: payload, expiresAtMs, isLost }
+  const record = decodeRecord(key, value)
+  const { expiresAtMs, isCollection, isLost, payload } = record
+  if (isExpired(expiresAtMs, nowMs) || !pages.keeps(key, record)) return null
+  return {
+    space,
+    key: key.subarray(DATA_KEY_OFFSET),
+    value: payload,
+    expiresAtMs,
+    isLost,
+    isCollection,
+    isPage: isPage(key),
+  }
 }
 
 /** Finds an entity by its name or the UUID of its key. */

@@ -3,6 +3,7 @@ import { KEY_SECRET_KEY, PREFIXES, expiryRange, parseExpiryKey, prefixRange } fr
 import { batchesFrom, batchesOf, iterateForLong } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry, StoreIterator } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { isPage } from '../collection-records.ts'
 import type { EntityId } from '../commands/commands.ts'
 import type { EntryWrites, PendingWrites } from '../pending-writes.ts'
 import { AuditTable } from './audit-table.ts'
@@ -213,9 +214,9 @@ class CacheCount {
 
   async #count(entries: StoreIterator): Promise<void> {
     let count = 0
-    for await (const { length } of batchesFrom(entries, KEYS_A_TURN)) {
+    for await (const some of batchesFrom(entries, KEYS_A_TURN)) {
       if (this.#isStopped) break
-      count += length
+      count += some.filter(({ key }) => !isPage(key)).length
     }
     if (!this.#isStopped) this.#counted = count
   }

@@ -153,7 +153,7 @@ function neededBytes(command: KvCommand, currentBytes: number): number {
     return command.isMove ? copyBytes : keyBytes + currentBytes + copyBytes
   }
   if ('newValue' in command) return keyBytes + command.newValue.length
-  return keyBytes + ('value' in command ? command.value.length : 0)
+  return keyBytes + ('value' in command ? (command.value?.length ?? 0) : 0)
 }
 
 function expiryOf({ timeMs }: ModelStep, ttlMs: number): number {

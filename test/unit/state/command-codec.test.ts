@@ -487,6 +487,7 @@ describe('the command codec', () => {
       ['settings.set', 5, 45],
       ['entity.declare-settings', 5, 46],
       ['kv.receipt', 5, 60],
+      ['kv.put', 5, 61],
     ])
   })
 

@@ -1,0 +1,3 @@
+// The types of keys besides strings, by their names in Redis. Stored records have their positions, so new ones come last.
+export const COLLECTION_TYPES = ['hash', 'list', 'set', 'zset', 'stream'] as const
+export type CollectionType = (typeof COLLECTION_TYPES)[number]

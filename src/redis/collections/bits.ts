@@ -1,0 +1,184 @@
+// The commands for the bits of strings. Bit 0 is the highest one of the first byte.
+import { insiError } from '../../contract/errors.ts'
+import { command } from './call.ts'
+import type { Call, CollectionCommands } from './call.ts'
+import { atLeast, bigIntegerOf, fail, integerOf, oneOf, upper } from './options.ts'
+
+const BYTE_BITS = 8
+const NO_BYTES = Buffer.alloc(0)
+const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
+const OFFSET_END = 2 ** 32
+const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+
+const bitAt = (bytes: Buffer, at: number): number =>
+  ((bytes[Math.floor(at / BYTE_BITS)] ?? 0) >> (7 - (at % BYTE_BITS))) & 1
+
+function setBit(bytes: Buffer, at: number, bit: number): void {
+  const [byteAt, mask] = [Math.floor(at / BYTE_BITS), 0x80 >> (at % BYTE_BITS)]
+  bytes[byteAt] = bit === 1 ? (bytes[byteAt] ?? 0) | mask : (bytes[byteAt] ?? 0) & ~mask
+}
+
+/** With a `width`, `#2` means the third field of that size. */
+function offsetOf(text = '', width?: number): number {
+  const isCounted = width !== undefined && text.startsWith('#')
+  const offset = atLeast(0, isCounted ? text.slice(1) : text, BAD_OFFSET) * (isCounted ? width : 1)
+  return offset < OFFSET_END ? offset : fail(BAD_OFFSET)
+}
+
+/** Lets `change` work on a copy of the string that has at least `bitCount` bits. */
+function changeBits(call: Call, key: string, bitCount: number, change: (bytes: Buffer) => void): void {
+  const before = call.string(key) ?? NO_BYTES
+  const sizeBytes = Math.max(before.length, Math.ceil(bitCount / BYTE_BITS))
+  if (sizeBytes > call.valueBytesMax) throw insiError('VALUE_TOO_LARGE')
+  const bytes = Buffer.concat([before], sizeBytes)
+  change(bytes)
+  if (!bytes.equals(before)) call.setString(key, bytes, 'keep')
+}
+
+/** Reads `start end BYTE|BIT`, and returns what finds the bits of that range in a string. */
+function rangeOf([startText = '0', endText, unit = 'BYTE', ...more]: readonly string[]) {
+  if (more.length > 0) fail()
+  const [first, last] = [integerOf(startText), integerOf(endText ?? '-1')]
+  const unitBits = oneOf(unit, 'BYTE', 'BIT') === 'BIT' ? 1 : BYTE_BITS
+  const isBackward = first < 0 && last < first
+  const bitsIn = ({ length }: Buffer): [start: number, end: number] => {
+    const count = (length * BYTE_BITS) / unitBits
+    const [start = 0, end = 0] = [first, last].map((at) => (at < 0 ? Math.max(0, count + at) : at))
+    return [start * unitBits, Math.min(count, end + 1) * unitBits]
+  }
+  return { bitsIn, isBackward }
+}
+
+function count(call: Call, [key = '', ...options]: readonly string[]): void {
+  if (options.length === 1) fail()
+  const { bitsIn, isBackward } = rangeOf(options)
+  const bytes = call.string(key) ?? NO_BYTES
+  const [start, end] = isBackward ? [0, 0] : bitsIn(bytes)
+  let sum = 0
+  for (let at = start; at < end;) {
+    const isWhole = at % BYTE_BITS === 0 && at + BYTE_BITS <= end
+    sum += isWhole ? (ONES[bytes[at / BYTE_BITS] ?? 0] ?? 0) : bitAt(bytes, at)
+    at += isWhole ? BYTE_BITS : 1
+  }
+  call.out.integer(sum)
+}
+
+function find(call: Call, [key = '', bitText, ...options]: readonly string[]): void {
+  const bit = integerOf(bitText)
+  if (bit !== 0 && bit !== 1) fail('ERR The bit argument must be 1 or 0.')
+  const { bitsIn } = rangeOf(options)
+  const bytes = call.string(key)
+  if (bytes === undefined) return call.out.integer(bit === 1 ? -1 : 0)
+  const [start, end] = bitsIn(bytes)
+  let at = start
+  while (at < end && bitAt(bytes, at) !== bit)
+    at += at % BYTE_BITS === 0 && bytes[at / BYTE_BITS] === (bit === 1 ? 0 : 0xff) ? BYTE_BITS : 1
+  // Without an end, zeros follow the string.
+  call.out.integer(at < end ? at : bit === 0 && options.length < 2 && start < end ? end : -1)
+}
+
+const OPERATIONS = {
+  AND: (one: number, other: number) => one & other,
+  OR: (one: number, other: number) => one | other,
+  XOR: (one: number, other: number) => one ^ other,
+  NOT: (_one: number, other: number) => ~other,
+}
+
+function combine(call: Call, [operationText, target = '', ...keys]: readonly string[]): void {
+  const name = oneOf(operationText, 'AND', 'OR', 'XOR', 'NOT')
+  if (name === 'NOT' && keys.length > 1) fail('ERR BITOP NOT must be called with a single source key.')
+  const sources = keys.map((key) => call.string(key) ?? NO_BYTES)
+  const result = Buffer.alloc(
+    sources.reduce((most, { length }) => Math.max(most, length), 0),
+    name === 'AND' ? 0xff : 0,
+  )
+  for (const bytes of sources)
+    for (let at = 0; at < result.length; at += 1) result[at] = OPERATIONS[name](result[at] ?? 0, bytes[at] ?? 0)
+  call.setString(target, result.length === 0 ? null : result, 'reset')
+  call.out.integer(result.length)
+}
+
+interface FieldOperation {
+  readonly name: 'GET' | 'SET' | 'INCRBY'
+  readonly isSigned: boolean
+  readonly width: number
+  readonly offset: number
+  readonly value: bigint
+  readonly overflow: string
+}
+
+function fieldOperationsOf(args: readonly string[]): FieldOperation[] {
+  const operations: FieldOperation[] = []
+  let overflow = 'WRAP'
+  for (let at = 0; at < args.length;) {
+    const name = oneOf(args[at], 'GET', 'SET', 'INCRBY', 'OVERFLOW')
+    const end = at + { OVERFLOW: 2, GET: 3, SET: 4, INCRBY: 4 }[name]
+    const [, type = '', offset, value = '0'] = end > args.length ? fail() : args.slice(at, end)
+    at = end
+    if (name === 'OVERFLOW') {
+      overflow = ['WRAP', 'SAT', 'FAIL'].includes(upper(type))
+        ? upper(type)
+        : fail('ERR Invalid OVERFLOW type specified')
+      continue
+    }
+    const [isSigned, width] = [type.startsWith('i'), Number(type.slice(1))]
+    if (!/^[iu][1-9]\d?$/.test(type) || width > (isSigned ? 64 : 63))
+      fail('ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.')
+    operations.push({ name, isSigned, width, offset: offsetOf(offset, width), value: bigIntegerOf(value), overflow })
+  }
+  return operations
+}
+
+/** Null if it would overflow, and must not. */
+function runField(bytes: Buffer, { isSigned, name, offset, overflow, value, width }: FieldOperation): bigint | null {
+  const wrapped = (number: bigint): bigint => (isSigned ? BigInt.asIntN : BigInt.asUintN)(width, number)
+  let bits = 0n
+  for (let at = 0; at < width; at += 1) bits = (bits << 1n) | BigInt(bitAt(bytes, offset + at))
+  const before = wrapped(bits)
+  if (name === 'GET') return before
+  const wanted = name === 'INCRBY' ? before + value : isSigned ? value : BigInt.asUintN(64, value)
+  if (wrapped(wanted) !== wanted && overflow === 'FAIL') return null
+  const max = 2n ** BigInt(width - Number(isSigned)) - 1n
+  const min = isSigned ? -max - 1n : 0n
+  const after = overflow === 'SAT' ? (wanted > max ? max : wanted < min ? min : wanted) : wrapped(wanted)
+  for (let at = 0; at < width; at += 1) setBit(bytes, offset + at, Number((after >> BigInt(width - 1 - at)) & 1n))
+  return name === 'SET' ? before : after
+}
+
+function runFields(call: Call, [key = '', ...args]: readonly string[], isReadOnly: boolean): void {
+  const operations = fieldOperationsOf(args)
+  const bitCount = operations.reduce(
+    (most, { name, offset, width }) => (name === 'GET' ? most : Math.max(most, offset + width)),
+    0,
+  )
+  if (bitCount > 0 && isReadOnly) fail('ERR BITFIELD_RO only supports the GET subcommand')
+  const run = (bytes: Buffer): void => {
+    call.out.array(operations.length)
+    for (const result of operations.map((one) => runField(bytes, one))) {
+      if (result === null) call.out.null()
+      else call.out.integer(result)
+    }
+  }
+  if (bitCount === 0) run(call.string(key) ?? NO_BYTES)
+  else changeBits(call, key, bitCount, run)
+}
+
+export const BIT_COMMANDS: CollectionCommands = {
+  SETBIT: command(4, 'cas', (call, [key = '', offsetText, bit]) => {
+    const offset = offsetOf(offsetText)
+    if (bit !== '0' && bit !== '1') fail('ERR bit is not an integer or out of range')
+    changeBits(call, key, offset + 1, (bytes) => {
+      call.out.integer(bitAt(bytes, offset))
+      setBit(bytes, offset, Number(bit))
+    })
+  }),
+  BITOP: command(-4, 'cas', combine, { keys: (args) => args.slice(1) }),
+  BITFIELD: command(-2, 'cas', (call, args) => runFields(call, args, false)),
+  BITFIELD_RO: command(-2, 'get', (call, args) => runFields(call, args, true)),
+  GETBIT: command(3, 'get', (call, [key = '', offsetText]) => {
+    const offset = offsetOf(offsetText)
+    call.out.integer(bitAt(call.string(key) ?? NO_BYTES, offset))
+  }),
+  BITCOUNT: command(-2, 'get', count),
+  BITPOS: command(-3, 'get', find),
+}

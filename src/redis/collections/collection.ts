@@ -1,0 +1,169 @@
+// A hash, list, set, sorted set or stream: its trees, and the records that store them.
+//
+//   the content of a head   pack(the next page number in decimal, details, the root of each tree)
+import type { CollectionType } from '../../contract/collection-types.ts'
+import { PAGE_KEY_BYTES, decodeHead, encodeHead } from '../../state/collection-records.ts'
+import { EMPTY_NODE, decodeNode, encodeNode, pack, unpack } from './nodes.ts'
+import type { Child, Node } from './nodes.ts'
+import { Tree } from './tree.ts'
+import type { Pages } from './tree.ts'
+
+/** Stored pages that are no longer needed. */
+interface Freed {
+  readonly page: number
+  readonly others: Freed | null
+}
+
+/** A collection between two commands. It never changes. */
+export interface CollectionState {
+  readonly type: CollectionType
+  /** Null until it has had pages. */
+  readonly id: Buffer | null
+  readonly pagesBytes: number
+  readonly nextPage: number
+  /** What a type stores besides its trees. */
+  readonly details: string
+  /** The first tree has an entry for each member. */
+  readonly roots: readonly Node[]
+  readonly freed: Freed | null
+}
+
+/** The stored pages of all collections in a space. */
+export interface PageStore extends Pick<Pages, 'count'> {
+  read(id: Buffer, page: number, following?: () => readonly number[]): Node
+  /** Of a page that has been read. */
+  sizeBytesOf(id: Buffer, page: number): number
+}
+
+export const emptyState = (type: CollectionType): CollectionState => ({
+  type,
+  id: null,
+  pagesBytes: 0,
+  nextPage: 1,
+  details: '',
+  roots: [],
+  freed: null,
+})
+
+export function decodeState(head: Buffer): CollectionState {
+  const { content, id, pagesBytes, type } = decodeHead(head)
+  const [nextPage, details = '', ...roots] = unpack(content.toString('latin1'))
+  return { type, id, pagesBytes, nextPage: Number(nextPage), details, roots: roots.map(decodeNode), freed: null }
+}
+
+export interface EncodedState {
+  readonly head: Buffer
+  readonly id: Buffer | null
+  /** Those that have changed. Null if one is deleted. */
+  readonly pages: ReadonlyMap<number, Buffer | null>
+  /** How much more the pages count toward the quota. */
+  readonly addedBytes: number
+}
+
+export function encodeState(state: CollectionState, store: PageStore, newId: () => Buffer): EncodedState {
+  const pages = new Map<number, Buffer | null>()
+  let { id, nextPage } = state
+  let addedBytes = 0
+  const storedBytes = (page: number): number =>
+    state.id === null || page === 0 ? 0 : PAGE_KEY_BYTES + store.sizeBytesOf(state.id, page)
+  for (let { freed } = state; freed !== null; freed = freed.others) {
+    pages.set(freed.page, null)
+    addedBytes -= storedBytes(freed.page)
+  }
+  const pageOf = ({ node, page }: Child): number => {
+    if (node === null) return page
+    id ??= newId()
+    const number = page === 0 ? (nextPage += 1) - 1 : page
+    const bytes = Buffer.from(encodeNode(node, pageOf), 'latin1')
+    pages.set(number, bytes)
+    addedBytes += PAGE_KEY_BYTES + bytes.length - storedBytes(page)
+    return number
+  }
+  const roots = state.roots.map((root) => encodeNode(root, pageOf))
+  const content = Buffer.from(pack([String(nextPage), state.details, ...roots]), 'latin1')
+  const memberCount = state.roots[0]?.count ?? 0
+  const head = encodeHead({ type: state.type, memberCount, id, pagesBytes: state.pagesBytes + addedBytes, content })
+  return { head, id, pages, addedBytes }
+}
+
+/** The same content in new pages. */
+export function copyOf(state: CollectionState, store: PageStore): CollectionState {
+  const copied = (node: Node): Node => {
+    store.count(node.sizeBytes)
+    if (node.isLeaf) return node
+    const children = node.items as readonly Child[]
+    const following = (): number[] => children.flatMap((child) => (child.node === null ? child.page : []))
+    const items = children.map(({ count, node: changed, page }) => {
+      return { count, page: 0, node: copied(changed ?? store.read(state.id as Buffer, page, following)) }
+    })
+    return { ...node, items }
+  }
+  return { ...emptyState(state.type), details: state.details, roots: state.roots.map(copied) }
+}
+
+/** A collection while a command runs. */
+export class Collection {
+  /** False if the key is missing. */
+  readonly exists: boolean
+  details: string
+  readonly #before: CollectionState
+  readonly #store: PageStore
+  #base: CollectionState
+  #trees: Tree[] = []
+  #freed: Freed | null
+
+  constructor(state: CollectionState, exists: boolean, store: PageStore) {
+    this.exists = exists
+    this.details = state.details
+    this.#before = state
+    this.#base = state
+    this.#store = store
+    this.#freed = state.freed
+  }
+
+  /** The first tree. */
+  get members(): Tree {
+    return this.tree(0)
+  }
+
+  get trees(): Tree[] {
+    return Array.from({ length: Math.max(this.#base.roots.length, this.#trees.length) }, (_, at) => this.tree(at))
+  }
+
+  tree(at: number): Tree {
+    const { id, roots } = this.#base
+    return (this.#trees[at] ??= new Tree(roots[at] ?? EMPTY_NODE, {
+      read: (page, following) => this.#store.read(id as Buffer, page, following),
+      free: (page) => {
+        if (page !== 0) this.#freed = { page, others: this.#freed }
+      },
+      count: (sizeBytes) => this.#store.count(sizeBytes),
+    }))
+  }
+
+  /** Removes all members at once. Their pages are removed in the background. */
+  clear(): void {
+    this.#base = emptyState(this.#base.type)
+    this.#trees = []
+    this.#freed = null
+  }
+
+  /** Undefined if it has not changed, and null if it is gone. Only streams can be empty. */
+  get state(): CollectionState | null | undefined {
+    const base = this.#base
+    const roots = this.trees.map(({ root }) => root)
+    const hasSameRoots = roots.every((root, at) => root === (base.roots[at] ?? EMPTY_NODE))
+    if (base === this.#before && hasSameRoots && this.details === base.details) return undefined
+    if (base.type !== 'stream' && (roots[0]?.count ?? 0) === 0) return null
+    return { ...base, details: this.details, roots, freed: this.#freed }
+  }
+}
+
+/** Deleting fewer members than this is fast in any case. */
+const REFILL_COUNT_MIN = 1_000
+/** Adding a member writes about this many times as much as deleting one of a range. */
+const REFILL_FACTOR = 8
+
+/** Whether to clear a collection and add the members that stay, instead of deleting the others. */
+export const isFasterToRefill = (count: number, keptCount: number): boolean =>
+  count - keptCount > Math.max(REFILL_COUNT_MIN, REFILL_FACTOR * keptCount)

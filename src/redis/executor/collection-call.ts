@@ -1,0 +1,173 @@
+// Runs a command for collections against an overlay. It checks each key that the command uses, and stores its changes at the end.
+import { expiryOf } from '../../base/expiry.ts'
+import { mix } from '../../base/hash-mix.ts'
+import type { CollectionType } from '../../contract/collection-types.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { Grant } from '../../contract/grant.ts'
+import { requireAccess, requireKeys } from '../../services/authorization/grants.ts'
+import { checkedValue } from '../../services/names.ts'
+import { keyOf } from '../arguments.ts'
+import type { Call, CollectionCommand } from '../collections/call.ts'
+import { Collection, copyOf, emptyState } from '../collections/collection.ts'
+import { RedisError, SAME_KEYS, WRONG_TYPE } from '../errors.ts'
+import { routesOf, targetOf } from '../plan.ts'
+import type { PlanContext, Replies } from '../plan.ts'
+import { NoRoom } from './overlay.ts'
+import type { Content, Overlay } from './overlay.ts'
+
+/** What a string adds to a reply besides its bytes, roughly. */
+const TEXT_OVERHEAD_BYTES = 8
+const NO_BYTES = Buffer.alloc(0)
+
+export interface CallParts {
+  readonly overlay: Overlay
+  readonly context: PlanContext
+  readonly grants: readonly Grant[]
+  readonly out: Replies
+  readonly seed: number
+  readonly replyBytesMax: number
+}
+
+interface Opened {
+  readonly key: Buffer
+  readonly type: CollectionType
+  readonly collection: Collection
+  readonly expiresAtMs: number
+}
+
+export class CollectionCall implements Call {
+  readonly out: Replies
+  readonly nowMs: number
+  readonly valueBytesMax: number
+  readonly #parts: CallParts
+  readonly #opened = new Map<string, Opened>()
+  #randomState: number
+  #replyBytes = 0
+
+  constructor(parts: CallParts) {
+    this.#parts = parts
+    this.out = parts.out
+    this.nowMs = parts.context.nowMs()
+    this.valueBytesMax = parts.context.valueBytesMax
+    this.#randomState = parts.seed
+  }
+
+  /** `args` include the command's name. */
+  run({ route, run }: CollectionCommand, args: readonly Buffer[]): void {
+    const { context, overlay } = this.#parts
+    this.require(route)
+    run(this, textsOf(args, this.valueBytesMax))
+    for (const { collection, expiresAtMs, key } of this.#opened.values()) {
+      const { state } = collection
+      if (state) overlay.store(context.space, key, { payload: NO_BYTES, expiresAtMs, collection: state })
+      else if (state === null && overlay.exists(context.space, key)) overlay.delete(context.space, key)
+    }
+  }
+
+  require(route: CollectionCommand['route']): void {
+    requireAccess(this.#parts, routesOf(this.#parts.context.space)[route])
+  }
+
+  random(count: number): number {
+    this.#randomState += 1
+    return (mix(mix(this.#parts.seed, this.#randomState), count) >>> 0) % count
+  }
+
+  open(name: string, type: CollectionType): Collection {
+    const known = this.#opened.get(name)
+    if (known?.type === type) return known.collection
+    const key = this.#keyOf(name)
+    const content = this.#contentOf(key)
+    if (content !== undefined && content.collection?.type !== type) throw new RedisError(WRONG_TYPE)
+    return this.#add(name, key, type, content)
+  }
+
+  replace(name: string, type: CollectionType): Collection {
+    const collection = this.#add(name, this.#keyOf(name), type, undefined)
+    collection.clear()
+    return collection
+  }
+
+  typeOf(name: string): CollectionType | 'string' | 'none' {
+    const content = this.#contentOf(this.#keyOf(name))
+    return content === undefined ? 'none' : (content.collection?.type ?? 'string')
+  }
+
+  string(name: string): Buffer | undefined {
+    const content = this.#contentOf(this.#keyOf(name))
+    if (content?.collection !== undefined) throw new RedisError(WRONG_TYPE)
+    return content?.payload
+  }
+
+  setString(name: string, payload: Buffer | null, expiry: 'keep' | 'reset'): void {
+    const { context, overlay } = this.#parts
+    const key = this.#keyOf(name)
+    const kept = expiry === 'keep' ? this.#contentOf(key)?.expiresAtMs : undefined
+    if (payload !== null) overlay.store(context.space, key, { payload, expiresAtMs: kept ?? this.#standardExpiry })
+    else if (overlay.exists(context.space, key)) overlay.delete(context.space, key)
+  }
+
+  copy(...[source, target, { isReplaced, number }]: Parameters<Call['copy']>): boolean {
+    const { context, overlay } = this.#parts
+    const [from, to] = [this.#keyOf(source), this.#keyOf(target, targetOf(number ?? context.number, context))]
+    if (from.equals(to)) throw new RedisError(SAME_KEYS)
+    const content = this.#contentOf(from)
+    if (content === undefined || (!isReplaced && overlay.exists(context.space, to))) return false
+    const collection = content.collection && copyOf(content.collection, overlay.pagesOf(context.space))
+    overlay.store(context.space, to, { ...content, ...(collection && { payload: NO_BYTES, collection }) })
+    return true
+  }
+
+  cursorAt(key: string): number {
+    const { context, overlay } = this.#parts
+    return overlay.ask({ type: 'cursor', space: context.space, key: Buffer.from(key, 'latin1') }).cursor
+  }
+
+  keyAt(cursor: number): string {
+    return this.#parts.overlay
+      .ask({ type: 'member', cursor: Math.min(cursor, Number.MAX_SAFE_INTEGER) })
+      .key.toString('latin1')
+  }
+
+  text(text: string | undefined): void {
+    const { replyBytesMax } = this.#parts
+    this.#replyBytes += TEXT_OVERHEAD_BYTES + (text?.length ?? 0)
+    if (this.#replyBytes > replyBytesMax)
+      throw new NoRoom(`ERR the reply is too large. The limit is ${replyBytesMax} bytes`)
+    if (text === undefined) this.out.null()
+    else this.out.text(text)
+  }
+
+  texts(texts: readonly (string | undefined)[]): void {
+    this.out.array(texts.length)
+    for (const text of texts) this.text(text)
+  }
+
+  get #standardExpiry(): number {
+    return expiryOf(this.#parts.context.standardTtlMs, this.nowMs)
+  }
+
+  #add(name: string, key: Buffer, type: CollectionType, content: Content | undefined): Collection {
+    const { context, overlay } = this.#parts
+    const state = content?.collection
+    const collection = new Collection(state ?? emptyState(type), state !== undefined, overlay.pagesOf(context.space))
+    this.#opened.set(name, { key, type, collection, expiresAtMs: content?.expiresAtMs ?? this.#standardExpiry })
+    return collection
+  }
+
+  #keyOf(name: string, database: Parameters<typeof keyOf>[1] = this.#parts.context): Buffer {
+    const key = keyOf(Buffer.from(name, 'latin1'), database)
+    requireKeys(this.#parts, key)
+    return key
+  }
+
+  #contentOf(key: Buffer): Content | undefined {
+    const content = this.#parts.overlay.contentOf(this.#parts.context.space, key)
+    if (content === 'lost') throw insiError('VALUE_LOST')
+    return content
+  }
+}
+
+/** The arguments after the command's name. */
+export const textsOf = (args: readonly Buffer[], bytesMax: number): string[] =>
+  args.slice(1).map((one) => checkedValue(one, bytesMax).toString('latin1'))

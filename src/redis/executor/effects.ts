@@ -1,0 +1,53 @@
+// Turns what a batch has changed into records.
+import { pageKeyOf } from '../../state/collection-records.ts'
+import type { Space } from '../../state/commands/commands.ts'
+import { encodeState } from '../collections/collection.ts'
+import type { PageStore } from '../collections/collection.ts'
+import type { Effects, Place } from './formats.ts'
+import type { Content } from './overlay.ts'
+
+export interface Change extends Place {
+  /** Undefined if the key is deleted. */
+  readonly content: Content | undefined
+  /** What is stored. Undefined if there is nothing, or if the batch has not read it. */
+  readonly before: Content | undefined
+}
+
+type Records = Pick<Effects, 'changes' | 'freeSpaces' | 'hasCollections'>
+
+export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => PageStore, newId: () => Buffer): Records {
+  const changes: Effects['changes'][number][] = []
+  const addedBytes = { value: 0, cache: 0 }
+  // A collection can move to another key.
+  const liveIds = new Set(all.map(({ content }) => content?.collection?.id))
+  const plain = { expiresAtMs: 0, isCollection: false, keepsPages: false }
+  for (const { before, content, key, space } of all) {
+    const encoded = content?.collection && encodeState(content.collection, pagesOf(space), newId)
+    const value = encoded?.head ?? content?.payload ?? null
+    const oldId = before?.collection?.id
+    changes.push({
+      space,
+      key,
+      isDeleted: content === undefined,
+      value: value === before?.payload ? null : value,
+      expiresAtMs: content?.expiresAtMs ?? 0,
+      isCollection: encoded !== undefined,
+      keepsPages: Buffer.isBuffer(oldId) && liveIds.has(oldId),
+    })
+    addedBytes[space] += (value === null ? 0 : key.length + value.length) + (encoded?.addedBytes ?? 0)
+    if (before !== undefined) addedBytes[space] -= key.length + before.payload.length
+    for (const [number, page] of encoded?.pages ?? [])
+      changes.push({
+        space,
+        key: pageKeyOf(encoded?.id as Buffer, number),
+        isDeleted: page === null,
+        value: page,
+        ...plain,
+      })
+  }
+  return {
+    changes,
+    freeSpaces: (['value', 'cache'] as const).filter((space) => addedBytes[space] <= 0),
+    hasCollections: all.some(({ before, content }) => (content?.collection ?? before?.collection) !== undefined),
+  }
+}

@@ -1,0 +1,110 @@
+// What the state knows about hashes, lists, sets, sorted sets and streams. The record of a collection's key is its head. Large collections
+// also have pages, which are records of the same space under keys that no database has. See docs/architecture/collections.md for the rest.
+//
+//   head       type u8 | memberCount u48 | hasPages u8 | id 12 and pagesBytes u48, with hasPages | the content
+//   page key   0xfe | 0xff | id 12 | number u48
+//
+// When a head is removed, an expired record under `0xfe | 0xff | id` takes its place. The pages are removed together with that record.
+import { must } from '../base/assert.ts'
+import { COLLECTION_TYPES } from '../contract/collection-types.ts'
+import type { CollectionType } from '../contract/collection-types.ts'
+import { DATA_KEY_OFFSET } from '../storage/keyspace.ts'
+import type { RecordContent } from '../storage/record.ts'
+import { MARK } from './database-keys.ts'
+
+export const COLLECTION_ID_BYTES = 12
+const NUMBER_BYTES = 6
+const PAGE_MARK = Buffer.of(MARK, 0xff)
+const PAGES_KEY_BYTES = PAGE_MARK.length + COLLECTION_ID_BYTES
+export const PAGE_KEY_BYTES = PAGES_KEY_BYTES + NUMBER_BYTES
+const HAS_PAGES_OFFSET = 1 + NUMBER_BYTES
+const ID_OFFSET = HAS_PAGES_OFFSET + 1
+const PAGES_BYTES_OFFSET = ID_OFFSET + COLLECTION_ID_BYTES
+
+export interface Head {
+  readonly type: CollectionType
+  readonly memberCount: number
+  /** Null if the collection has never had pages. */
+  readonly id: Buffer | null
+  /** What its pages count toward the quota. */
+  readonly pagesBytes: number
+  readonly content: Buffer
+}
+
+/** What readers get instead of a value. `sizeBytes` includes the pages. */
+export interface CollectionSummary {
+  readonly type: CollectionType
+  readonly memberCount: number
+  readonly sizeBytes: number
+}
+
+export function encodeHead({ content, id, memberCount, pagesBytes, type }: Head): Buffer {
+  const start = Buffer.allocUnsafe(id === null ? ID_OFFSET : PAGES_BYTES_OFFSET + NUMBER_BYTES)
+  start[0] = COLLECTION_TYPES.indexOf(type)
+  start.writeUIntBE(memberCount, 1, NUMBER_BYTES)
+  start[HAS_PAGES_OFFSET] = Number(id !== null)
+  if (id !== null) {
+    start.set(id, ID_OFFSET)
+    start.writeUIntBE(pagesBytes, PAGES_BYTES_OFFSET, NUMBER_BYTES)
+  }
+  return Buffer.concat([start, content])
+}
+
+export function decodeHead(payload: Buffer): Head {
+  const type = must(COLLECTION_TYPES[payload[0] ?? 0], 'a head has a type')
+  const memberCount = payload.readUIntBE(1, NUMBER_BYTES)
+  if (payload[HAS_PAGES_OFFSET] === 0)
+    return { type, memberCount, id: null, pagesBytes: 0, content: payload.subarray(ID_OFFSET) }
+  const id = payload.subarray(ID_OFFSET, PAGES_BYTES_OFFSET)
+  const pagesBytes = payload.readUIntBE(PAGES_BYTES_OFFSET, NUMBER_BYTES)
+  return { type, memberCount, id, pagesBytes, content: payload.subarray(PAGES_BYTES_OFFSET + NUMBER_BYTES) }
+}
+
+export function summaryOf(payload: Buffer): CollectionSummary {
+  const { memberCount, pagesBytes, type } = decodeHead(payload)
+  return { type, memberCount, sizeBytes: payload.length + pagesBytes }
+}
+
+export function pageKeyOf(id: Buffer, number: number): Buffer {
+  const key = Buffer.concat([PAGE_MARK, id], PAGE_KEY_BYTES)
+  key.writeUIntBE(number, PAGES_KEY_BYTES, NUMBER_BYTES)
+  return key
+}
+
+/** The store key that the store keys of a head's pages begin with. Null unless the record is a head with pages. */
+export function pagesKeyOf(storeKey: Buffer, record: RecordContent | undefined): Buffer | null {
+  const id = record?.isCollection === true ? decodeHead(record.payload).id : null
+  return id && Buffer.concat([storeKey.subarray(0, DATA_KEY_OFFSET), PAGE_MARK, id])
+}
+
+/** Whether a store key is that of a page, or of the record that stands for removed pages. */
+export const isPage = (storeKey: Uint8Array): boolean =>
+  storeKey[DATA_KEY_OFFSET] === PAGE_MARK[0] && storeKey[DATA_KEY_OFFSET + 1] === PAGE_MARK[1]
+
+export const isPageKey = (key: Uint8Array): boolean => key[0] === PAGE_MARK[0] && key[1] === PAGE_MARK[1]
+
+export const isRemovedPages = (storeKey: Uint8Array): boolean =>
+  isPage(storeKey) && storeKey.length === DATA_KEY_OFFSET + PAGES_KEY_BYTES
+
+/** For copies that leave out some records. It relies on the order of the store, where pages come after all heads. */
+export class KeptPages {
+  readonly #heads = new Map<string, Buffer>()
+
+  /** Call this for each record that is copied. */
+  note(storeKey: Buffer, record: RecordContent): void {
+    const pagesKey = pagesKeyOf(storeKey, record)
+    if (pagesKey !== null) this.#heads.set(pagesKey.toString('latin1'), Buffer.from(storeKey))
+  }
+
+  /** The store key of a page's head. Undefined if that has been left out. */
+  headOf(storeKey: Buffer): Buffer | undefined {
+    if (storeKey.length !== DATA_KEY_OFFSET + PAGE_KEY_BYTES) return undefined
+    return this.#heads.get(storeKey.toString('latin1', 0, DATA_KEY_OFFSET + PAGES_KEY_BYTES))
+  }
+
+  /** Notes a record, and returns false if it is a page that nothing refers to. */
+  keeps(storeKey: Buffer, record: RecordContent): boolean {
+    this.note(storeKey, record)
+    return !isPage(storeKey) || this.headOf(storeKey) !== undefined
+  }
+}
