@@ -244,6 +244,7 @@ insi-client:
       - CHOSEN_KEY_IN_USE
       - ENTITY_NOT_DECLARED
       - INVALID_CHOSEN_KEY
+      - WRONG_TYPE
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -375,6 +376,7 @@ insi-client:
     - CHOSEN_KEY_IN_USE
     - ENTITY_NOT_DECLARED
     - INVALID_CHOSEN_KEY
+    - WRONG_TYPE
   ApiKey:
     string: string
     function:

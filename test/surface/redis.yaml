@@ -33,7 +33,6 @@ commands:
   DELIFEQ: 3 words
   RENAME: 3 words
   RENAMENX: 3 words
-  COPY: 3 or more words
   MOVE: 3 words
   EXPIRE: 3 or more words
   PEXPIRE: 3 or more words
@@ -65,11 +64,124 @@ commands:
   UNSUBSCRIBE: 1 or more words
   PUNSUBSCRIBE: 1 or more words
   PUBSUB: 2 or more words
+  SCRIPT: 2 or more words
   EVAL: 3 or more words
   EVALSHA: 3 or more words
   EVAL_RO: 3 or more words
   EVALSHA_RO: 3 or more words
-  SCRIPT: 2 or more words
+  HSET: 4 or more words
+  HMSET: 4 or more words
+  HSETNX: 4 words
+  HDEL: 3 or more words
+  HINCRBY: 4 words
+  HINCRBYFLOAT: 4 words
+  HGET: 3 words
+  HMGET: 3 or more words
+  HEXISTS: 3 words
+  HSTRLEN: 3 words
+  HLEN: 2 words
+  HKEYS: 2 words
+  HVALS: 2 words
+  HGETALL: 2 words
+  HRANDFIELD: 2 or more words
+  HSCAN: 3 or more words
+  LPUSH: 3 or more words
+  RPUSH: 3 or more words
+  LPUSHX: 3 or more words
+  RPUSHX: 3 or more words
+  LPOP: 2 or more words
+  RPOP: 2 or more words
+  BLPOP: 3 or more words
+  BRPOP: 3 or more words
+  LMPOP: 4 or more words
+  BLMPOP: 5 or more words
+  LMOVE: 5 words
+  BLMOVE: 6 words
+  RPOPLPUSH: 3 words
+  BRPOPLPUSH: 4 words
+  LSET: 4 words
+  LINSERT: 5 words
+  LREM: 4 words
+  LTRIM: 4 words
+  LLEN: 2 words
+  LINDEX: 3 words
+  LRANGE: 4 words
+  LPOS: 3 or more words
+  SADD: 3 or more words
+  SREM: 3 or more words
+  SPOP: 2 or more words
+  SMOVE: 4 words
+  SINTERSTORE: 3 or more words
+  SUNIONSTORE: 3 or more words
+  SDIFFSTORE: 3 or more words
+  SCARD: 2 words
+  SISMEMBER: 3 words
+  SMISMEMBER: 3 or more words
+  SMEMBERS: 2 words
+  SRANDMEMBER: 2 or more words
+  SSCAN: 3 or more words
+  SINTER: 2 or more words
+  SUNION: 2 or more words
+  SDIFF: 2 or more words
+  SINTERCARD: 3 or more words
+  ZADD: 4 or more words
+  ZINCRBY: 4 words
+  ZREM: 3 or more words
+  ZREMRANGEBYRANK: 4 words
+  ZREMRANGEBYSCORE: 4 words
+  ZREMRANGEBYLEX: 4 words
+  ZPOPMIN: 2 or more words
+  ZPOPMAX: 2 or more words
+  BZPOPMIN: 3 or more words
+  BZPOPMAX: 3 or more words
+  ZMPOP: 4 or more words
+  BZMPOP: 5 or more words
+  ZRANGESTORE: 5 or more words
+  ZCARD: 2 words
+  ZSCORE: 3 words
+  ZMSCORE: 3 or more words
+  ZRANK: 3 or more words
+  ZREVRANK: 3 or more words
+  ZCOUNT: 4 words
+  ZLEXCOUNT: 4 words
+  ZRANGE: 4 or more words
+  ZREVRANGE: 4 or more words
+  ZRANGEBYSCORE: 4 or more words
+  ZREVRANGEBYSCORE: 4 or more words
+  ZRANGEBYLEX: 4 or more words
+  ZREVRANGEBYLEX: 4 or more words
+  ZRANDMEMBER: 2 or more words
+  ZSCAN: 3 or more words
+  ZUNION: 3 or more words
+  ZUNIONSTORE: 4 or more words
+  ZINTER: 3 or more words
+  ZINTERSTORE: 4 or more words
+  ZDIFF: 3 or more words
+  ZDIFFSTORE: 4 or more words
+  ZINTERCARD: 3 or more words
+  XADD: 5 or more words
+  XTRIM: 4 or more words
+  XDEL: 3 or more words
+  XSETID: 3 or more words
+  XLEN: 2 words
+  XRANGE: 4 or more words
+  XREVRANGE: 4 or more words
+  XREAD: 4 or more words
+  XREADGROUP: 7 or more words
+  XGROUP: 2 or more words
+  XACK: 4 or more words
+  XCLAIM: 6 or more words
+  XAUTOCLAIM: 6 or more words
+  XPENDING: 3 or more words
+  XINFO: 2 or more words
+  SETBIT: 4 words
+  BITOP: 4 or more words
+  BITFIELD: 2 or more words
+  BITFIELD_RO: 2 or more words
+  GETBIT: 3 words
+  BITCOUNT: 2 or more words
+  BITPOS: 3 or more words
+  COPY: 3 or more words
   INFO: 1 or more words
   CONFIG: 2 or more words
   COMMAND: 1 or more words
