@@ -5,6 +5,7 @@ import { measureBlobs } from './blobs.ts'
 import { measureCache } from './cache.ts'
 import { measureCalls } from './calls.ts'
 import { compareWith } from './compare.ts'
+import { measureCollections, measureQueue } from './queue.ts'
 import { measureRedis } from './redis.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
@@ -33,9 +34,12 @@ To measure something else instead:
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --redis          the Redis protocol, compared with etcd's gRPC and Valkey
   --cache          cache entries, compared with Valkey without persistence
+  --queue          BullMQ behind a backlog, compared with Valkey that syncs every write
+  --collections    the cost of commands on small and large collections
   --events         event fan-out, and the memory of idle subscribers
   --growth         how the cost of common operations grows with the amount of data
-  --keys N         keys at the largest size for --growth, or values for --memory (default 1000000)
+  --keys N         keys at the largest size for --growth, values for --memory, members for --collections, or ten times the
+                   backlog for --queue (default 1000000)
   --noisy          latency of one tenant while another one abuses its connections, or sends the most expensive requests.
                    With --only TEXT, only the rows that contain TEXT
   --backup         backup and restore of 300,000 values under load
@@ -64,6 +68,8 @@ const options = parseCommandLine(
     blobs: { type: 'boolean', default: false },
     cache: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
+    collections: { type: 'boolean', default: false },
+    queue: { type: 'boolean', default: false },
     redis: { type: 'boolean', default: false },
     memory: { type: 'boolean', default: false },
     events: { type: 'boolean', default: false },
@@ -187,6 +193,8 @@ async function main(): Promise<void> {
   if (options.calls) return measureCalls()
   if (options.redis) return measureRedis(runCount)
   if (options.memory) return measureMemory(wholeNumber('keys', options.keys, 1_000, HELP), insiRequests, seconds)
+  if (options.queue) return measureQueue(runCount, seconds, wholeNumber('keys', options.keys, 10_000, HELP) / 10)
+  if (options.collections) return measureCollections(wholeNumber('keys', options.keys, 10_000, HELP))
   if (options.events) return measureEvents()
   if (options.growth) return measureGrowth(wholeNumber('keys', options.keys, 10_000, HELP))
   if (options.noisy) return measureNoisy(options.only)

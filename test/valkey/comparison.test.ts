@@ -108,6 +108,47 @@ test(
   60_000 + REPLIES * 5,
 )
 
+test.each([
+  [
+    ['BLPOP q r 0', 'BRPOP r q 0', 'BLMPOP 0 2 q r LEFT COUNT 2'],
+    ['RPUSH r a', 'LPUSH q b', 'RPUSH q c d e'],
+  ],
+  [
+    ['BLMOVE q r LEFT RIGHT 0', 'BRPOPLPUSH q q 0'],
+    ['RPUSH q a', 'EVAL redis.call("RPUSH","q","b") 0'],
+  ],
+  [
+    ['BZPOPMIN q 0', 'BZPOPMAX r q 0', 'BZMPOP 0 1 q MAX COUNT 2'],
+    ['ZADD q 1 a', 'ZADD r 1.5 b 2 c', 'RENAME r q'],
+  ],
+  [
+    ['XREAD BLOCK 0 STREAMS q r $ 5', 'XREAD COUNT 1 BLOCK 0 STREAMS r 7'],
+    ['XADD r 6-1 f v', 'XADD r 8-1 f w'],
+  ],
+  [['BLPOP q 0.01', 'BRPOPLPUSH q r 0.01', 'BZPOPMIN q 0.01', 'XREAD BLOCK 10 STREAMS q $'], []],
+])('clients that block with %j get the same replies', async (waits, writes) => {
+  async function repliesOf(port: number, login: readonly Command[], version: string): Promise<string[]> {
+    const [writer, ...others] = [writes, ...waits].map(() => new Connection(port)) as [Connection, ...Connection[]]
+    const waiting: Promise<string>[] = []
+    const replies: string[] = []
+    await writer.send([...login, ['FLUSHALL']])
+    for (const [at, other] of others.entries()) {
+      await other.send([...login, ['HELLO', version]])
+      waiting.push(other.send([waits[at]!.split(' ')]))
+      const hasBlocked = async () => (await writer.send([['INFO', 'clients']])).includes(`blocked_clients:${at + 1}\r`)
+      await (writes.length === 0 ? waiting[at] : eventually('it blocks', async () => (await hasBlocked()) || undefined))
+    }
+    for (const [at, reply] of waiting.entries()) {
+      if (at < writes.length) replies.push(await writer.send([writes[at]!.split(' ')]))
+      replies.push(await reply)
+    }
+    for (const { socket } of [writer, ...others]) socket.destroy()
+    return replies
+  }
+  for (const version of ['2', '3'])
+    expect(await repliesOf(node.port, [['AUTH', ROOT_KEY]], version)).toEqual(await repliesOf(valkeyPort, [], version))
+})
+
 describe('valkey-cli', () => {
   let login: readonly string[]
   beforeAll(async () => {

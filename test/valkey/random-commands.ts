@@ -1,5 +1,6 @@
 // Makes random commands, valid and invalid. They avoid the differences that docs/REDIS.md lists, and replies that depend on the clock.
 import { SeededRandom } from '../support/seeded-random.ts'
+import { RandomCollectionCommands } from './random-collection-commands.ts'
 
 export type Command = readonly string[]
 
@@ -43,11 +44,14 @@ export class RandomCommands {
   readonly #random: SeededRandom
   /** A sequence has either TTLs or fixed times, and only reads the same kind. */
   readonly #hasTtls: boolean
+  /** Null if the sequence only has strings. */
+  readonly #collections: RandomCollectionCommands | null
   #timeCount = 0
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed)
     this.#hasTtls = seed % 2 === 0
+    this.#collections = seed % 3 === 0 ? null : new RandomCollectionCommands(this.#random)
   }
 
   next(): readonly Step[] {
@@ -65,7 +69,7 @@ export class RandomCommands {
         step(['MULTI'], ...this.#queued(), ['EXEC']),
       ],
       () => [step(...this.#some(3, () => this.#script()))],
-      () => [step(['EVAL', `return ${this.#expression()}`, '0'])],
+      () => [step(this.#collections?.script() ?? ['EVAL', `return ${this.#expression()}`, '0'])],
       () => [
         { connection: CONNECTION_COUNT - 1, commands: [this.#subscription()] },
         step(['PUBLISH', this.#pick(...CHANNELS), 'published']),
@@ -111,6 +115,7 @@ export class RandomCommands {
   }
 
   #data(): Command {
+    if (this.#collections !== null && this.#random.int(8) > 0) return this.#collections.data()
     const [key, isMs] = [this.#key(), this.#pick(true, false)]
     const options = (...makers: readonly (() => Command)[]): Command =>
       this.#some(3, () => this.#choose(...makers))
@@ -161,7 +166,7 @@ export class RandomCommands {
           ['PING', 'b'],
           ['DBSIZE'],
           ['KEYS', 'a?b'],
-          ['FLUSHDB'],
+          this.#collections?.blocking() ?? ['FLUSHDB'],
           this.#select(),
           this.#script(),
         ),
@@ -176,7 +181,15 @@ export class RandomCommands {
   #session(): Command {
     return this.#choose<Command>(
       () => this.#select(),
-      () => this.#pick(['DBSIZE'], ['FLUSHDB'], ['UNWATCH'], ['EXEC'], ['DISCARD'], ['READWRITE', 'x']),
+      () =>
+        this.#pick(
+          ['DBSIZE'],
+          [this.#collections === null ? 'FLUSHDB' : 'PING'],
+          ['UNWATCH'],
+          ['EXEC'],
+          ['DISCARD'],
+          ['READWRITE', 'x'],
+        ),
       () => ['KEYS', this.#pick('a', 'b*', '[c]', 'a?b', 'z*')],
       () => [this.#pick('PING', 'ECHO'), ...this.#some(3, () => this.#value()).slice(1)],
       () => ['EVAL_RO', `return redis.call("${this.#pick('GET', 'DEL', 'INCR')}", KEYS[1])`, '1', this.#key()],

@@ -1,0 +1,134 @@
+// `npm run bench -- --queue`: BullMQ on three nodes, compared with Valkey that syncs every write.
+// `npm run bench -- --collections`: how the cost of commands grows with the size of a collection.
+import { Queue, Worker } from 'bullmq'
+import { Redis } from 'ioredis'
+import { startInsi, startValkey } from './targets.ts'
+import type { Target } from './targets.ts'
+
+const AT_ONCE = 50
+const BULK_COUNT = 1_000
+const DATA = { to: 'alice@example.com', text: 'v'.repeat(100) }
+const MEMBER_PADDING = 'm'.repeat(24)
+const COMMAND_COUNT = 2_000
+
+const connect = ({ redisPort, token }: Target): Redis =>
+  new Redis({ port: redisPort ?? 0, password: token, maxRetriesPerRequest: null })
+
+const middle = (numbers: readonly number[]): number =>
+  numbers.toSorted((one, other) => one - other)[Math.floor(numbers.length / 2)] ?? 0
+
+async function addedPerSecond(queue: Queue, seconds: number): Promise<number> {
+  const startMs = performance.now()
+  let count = 0
+  const add = async (): Promise<void> => {
+    for (; performance.now() - startMs < seconds * 1_000; count += 1) await queue.add('mail', DATA)
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, add))
+  return (1_000 * count) / (performance.now() - startMs)
+}
+
+async function processedPerSecond(connection: Redis, seconds: number): Promise<number> {
+  const worker = new Worker('bench', async () => 'sent', { connection, concurrency: AT_ONCE })
+  const { promise, reject, resolve } = Promise.withResolvers<number>()
+  let [count, startMs] = [0, 0]
+  worker.on('error', reject).on('drained', () => reject(new Error('The backlog is too small. Raise --keys')))
+  worker.on('completed', () => {
+    startMs ||= performance.now()
+    count += 1
+    if (performance.now() - startMs >= seconds * 1_000) resolve(count / seconds)
+  })
+  return promise.finally(() => worker.close())
+}
+
+export async function measureQueue(runCount: number, seconds: number, backlogCount: number): Promise<void> {
+  const targets: Target[] = []
+  const connections: Redis[] = []
+  try {
+    targets.push(await startInsi(3), await startValkey())
+    connections.push(...targets.map(connect))
+    const queues = connections.map((connection) => new Queue('bench', { connection }))
+    const bulk = Array.from({ length: BULK_COUNT }, () => ({ name: 'mail', data: DATA }))
+    for (const queue of queues) for (let count = 0; count < backlogCount; count += BULK_COUNT) await queue.addBulk(bulk)
+    console.log('| BullMQ | Insi, jobs/s | Valkey, jobs/s | Insi ÷ Valkey |\n|---|---|---|---|')
+    const measures = {
+      add: (at: number) => addedPerSecond(queues[at]!, seconds),
+      process: (at: number) => processedPerSecond(connections[at]!, seconds),
+    }
+    for (const [name, measure] of Object.entries(measures)) {
+      const rounds: [number, number][] = []
+      // The first round warms up.
+      for (let round = 0; round <= runCount; round += 1) rounds.push([await measure(0), await measure(1)])
+      const of = (pick: (round: [number, number]) => number): number => middle(rounds.slice(1).map(pick))
+      const speeds = [0, 1].map((at) => Math.round(of((round) => round[at] ?? 0)))
+      console.log(`| ${name} | ${speeds.join(' | ')} | ${of(([insi, valkey]) => insi / valkey).toFixed(2)} |`)
+    }
+  } finally {
+    for (const connection of connections) connection.disconnect()
+    for (const target of targets) await target.stop()
+  }
+}
+
+const memberOf = (number: number): string => `${number}${MEMBER_PADDING}`
+
+async function fill(redis: Redis, start: number, end: number): Promise<void> {
+  for (let first = start; first < end; first += BULK_COUNT) {
+    const numbers = Array.from({ length: BULK_COUNT }, (_, at) => first + at)
+    const members = numbers.map(memberOf)
+    await Promise.all([
+      redis.rpush('list', ...members),
+      redis.hset('hash', ...members.flatMap((one) => [one, 'value'])),
+      redis.zadd('zset', ...numbers.flatMap((one) => [one, memberOf(one)])),
+      redis.eval(
+        'for _ = 1, ARGV[1] do redis.call("XADD", KEYS[1], "*", "f", ARGV[2]) end',
+        1,
+        'stream',
+        BULK_COUNT,
+        MEMBER_PADDING,
+      ),
+    ])
+  }
+}
+
+/** The median time of each command, with one at a time. */
+async function printCosts(redis: Redis, name: string, size: number): Promise<void> {
+  const any = (): number => Math.floor(Math.random() * size)
+  const commands = [
+    () => redis.rpush('list', MEMBER_PADDING),
+    () => redis.lpop('list'),
+    () => redis.hset('hash', memberOf(any()), String(any())),
+    () => redis.zadd('zset', any(), memberOf(any())),
+    () => redis.zrank('zset', memberOf(any())),
+    () => redis.xadd('stream', 'MAXLEN', size, '*', 'f', MEMBER_PADDING),
+  ]
+  const times = commands.map((): number[] => [])
+  for (let count = 0; count < COMMAND_COUNT; count += 1) {
+    for (const [at, send] of commands.entries()) {
+      const startMs = performance.now()
+      await send()
+      times[at]?.push(performance.now() - startMs)
+    }
+  }
+  console.log(`| ${name} | ${times.map((all) => middle(all).toFixed(2)).join(' | ')} |`)
+}
+
+export async function measureCollections(largeCount: number): Promise<void> {
+  const smallCount = 10_000
+  const target = await startInsi(1)
+  const redis = connect(target)
+  try {
+    console.log(
+      '| members | RPUSH ms | LPOP ms | HSET ms | ZADD ms | ZRANK ms | XADD MAXLEN ms |\n|---|---|---|---|---|---|---|',
+    )
+    await fill(redis, 0, smallCount)
+    await printCosts(redis, String(smallCount), smallCount)
+    await fill(redis, smallCount, largeCount)
+    await printCosts(redis, String(largeCount), largeCount)
+    const members = Array.from({ length: BULK_COUNT }, () => MEMBER_PADDING)
+    for (let count = 0; count < largeCount; count += BULK_COUNT)
+      await Promise.all([redis.rpush('list', ...members), redis.lpop('list', BULK_COUNT)])
+    await printCosts(redis, 'the same after as many pops', largeCount)
+  } finally {
+    redis.disconnect()
+    await target.stop()
+  }
+}
