@@ -46,8 +46,11 @@ export function keyOf(name: Buffer | undefined, database: Database): Buffer {
 export const placesOf = (names: readonly Buffer[], database: Database): { space: Database['space']; key: Buffer }[] =>
   names.flatMap((one) => (one.length > KEY_BYTES_MAX ? [] : { space: database.space, key: keyOf(one, database) }))
 
+/** The arguments after the command's name, with one character for each byte. */
+export const textsOf = (args: readonly Buffer[]): string[] => args.slice(1).map((one) => one.toString('latin1'))
+
 /** `arity` includes the command's name. If it is negative, there can be more arguments. */
-export const isArityMet = (arity: number, args: readonly Buffer[]): boolean =>
+export const isArityMet = (arity: number, args: readonly unknown[]): boolean =>
   arity < 0 ? args.length >= -arity : args.length === arity
 
 export function int64Of(bytes: Buffer | undefined, message = NOT_AN_INTEGER): bigint {

@@ -1,12 +1,11 @@
 // Runs the commands that can block. The client's node tries them like other commands, and again whenever one of their keys has changed.
 import { InsiError, asError } from '../base/errors.ts'
 import type { Caller } from '../services/caller.ts'
-import { placesOf, word } from './arguments.ts'
+import { placesOf, textsOf, word } from './arguments.ts'
 import { BriefReads, readSome } from './collection-reads.ts'
 import type { CollectionCommand, Wait } from './collections/call.ts'
 import type { RedisConnection } from './connection.ts'
 import { RedisError } from './errors.ts'
-import { textsOf } from './executor/collection-call.ts'
 import type { JobPart } from './executor/formats.ts'
 import { answer, collectionPartOf, jobOf, keysOf, replyOf } from './job-commands.ts'
 import { routesOf } from './plan.ts'
@@ -20,12 +19,12 @@ export async function runBlocking(
   command: CollectionCommand,
   args: readonly Buffer[],
 ): Promise<void> {
-  const { context, database, deps, runner } = connection
+  const { database, deps, runner } = connection
   const caller = await connection.authenticated()
   const request = { name: word(args[0]), route: routesOf(database.space)[command.route] }
   await runner.admit(caller, [request])
   const clock = { startedMs: deps.clock.monotonicMs() }
-  const wait = waitOf(command, textsOf(args, context.valueBytesMax))
+  const wait = waitOf(command, textsOf(args))
   const part = wait === null ? collectionPartOf(args, database) : await pinned(connection, caller, command, args)
   const attempt = async (isWanted: () => boolean): Promise<Buffer | Error> => {
     // The time that the client has waited is not latency.
@@ -62,16 +61,13 @@ async function pinned(
   command: CollectionCommand,
   args: readonly Buffer[],
 ): Promise<JobPart> {
-  const { context, database, deps } = connection
+  const { database, deps } = connection
   const part = collectionPartOf(args, database)
   if (part.hints.length > KEYS_MAX) throw new RedisError(`ERR a command can wait for at most ${KEYS_MAX} keys`)
   const { pinned: pin } = command
   if (pin === undefined) return part
   const texts = await deps.services.transactions.read(caller, part.hints, (_, entries) =>
-    pin(
-      new BriefReads(connection, caller, entries, Number.POSITIVE_INFINITY).callTo(new ReplyWriter()),
-      textsOf(args, context.valueBytesMax),
-    ),
+    pin(new BriefReads(connection, caller, entries, Number.POSITIVE_INFINITY).callTo(new ReplyWriter()), textsOf(args)),
   )
   return collectionPartOf([...args.slice(0, 1), ...texts.map((text) => Buffer.from(text, 'latin1'))], database)
 }

@@ -4,7 +4,7 @@ import { PROCESSED_OPERATIONS_PER_ENTITY_MAX } from '../contract/limits.ts'
 import type { Caller } from '../services/caller.ts'
 import { isPageKey } from '../state/collection-records.ts'
 import type { Entries } from '../state/state-reader.ts'
-import { word } from './arguments.ts'
+import { textsOf, word } from './arguments.ts'
 import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection } from './connection.ts'
 import { isUnavailable } from './errors.ts'
@@ -59,7 +59,7 @@ export class BriefReads {
     try {
       this.#spend(args.length * ARGUMENT_BYTES)
       const command = COLLECTION_COMMANDS.get(word(args[0]))
-      if (command !== undefined) this.callTo(out).run(command, args)
+      if (command !== undefined) this.callTo(out).run(command, textsOf(args))
       this.#leftBytes -= out.sizeBytes
       return out.take()
     } catch (error) {

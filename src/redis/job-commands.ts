@@ -5,7 +5,7 @@ import { REDIS_COMMANDS_AT_ONCE_MAX } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
 import type { Caller } from '../services/caller.ts'
 import type { Database } from '../state/database-keys.ts'
-import { isArityMet, placesOf, word } from './arguments.ts'
+import { isArityMet, placesOf, textsOf, word } from './arguments.ts'
 import type { CollectionCommand } from './collections/call.ts'
 import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection } from './connection.ts'
@@ -24,7 +24,7 @@ const EXPIRE_NAMES: ReadonlySet<string> = new Set(['EXPIRE', 'PEXPIRE', 'EXPIREA
 export function keysOf({ keys }: Pick<CollectionCommand, 'keys'>, args: readonly Buffer[]): Buffer[] {
   if (keys === undefined) return args.slice(1, 2)
   try {
-    return keys(args.slice(1).map((one) => one.toString('latin1'))).map((one) => Buffer.from(one, 'latin1'))
+    return keys(textsOf(args)).map((one) => Buffer.from(one, 'latin1'))
   } catch {
     return []
   }

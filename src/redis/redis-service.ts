@@ -13,7 +13,7 @@ export interface RedisService {
 
 export function createRedisService(
   deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'>,
-  engine: Engine = new Threads(deps.clock),
+  engine: Engine = new Threads(deps.clock, { reader: deps.reader }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
   return { questions, jobs: new JobSender({ ...deps, engine, questions }), close: () => engine.close() }

@@ -1,6 +1,7 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
 import { PREFIXES, createdAtMsOfResult, dataKey, resultKey } from '../storage/keyspace.ts'
+import type { SharedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
@@ -86,6 +87,11 @@ export class StateReader {
   /** The reader for the cache. */
   get cache(): StateReader {
     return this.#memory?.place.isInMemory === true ? this.#memory.reader : this
+  }
+
+  /** For threads that read values themselves. */
+  get sharedStore(): SharedStore | undefined {
+    return this.#current().store.shared
   }
 
   get appliedIndex(): number {

@@ -91,12 +91,27 @@ export interface StoreFigures {
   readonly compactionWrittenBytes: number
 }
 
+/** What another thread needs to read a store. */
+export interface StoreAddress {
+  /** The entry point of the `level` package. */
+  readonly packageFile: string
+  readonly location: string
+}
+
+export interface SharedStore {
+  readonly address: StoreAddress
+  /** Each ends a thread that reads the store. They are called before the store is closed. */
+  readonly users: Set<() => Promise<unknown>>
+}
+
 /**
  * An ordered store for bytes. It has a single writer (the state machine) and any number of readers. All methods throw InsiError
  * STORAGE_CLOSED after close(), STORAGE_FAILED if the disk fails (never retried, the node stops), and STATE_CORRUPT if the database detects
  * damage.
  */
 export interface OrderedStore {
+  /** Undefined if other threads cannot read it. */
+  readonly shared?: SharedStore | undefined
   /** The value of `key`, or undefined. Synchronous, because switching to another thread would cost more than the lookup. */
   get(key: Uint8Array): Buffer | undefined
   /** Iterates over the current entries in `range`. For short reads. See iterateForLong(). */

@@ -58,6 +58,18 @@ test('a script is compiled once for each tenant, and finds nothing of its last r
   expect([run(), lua.compileCount]).toEqual([1, 2])
 })
 
+test('a long script also finds nothing of its last run, or of others', () => {
+  const lua = new Lua()
+  const names = Array.from({ length: 500 }, (_, at) => `"name${at}"`)
+  const long = `local t = {${names.join()}} t[1] = t[1] .. ("x"):rep(ARGV[1]) math.n = (math.n or 0) + 1 return {#t[1], t[500], math.n}`
+  const run = (text: string, size: number) =>
+    lua.run(Buffer.from(text), { KEYS: [], ARGV: [Buffer.from(String(size))] }, 1, () => null)
+  for (const size of [0, 5_000_000, 1, 300_000]) {
+    expect(run(long, size)).toEqual([5 + size, Buffer.from('name499'), 1])
+    expect(run('local t = {} for n = 1, 50000 do t[n] = {n} end return #t', 0)).toBe(50_000)
+  }
+})
+
 test.each([0, 1])('in database %d, a writer that always gets in the way has to wait', async (number) => {
   const writer = await node.connect(key)
   for (const one of [client, writer]) await one.send('SELECT', number)

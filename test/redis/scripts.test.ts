@@ -275,7 +275,7 @@ test('reading several keys takes no commit', async () => {
 })
 
 test('a script that takes few steps but too long is ended, and its neighbors are not', async () => {
-  const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, 1_000) })
+  const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, { msMax: 1_000 }) })
   const slow = 'redis.call("INCR", "n") return ("a"):rep(100):find(("a*"):rep(30) .. "b")'
   const count = 'return redis.call("INCR", "n")'
   const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))

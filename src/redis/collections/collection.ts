@@ -151,9 +151,11 @@ export class Collection {
   /** Undefined if it has not changed, and null if it is gone. Only streams can be empty. */
   get state(): CollectionState | null | undefined {
     const base = this.#base
-    const roots = this.trees.map(({ root }) => root)
-    const hasSameRoots = roots.every((root, at) => root === (base.roots[at] ?? EMPTY_NODE))
+    const hasSameRoots = this.#trees.every(({ root }, at) => root === (base.roots[at] ?? EMPTY_NODE))
     if (base === this.#before && hasSameRoots && this.details === base.details) return undefined
+    const roots: Node[] = []
+    for (let at = 0; at < Math.max(base.roots.length, this.#trees.length); at += 1)
+      roots.push(this.#trees[at]?.root ?? base.roots[at] ?? EMPTY_NODE)
     if (base.type !== 'stream' && (roots[0]?.count ?? 0) === 0) return null
     return { ...base, details: this.details, roots, freed: this.#freed }
   }

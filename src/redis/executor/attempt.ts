@@ -51,6 +51,9 @@ export class Attempt {
 
   async run(requests: readonly (Work & { readonly seed: number })[], jobCountMax: number): Promise<Effects> {
     const { config, engine, random } = this.#deps
+    const hints = requests.flatMap((one) => one.hints)
+    // Other nodes get their read barrier this way.
+    const isSkipped = engine.readsValues === true && this.#leading !== null
     const batch = batchFormat.encode({
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
@@ -59,7 +62,7 @@ export class Attempt {
       jobCountMax,
       replyBytesMax: this.#leading === null ? LOCAL_REPLY_BYTES_MAX : REPLY_BYTES_MAX,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
-      records: await this.#fetch(requests.flatMap(({ hints }) => hints)),
+      records: await this.#fetch(isSkipped ? hints.filter(({ space }) => space === 'cache') : hints),
       requests,
     })
     const answer = async (question: Buffer): Promise<Buffer> => {

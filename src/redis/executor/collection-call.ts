@@ -5,7 +5,6 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { requireAccess, requireKeys } from '../../services/authorization/grants.ts'
-import { checkedValue } from '../../services/names.ts'
 import { keyOf } from '../arguments.ts'
 import type { Call, CollectionCommand } from '../collections/call.ts'
 import { Collection, copyOf, emptyState } from '../collections/collection.ts'
@@ -52,11 +51,12 @@ export class CollectionCall implements Call {
     this.#randomState = parts.seed
   }
 
-  /** `args` include the command's name. */
-  run({ route, run }: CollectionCommand, args: readonly Buffer[]): void {
+  /** `texts` do not include the command's name. */
+  run({ route, run }: CollectionCommand, texts: readonly string[]): void {
     const { context, overlay } = this.#parts
     this.require(route)
-    run(this, textsOf(args, this.valueBytesMax))
+    if (texts.some(({ length }) => length > this.valueBytesMax)) throw insiError('VALUE_TOO_LARGE')
+    run(this, texts)
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection
       if (state) overlay.store(context.space, key, { payload: NO_BYTES, expiresAtMs, collection: state })
@@ -167,7 +167,3 @@ export class CollectionCall implements Call {
     return content
   }
 }
-
-/** The arguments after the command's name. */
-export const textsOf = (args: readonly Buffer[], bytesMax: number): string[] =>
-  args.slice(1).map((one) => checkedValue(one, bytesMax).toString('latin1'))

@@ -239,6 +239,8 @@ export type Answer = ReturnType<typeof answerFormat.decode>
 
 /** Runs a batch. `answer` must not reject. */
 export interface Engine {
+  /** Whether it reads values from the store itself. */
+  readonly readsValues?: boolean
   run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>): Promise<Buffer>
   close(): void
 }

@@ -51,6 +51,7 @@ type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 export class Overlay {
   readonly #batch: Surroundings
   readonly #ask: (question: Question) => Answer
+  readonly #findValue: ((key: Buffer) => Found | undefined) | undefined
   readonly #stored = new Map<string, Found>()
   readonly #reads = new Map<string, Read>()
   readonly #changes = new Map<string, Omit<Change, 'before'>>()
@@ -61,7 +62,12 @@ export class Overlay {
   #readBytes = 0
   #commitBytes = 0
 
-  constructor(batch: Surroundings, ask: (question: Question) => Answer) {
+  constructor(
+    batch: Surroundings,
+    ask: (question: Question) => Answer,
+    findValue?: (key: Buffer) => Found | undefined,
+  ) {
+    this.#findValue = findValue
     this.#batch = batch
     this.#ask = ask
     this.#keep(batch.records)
@@ -131,7 +137,10 @@ export class Overlay {
   /** Asks for the records of many keys at once. */
   prepare(places: readonly Place[]): void {
     if (places.length < 2 || places.length > KEYS_MAX) return
-    const unknown = places.filter(({ key, space }) => !this.#stored.has(placeId(space, key)))
+    const unknown = places.filter(
+      ({ key, space }) =>
+        (space === 'cache' || this.#findValue === undefined) && !this.#stored.has(placeId(space, key)),
+    )
     if (unknown.length > 1) this.#keep(this.ask({ type: 'records', places: unknown }).records)
   }
 
@@ -149,7 +158,7 @@ export class Overlay {
   pagesOf(space: Space): PageStore {
     return (this.#pages[space] ??= new OverlayPages({
       fetch: (key, following) => {
-        const { value } = this.#found(space, key, following)
+        const { value } = this.#found(space, key, placeId(space, key), following)
         this.#countRead(value)
         return value
       },
@@ -225,17 +234,17 @@ export class Overlay {
   }
 
   contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
-    const change = this.#changes.get(placeId(space, key))
+    const id = placeId(space, key)
+    const change = this.#changes.get(id)
     if (change !== undefined) return change.content
-    const { content, found } = this.#read(space, key)
+    const { content, found } = this.#read(space, key, id)
     return found.isLost ? 'lost' : content
   }
 
-  #read(space: Space, key: Buffer): Read {
-    const id = placeId(space, key)
+  #read(space: Space, key: Buffer, id = placeId(space, key)): Read {
     const known = this.#reads.get(id)
     if (known !== undefined) return known
-    const found = this.#found(space, key)
+    const found = this.#found(space, key, id)
     const { expiresAtMs, isCollection, value: payload } = found
     const content =
       payload === null ? undefined : { payload, expiresAtMs, ...(isCollection && { collection: decodeState(payload) }) }
@@ -246,12 +255,11 @@ export class Overlay {
     return read
   }
 
-  #found(space: Space, key: Buffer, following: () => readonly Buffer[] = () => []): Found {
-    const id = placeId(space, key)
-    if (!this.#stored.has(id)) {
-      const places = [key, ...following()].map((one) => ({ space, key: one }))
-      this.#keep(this.ask({ type: 'records', places }).records)
-    }
+  #found(space: Space, key: Buffer, id: string, following: () => readonly Buffer[] = () => []): Found {
+    const found = this.#stored.get(id) ?? (space === 'value' ? this.#findValue?.(key) : undefined)
+    if (found !== undefined) return found
+    const places = [key, ...following()].map((one) => ({ space, key: one }))
+    this.#keep(this.ask({ type: 'records', places }).records)
     return must(this.#stored.get(id), 'the first record is always part of the answer')
   }
 

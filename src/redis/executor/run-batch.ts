@@ -1,10 +1,13 @@
 // Runs the jobs of a batch one after the other, each with the changes of those before it. It needs nothing else from the node than answers
 // to its questions, so it can run in a thread.
+import { latin1Of } from '../../base/latin1.ts'
 import { requireAccess } from '../../services/authorization/grants.ts'
 import type { Space } from '../../state/commands/commands.ts'
+import type { ReadValue } from '../../state/thread-reader.ts'
 import { databaseNumberOf, integerOf, isArityMet, word } from '../arguments.ts'
 import type { CollectionCommand } from '../collections/call.ts'
 import { COLLECTION_COMMANDS } from '../collections/commands.ts'
+import { upper } from '../collections/options.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
 import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
 import { authorize, isRead, planContextOf, routesOf, writeTime } from '../plan.ts'
@@ -26,7 +29,7 @@ import {
   outcomeFormat,
   questionFormat,
 } from './formats.ts'
-import type { Batch, Job, JobCommand } from './formats.ts'
+import type { Batch, Found, Job, JobCommand } from './formats.ts'
 import { Ended, NoRoom, Overlay } from './overlay.ts'
 
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
@@ -37,11 +40,15 @@ const SEED_COUNT = 2 ** 31
 /** Between the jobs of a request. Each of their commands takes the next seed. */
 const SEED_STEP = 65_537
 
-/** Takes and returns what formats.ts has encoded. */
-export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => Buffer): Buffer {
+/** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
+export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => Buffer, readValue?: ReadValue): Buffer {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
-  const overlay = new Overlay(batch, (question) => answerFormat.decode(ask(questionFormat.encode(question))))
+  const overlay = new Overlay(
+    batch,
+    (question) => answerFormat.decode(ask(questionFormat.encode(question))),
+    readValue && ((key) => foundValue(readValue, batch, key)),
+  )
   const outcomes: Buffer[][] = []
   let [jobCount, replyBytes] = [0, 0]
   const startStepCount = lua.stepCount
@@ -73,6 +80,22 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
     }
   }
   return effectsFormat.encode({ outcomes, ...overlay.effects })
+}
+
+/** Undefined if the record is damaged, because the node has to find that out itself. */
+function foundValue(readValue: ReadValue, { entityId, nowMs }: Batch, key: Buffer): Found | undefined {
+  try {
+    const {
+      expiresAtMs = 0,
+      isCollection = false,
+      isLost = false,
+      payload = null,
+      revision = 0,
+    } = readValue(entityId, key, nowMs) ?? {}
+    return isLost ? undefined : { space: 'value', key, revision, value: payload, expiresAtMs, isLost, isCollection }
+  } catch {
+    return undefined
+  }
 }
 
 interface JobParts {
@@ -152,15 +175,24 @@ class JobRun {
   }
 
   /** Runs a command for a script. */
-  #call(args: readonly (Buffer | undefined)[], scope: Scope): ScriptValue {
+  #call(args: readonly (string | undefined)[], scope: Scope): ScriptValue {
     const reply = new ReplyValue()
+    const name = upper(args[0])
     try {
       // The script can ignore an error, and would then change the wrong database.
-      if (word(args[0]) === 'SELECT') scope.number = null
+      if (name === 'SELECT') scope.number = null
       const given = args.filter((one) => one !== undefined)
       if (args.length === 0) throw new RedisError('ERR Please specify at least one argument for this call')
       if (given.length < args.length) throw new RedisError('ERR Command arguments must be strings or integers')
-      const operationCount = this.#command(reply, given, scope)
+      const command = COLLECTION_COMMANDS.get(name)
+      const operationCount =
+        command === undefined
+          ? this.#command(
+              reply,
+              given.map((one) => Buffer.from(one, 'latin1')),
+              scope,
+            )
+          : this.#collectionCommand(reply, command, given, scope)
       this.#operationCount += operationCount
       return reply.value
     } catch (error) {
@@ -172,7 +204,7 @@ class JobRun {
   #command(out: Replies, args: readonly Buffer[], scope: Scope): number {
     const name = word(args[0])
     const command = COLLECTION_COMMANDS.get(name)
-    if (command !== undefined) return this.#collectionCommand(out, command, args, scope)
+    if (command !== undefined) return this.#collectionCommand(out, command, args.map(latin1Of), scope)
     if (Object.hasOwn(DATA_COMMANDS, name)) return this.#dataCommand(out, name, args, scope)
     if (Object.hasOwn(LIST_COMMANDS, name)) return this.#listCommand(out, name, args, scope)
     if (name === 'SELECT') {
@@ -202,13 +234,13 @@ class JobRun {
     return plan.operations.length
   }
 
-  #collectionCommand(out: Replies, command: CollectionCommand, args: readonly Buffer[], scope: Scope): number {
+  #collectionCommand(out: Replies, command: CollectionCommand, args: readonly string[], scope: Scope): number {
     const { batch, job, overlay } = this.#parts
     if (!isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
     if (scope.number === null) throw new RedisError(NO_DATABASE)
     if (scope.isReadOnly && command.route !== 'get') throw new RedisError(READ_ONLY)
     const [context, seed, { replyBytesMax }] = [this.#contextOf(scope.number), this.#nextSeed(), batch]
-    new CollectionCall({ overlay, context, grants: job.grants, out, seed, replyBytesMax }).run(command, args)
+    new CollectionCall({ overlay, context, grants: job.grants, out, seed, replyBytesMax }).run(command, args.slice(1))
     return 1
   }
 

@@ -1,10 +1,13 @@
 // How a node and its threads exchange bytes.
 import type { MessagePort } from 'node:worker_threads'
+import type { StoreAddress } from '../../state/thread-reader.ts'
 
 export interface ThreadData {
   readonly answers: MessagePort
   /** Becomes 1 when an answer has been sent. */
   readonly signal: Int32Array
+  /** Undefined if the thread has to ask for values too. */
+  readonly store: StoreAddress | undefined
 }
 
 /** The effects of a batch, or a question. */

@@ -1,7 +1,10 @@
 // Runs batches in threads, so that an endless script does not block the node. Each entity has only one batch at a time.
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Clock } from '../../base/clock.ts'
+import { insiError } from '../../contract/errors.ts'
 import { Turns } from '../../services/fairness/turns.ts'
+import type { StateReader } from '../../state/state-reader.ts'
+import type { SharedStore } from '../../state/thread-reader.ts'
 import { RedisError } from '../errors.ts'
 import type { Engine } from './formats.ts'
 import { bufferOf, copyOf } from './thread-messages.ts'
@@ -13,20 +16,33 @@ const SCRIPTS_MS_MAX = 5_000
 /** Work for the threads is not divided by entity. */
 const ALL = 0
 
-interface Thread extends ThreadData {
+interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
+  readonly store: SharedStore | undefined
+}
+
+interface ThreadsOptions {
+  /** Without it, threads ask for all records. */
+  readonly reader?: Pick<StateReader, 'sharedStore'>
+  readonly msMax?: number
 }
 
 export class Threads implements Engine {
   readonly #clock: Clock
   readonly #msMax: number
+  readonly #reader: ThreadsOptions['reader']
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
   #isClosed = false
 
-  constructor(clock: Clock, msMax = SCRIPTS_MS_MAX) {
+  constructor(clock: Clock, { msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
     this.#clock = clock
     this.#msMax = msMax
+    this.#reader = reader
+  }
+
+  get readsValues(): boolean {
+    return this.#reader?.sharedStore !== undefined
   }
 
   /** Rejects with a RedisError if the batch takes too long. */
@@ -40,7 +56,10 @@ export class Threads implements Engine {
   }
 
   async #runNow(...[batch, answer]: Parameters<Engine['run']>): Promise<Buffer> {
-    const thread = this.#idle.pop() ?? (await this.#start())
+    const store = this.#reader?.sharedStore
+    // The others end with their store, which a snapshot has replaced.
+    const at = this.#idle.findLastIndex((one) => one.store === store)
+    const [thread = await this.#start(store)] = at === -1 ? [] : this.#idle.splice(at, 1)
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
     const late = this.#clock.after(this.#msMax, () =>
@@ -55,7 +74,8 @@ export class Threads implements Engine {
       if (isDone) resolve(bufferOf(data))
       else void answer(bufferOf(data)).then(reply)
     }
-    worker.on('message', onMessage).once('error', reject)
+    const onExit = (): void => reject(insiError('OVERLOADED', 'The data of this node is being replaced'))
+    worker.on('message', onMessage).once('error', reject).once('exit', onExit)
     try {
       worker.postMessage(copyOf(batch))
       const effects = await promise
@@ -67,30 +87,39 @@ export class Threads implements Engine {
       void worker.terminate()
       throw error
     } finally {
-      worker.off('message', onMessage)
+      worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
     }
   }
 
   /** Resolves when the thread can run scripts. */
-  async #start(): Promise<Thread> {
+  async #start(store: SharedStore | undefined): Promise<Thread> {
     const { port1: answers, port2 } = new MessageChannel()
     const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
     const options = {
       name: 'scripts',
-      workerData: { answers: port2, signal } satisfies ThreadData,
+      workerData: { answers: port2, signal, store: store?.address } satisfies ThreadData,
       transferList: [port2],
     }
     // Bundles contain the program.
     const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
     worker.unref()
-    await new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
-    const thread = { answers, signal, worker }
+    const started = new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
+    const thread = { answers, signal, store, worker }
+    const end = async (): Promise<void> => {
+      worker.ref()
+      // It may be opening the store.
+      await started.catch(() => {})
+      await worker.terminate()
+    }
+    store?.users.add(end)
     // It may run out of memory at any time.
     worker.once('exit', () => {
+      store?.users.delete(end)
       const at = this.#idle.indexOf(thread)
       if (at !== -1) this.#idle.splice(at, 1)
     })
+    await started
     return thread
   }
 }

@@ -21,8 +21,8 @@ export type LuaFunction = (stack: LuaStack) => void
 interface Interpreter {
   /** Calls a function of Lua's C API with the current state. */
   readonly call: (name: string, first?: number, second?: number) => number
-  readonly bytesAt: (at: number) => Buffer | undefined
-  readonly pushBytes: (bytes: Uint8Array) => void
+  readonly textAt: (at: number) => string | undefined
+  readonly pushBytes: (bytes: Uint8Array | string) => void
 }
 
 export class LuaStack {
@@ -57,7 +57,7 @@ export class LuaStack {
 
   /** Raises an error if it is neither text nor a number. */
   text(at: number): string {
-    if (this.type(at) === STRING) return this.#lua.bytesAt(at)?.toString('latin1') ?? ''
+    if (this.type(at) === STRING) return this.#lua.textAt(at) ?? ''
     if (this.type(at) !== NUMBER) this.#lua.call('luaL_checklstring', at, 0)
     // Converts a copy, because the number may be the key of a table that is being read.
     this.#reserve(1)
@@ -92,7 +92,7 @@ export class LuaStack {
     else if (value === null) this.#lua.call('lua_pushlightuserdata', 0)
     else if (typeof value === 'boolean') this.#lua.call('lua_pushboolean', Number(value))
     else if (typeof value === 'number') this.#lua.call('lua_pushnumber', value)
-    else this.#lua.pushBytes(typeof value === 'string' ? Buffer.from(value, 'latin1') : value)
+    else this.#lua.pushBytes(value)
   }
 
   pushTable(): void {

@@ -27,7 +27,10 @@ import { PRELUDE } from './prelude.ts'
 import type { Resp3Value, ScriptValue } from './script-values.ts'
 
 /** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
-type Api = Readonly<Record<string, (...args: readonly number[]) => number>>
+type Api = Readonly<
+  Record<string, ApiFunction> & Record<'lua_gettop' | 'lua_pushlstring' | 'lua_tolstring' | 'lua_type', ApiFunction>
+>
+type ApiFunction = (...args: readonly number[]) => number
 
 /** Fields of the tables for replies and errors. */
 const FIELD_NAMES = [
@@ -62,9 +65,11 @@ const PRELUDE_LINE = /^prelude:\d+: /
 /** How compiled code begins. */
 const COMPILED = 0x1b
 const NUMBER_BYTES = 8
+const SCRATCH_BYTES = 1024
 const REPLY_BYTES_MAX = 2 * MIB
 /** For compiled scripts together with their texts. */
 const COMPILED_KIB_MAX = 16 * 1024
+const [IMAGE_CODE_BYTES_MIN, IMAGE_CODE_BYTES_MAX] = [4 * 1024, 256 * 1024]
 
 const REPLY_ERROR = `ERR the reply of the script is too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`
 const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_MAX}`
@@ -72,12 +77,25 @@ const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_M
 /** Lua leaves functions with longjmp(), for which emscripten throws something. */
 const JUMP = new Error('longjmp')
 
-/** Runs a command that a script calls. Arguments that are neither text nor numbers are undefined. */
-export type RunCommand = (args: readonly (Buffer | undefined)[]) => ScriptValue
+/** Runs a command that a script calls. Arguments have one character for each byte. Those that are neither text nor numbers are undefined. */
+export type RunCommand = (args: readonly (string | undefined)[]) => ScriptValue
+
+/** Lua's memory, without the unused stack. */
+interface Image {
+  readonly data: Uint8Array
+  readonly heap: Uint8Array
+}
+
+/** A long script is kept as the memory after loading it, because copying that is ten times as fast. */
+type Compiled = { readonly code: Buffer } | Image
 
 export class Lua {
   readonly #api: Api
   readonly #memory: Memory
+  /** All of the memory. Replaced when that grows. */
+  #bytes: Buffer
+  /** Where short texts are put for Lua to copy. */
+  readonly #scratch: number
   readonly #table: Table
   /** Of the main program, or of the coroutine that is running a command. */
   #state: number
@@ -86,11 +104,12 @@ export class Lua {
   readonly #names: ReadonlyMap<FieldName, number>
   /** Where the registry has math.randomseed. */
   readonly #randomSeed: number
-  /** The memory before a script runs, without the unused stack. */
-  readonly #initial: { readonly data: Uint8Array; readonly heap: Uint8Array; readonly heapStart: number }
+  /** Before a script is loaded. */
+  readonly #initial: Image
+  readonly #heapStart: number
   readonly #stack = new LuaStack({
     call: (name, first = 0, second = 0) => this.#api[name]?.(this.#state, first, second) ?? 0,
-    bytesAt: (at) => this.#bytesAt(at),
+    textAt: (at) => this.#textOn(at),
     pushBytes: (bytes) => this.#pushBytes(bytes),
   })
   #run: RunCommand = () => null
@@ -98,12 +117,12 @@ export class Lua {
   #returnedBytes = 0
   #entityId = 0
   /** By the entity and the text. */
-  readonly #compiled = new RecentMap<string, Buffer>(
+  readonly #compiled = new RecentMap<string, Compiled>(
     COMPILED_KIB_MAX,
-    (id, code) => 1 + (id.length + code.length) / 1024,
+    (id, one) => 1 + (id.length + ('code' in one ? one.code.length : one.data.length + one.heap.length)) / 1024,
   )
   /** The same for the texts of the current batch, which are faster to find. */
-  readonly #codes = new WeakMap<Uint8Array, Buffer>()
+  readonly #codes = new WeakMap<Uint8Array, Compiled>()
   /** Where the registry has string.dump. */
   readonly #dump: number
   /** Of all scripts so far. */
@@ -117,12 +136,14 @@ export class Lua {
     const { exports } = new Wasm.Instance(module, this.#importsOf(module))
     this.#api = exports as unknown as Api
     this.#memory = exports['memory'] as Memory
+    this.#bytes = Buffer.from(this.#memory.buffer)
     this.#table = exports['__indirect_function_table'] as Table
     const api = this.#api
     api['__wasm_call_ctors']?.()
     this.#state = this.#call('luaL_newstate')
     this.#call('luaL_openlibs', this.#state)
-    this.#length = this.#call('malloc', 8)
+    this.#length = this.#allocate(NUMBER_BYTES)
+    this.#scratch = this.#allocate(SCRATCH_BYTES)
     this.#names = new Map(FIELD_NAMES.map((name) => [name, this.#textAt(name)]))
     this.#addFunction('call', () => this.#command(true))
     this.#addFunction('pcall_command', () => this.#command(false))
@@ -142,28 +163,22 @@ export class Lua {
     this.#dump = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#randomSeed = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
-    const heapStart = this.#call('emscripten_stack_get_base')
-    const all = new Uint8Array(this.#memory.buffer)
-    this.#initial = {
-      data: all.slice(0, this.#call('emscripten_stack_get_end')),
-      // The last number may end with zeros.
-      heap: all.slice(heapStart, all.findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES),
-      heapStart,
-    }
+    this.#heapStart = this.#call('emscripten_stack_get_base')
+    // The last number may end with zeros.
+    this.#initial = this.#imageUpTo(this.#bytes.findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES)
   }
 
   /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
   use(entityId: number): void {
     if (entityId === this.#entityId) return
     this.#entityId = entityId
-    const { heap, heapStart } = this.#initial
-    new Uint8Array(this.#memory.buffer).fill(0, heapStart + heap.length)
+    this.#bytes.fill(0, this.#heapStart + this.#initial.heap.length)
   }
 
   /** Returns the error of a script that cannot be compiled, and otherwise null. */
   check(text: Uint8Array): ScriptValue {
     const code = this.#codeOf(text)
-    return Buffer.isBuffer(code) ? null : code
+    return 'failure' in code ? code.failure : null
   }
 
   /** Returns what the script returns, or its error. Throws what `run` throws. The same seed gives the same random numbers. */
@@ -176,8 +191,8 @@ export class Lua {
     this.#run = run
     try {
       const compiled = this.#codeOf(text)
-      if (!Buffer.isBuffer(compiled)) return compiled
-      this.#reset()
+      if ('failure' in compiled) return compiled.failure
+      this.#begin(compiled)
       for (const [name, values] of Object.entries(lists)) {
         this.#pushBytes(Buffer.from(name))
         this.#push(values)
@@ -186,7 +201,6 @@ export class Lua {
       this.#call('lua_rawgeti', this.#state, REGISTRY, this.#randomSeed)
       this.#call('lua_pushnumber', this.#state, seed)
       this.#call('lua_call', this.#state, 1, 0)
-      if (this.#load(compiled) !== 0) throw new ScriptEnd(MEMORY_ERROR)
       const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
       if (code === OUT_OF_MEMORY) throw new ScriptEnd(MEMORY_ERROR)
       return code === 0 ? this.#valueAt(-1) : this.#failure('ERR ')
@@ -198,33 +212,54 @@ export class Lua {
     }
   }
 
-  #reset(): void {
-    const { data, heap, heapStart } = this.#initial
+  /** Leaves the script on top of the stack. */
+  #begin(compiled: Compiled): void {
+    this.#reset('code' in compiled ? this.#initial : compiled)
+    if ('code' in compiled && this.#load(compiled.code) !== 0) throw new ScriptEnd(MEMORY_ERROR)
+  }
+
+  #imageUpTo(end: number): Image {
     const all = new Uint8Array(this.#memory.buffer)
-    all.set(data)
-    all.set(heap, heapStart)
-    this.#call('stackRestore', heapStart)
+    return { data: all.slice(0, this.#call('emscripten_stack_get_end')), heap: all.slice(this.#heapStart, end) }
+  }
+
+  #imageOf(code: Buffer): Image {
+    this.#begin({ code })
+    // No gap in the heap is that large, so this block comes after everything else.
+    const end = this.#allocate(2 * this.#initial.heap.length + 4 * code.length)
+    this.#call('free', end)
+    return this.#imageUpTo(end + 2 * NUMBER_BYTES)
+  }
+
+  #reset({ data, heap }: Image): void {
+    this.#bytes.set(data)
+    this.#bytes.set(heap, this.#heapStart)
+    this.#call('stackRestore', this.#heapStart)
     this.#steps = 0
     this.#returnedBytes = 0
   }
 
-  /** The compiled script, or the error. */
-  #codeOf(text: Uint8Array): ScriptValue {
+  #codeOf(text: Uint8Array): Compiled | { readonly failure: ScriptValue } {
     const known = this.#codes.get(text)
     if (known !== undefined) return known
     const id = `${this.#entityId} ${latin1Of(text)}`
-    const code = this.#compiled.get(id) ?? this.#compile(text)
-    if (!Buffer.isBuffer(code)) return code
-    this.#compiled.set(id, code)
-    this.#codes.set(text, code)
-    return code
+    let compiled = this.#compiled.get(id)
+    if (compiled === undefined) {
+      const code = this.#compile(text)
+      if (!Buffer.isBuffer(code)) return { failure: code }
+      compiled =
+        code.length >= IMAGE_CODE_BYTES_MIN && code.length <= IMAGE_CODE_BYTES_MAX ? this.#imageOf(code) : { code }
+    }
+    this.#compiled.set(id, compiled)
+    this.#codes.set(text, compiled)
+    return compiled
   }
 
   #compile(text: Uint8Array): ScriptValue {
     // Compiled code could do more than Lua.
     if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
     this.compileCount += 1
-    this.#reset()
+    this.#reset(this.#initial)
     this.#call('lua_rawgeti', this.#state, REGISTRY, this.#dump)
     const isCompiled = this.#load(text) === 0 && this.#call('lua_pcall', this.#state, 1, 1, 0) === 0
     // A buffer from the shared pool would keep a much larger one in memory.
@@ -253,12 +288,12 @@ export class Lua {
 
   /** The function that Lua calls for a command. */
   #command(isRaised: boolean): number {
-    const args: (Buffer | undefined)[] = []
+    const args: (string | undefined)[] = []
     let sizeBytes = 0
-    for (let at = 1; at <= this.#call('lua_gettop', this.#state); at += 1) {
+    for (let at = 1, count = this.#api.lua_gettop(this.#state); at <= count; at += 1) {
       // Redis writes numbers with all their digits, and Lua does not.
-      const isNumber = this.#call('lua_type', this.#state, at) === NUMBER
-      args.push(isNumber ? Buffer.from(numberText(this.#stack.number(at))) : this.#bytesAt(at))
+      const isNumber = this.#api.lua_type(this.#state, at) === NUMBER
+      args.push(isNumber ? numberText(this.#stack.number(at)) : this.#textOn(at))
       // Lua stores a text once, however often it is passed.
       sizeBytes += args.at(-1)?.length ?? 0
       if (sizeBytes > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
@@ -279,7 +314,7 @@ export class Lua {
   #push(value: ScriptValue): void {
     if (value === null) this.#call('lua_pushboolean', this.#state, 0)
     else if (typeof value === 'number') this.#call('lua_pushnumber', this.#state, value)
-    else if (value instanceof Uint8Array) this.#pushBytes(value)
+    else if (typeof value === 'string' || value instanceof Uint8Array) this.#pushBytes(value)
     else if (Array.isArray(value)) {
       this.#call('lua_createtable', this.#state, value.length, 0)
       for (const [at, one] of (value as readonly ScriptValue[]).entries()) {
@@ -293,10 +328,13 @@ export class Lua {
     }
   }
 
-  #pushBytes(bytes: Uint8Array): void {
-    const start = this.#copied(bytes)
-    this.#call('lua_pushlstring', this.#state, start, bytes.length)
-    this.#call('free', start)
+  #pushBytes(bytes: Uint8Array | string): void {
+    const isShort = bytes.length <= SCRATCH_BYTES
+    const start = isShort ? this.#scratch : this.#allocate(bytes.length)
+    if (typeof bytes === 'string') this.#bytes.write(bytes, start, 'latin1')
+    else this.#bytes.set(bytes, start)
+    this.#api.lua_pushlstring(this.#state, start, bytes.length)
+    if (!isShort) this.#call('free', start)
   }
 
   /** Sets a field of the table on top of the stack. */
@@ -393,19 +431,36 @@ export class Lua {
 
   /** Undefined if it is not text. */
   #bytesAt(at: number): Buffer | undefined {
-    if (this.#call('lua_type', this.#state, at) !== STRING) return undefined
-    const start = this.#call('lua_tolstring', this.#state, at, this.#length)
-    const length = new DataView(this.#memory.buffer).getUint32(this.#length, true)
-    return Buffer.from(new Uint8Array(this.#memory.buffer, start, length))
+    const start = this.#startOf(at)
+    return start === 0
+      ? undefined
+      : Buffer.from(this.#bytes.subarray(start, start + this.#bytes.readUInt32LE(this.#length)))
+  }
+
+  /** The same with one character for each byte. */
+  #textOn(at: number): string | undefined {
+    const start = this.#startOf(at)
+    return start === 0
+      ? undefined
+      : this.#bytes.toString('latin1', start, start + this.#bytes.readUInt32LE(this.#length))
+  }
+
+  /** Where a text is in the memory, or 0. Also stores its length. */
+  #startOf(at: number): number {
+    return this.#api.lua_type(this.#state, at) === STRING ? this.#api.lua_tolstring(this.#state, at, this.#length) : 0
+  }
+
+  #allocate(sizeBytes: number): number {
+    const start = this.#call('malloc', sizeBytes)
+    if (start === 0) throw new ScriptEnd(MEMORY_ERROR)
+    return start
   }
 
   /** Copies bytes into Lua's memory. */
   #copied(bytes: Uint8Array): number {
-    const start = this.#call('malloc', bytes.length + 1)
-    if (start === 0) throw new ScriptEnd(MEMORY_ERROR)
-    const all = new Uint8Array(this.#memory.buffer)
-    all.set(bytes, start)
-    all[start + bytes.length] = 0
+    const start = this.#allocate(bytes.length + 1)
+    this.#bytes.set(bytes, start)
+    this.#bytes[start + bytes.length] = 0
     return start
   }
 
@@ -488,12 +543,13 @@ export class Lua {
           }
         },
         emscripten_memcpy_js: (to: number, from: number, length: number) => {
-          new Uint8Array(this.#memory.buffer).copyWithin(to, from, from + length)
+          this.#bytes.copyWithin(to, from, from + length)
         },
         emscripten_resize_heap: (wantedBytes: number) => {
           const missingBytes = wantedBytes - this.#memory.buffer.byteLength
           if (wantedBytes > MEMORY_BYTES_MAX) return 0
           this.#memory.grow(Math.ceil(missingBytes / PAGE_BYTES))
+          this.#bytes = Buffer.from(this.#memory.buffer)
           return 1
         },
         exit: () => {

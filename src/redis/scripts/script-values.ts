@@ -3,9 +3,16 @@ import { INT64_MIN } from '../../base/int64.ts'
 import type { Replies } from '../plan.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 
-/** A value that Lua and the Redis protocol share. `ok` is a status, and `err` an error. */
+/** A value that Lua and the Redis protocol share. `ok` is a status, and `err` an error. A string has one character for each byte. */
 export type ScriptValue =
-  Buffer | number | null | { readonly ok: Buffer } | { readonly err: Buffer } | readonly ScriptValue[] | Resp3Value
+  | Buffer
+  | string
+  | number
+  | null
+  | { readonly ok: Buffer }
+  | { readonly err: Buffer }
+  | readonly ScriptValue[]
+  | Resp3Value
 
 /** A double, a big number, a verbatim string with its format, a map or a set, by the sign of its type. RESP2 has strings and lists instead. */
 export type Resp3Value =
@@ -18,6 +25,7 @@ const FORMAT_BYTES = 4
 export function writeValue(out: ReplyWriter, value: ScriptValue): void {
   if (value === null) out.null()
   else if (typeof value === 'number') out.integer(Math.abs(value) < 2 ** 63 ? BigInt(value) : INT64_MIN)
+  else if (typeof value === 'string') out.text(value)
   else if (Buffer.isBuffer(value)) out.bytes(value)
   else if ('ok' in value) out.status(value.ok.toString('latin1'))
   else if ('err' in value) out.error(value.err.toString())
@@ -65,7 +73,7 @@ export class ReplyValue implements Replies {
   }
 
   text(text: string): void {
-    this.#add(Buffer.from(text, 'latin1'))
+    this.#add(text)
   }
 
   double(text: string): void {

@@ -27,6 +27,7 @@ import type {
   StoreSnapshot,
   WriteOp,
 } from '../ordered-store.ts'
+import { STORED_EMPTY_VALUE, SharedLevel, addressOf, valueOf } from './shared-level.ts'
 
 /** Size of LevelDB's cache for uncompressed blocks. */
 const CACHE_SIZE_BYTES = 16 * 1024 * 1024
@@ -35,12 +36,6 @@ const OPEN_FILE_COUNT_MAX = 128
 /** How much data an iterator reads ahead. */
 const ITERATOR_READ_AHEAD_BYTES = 256 * 1024
 
-const EMPTY_VALUE = Buffer.alloc(0)
-/**
- * Stored instead of an empty value, because the `level` package leaks 32 bytes of memory for each empty value that it writes. No other value
- * is that short.
- */
-const STORED_EMPTY_VALUE = Buffer.of(0)
 /** Smaller than all keys. No table overlaps it, so compacting this range only flushes the memtable. */
 const BEFORE_ALL_KEYS = Buffer.alloc(0)
 const AFTER_ALL_KEYS = Buffer.of(0xff)
@@ -74,11 +69,14 @@ export class LevelStore implements OrderedStore {
   readonly #longReads = new Set<StoreIterator>()
   /** Started on first use. */
   #scans: ScanThread | undefined
+  readonly #shared: SharedLevel | undefined
   #isClosing = false
 
   private constructor(db: NodeLevel, links: BatchLinks, bufferBytes: number) {
     this.#db = db
     this.#links = links
+    const address = addressOf(db.location)
+    this.#shared = address && new SharedLevel(address)
     const stats = (): string => guarded(() => db.getProperty('leveldb.stats'))
     this.#pace = new CompactionPace(db.location, bufferBytes, stats, () => this.#probe())
   }
@@ -118,6 +116,10 @@ export class LevelStore implements OrderedStore {
     }
   }
 
+  get shared(): SharedLevel | undefined {
+    return this.#isClosing ? undefined : this.#shared
+  }
+
   get(key: Uint8Array): Buffer | undefined {
     return guarded(() => valueOf(this.#db.getSync(bufferOf(key))))
   }
@@ -130,7 +132,7 @@ export class LevelStore implements OrderedStore {
   scan(range: RangeOptions): StoreIterator {
     // A new thread would keep the database open.
     if (this.#isClosing) throw closed()
-    if (this.#scans === undefined || this.#scans.isEnded) this.#scans = ScanThread.start(this.#db.location)
+    if (this.#scans === undefined || this.#scans.isEnded) this.#scans = ScanThread.start(this.#shared?.address)
     const { rest, search } = this.#searchIn(range)
     return new LevelIterator(this.#scans?.scan(iteratorOptions(rest)) ?? iterateForLong(this, rest), search)
   }
@@ -211,6 +213,7 @@ export class LevelStore implements OrderedStore {
     await this.#tail
     await this.#flushing
     await this.#scans?.close()
+    await this.#shared?.endUsers()
     await this.#db.close()
   }
 
@@ -361,11 +364,6 @@ function iteratorOf(db: NodeLevel, range: RangeOptions, search?: Search, snapsho
     return skippedCount
   }
   return new LevelIterator({ next, skip, close: () => iterator.close() }, search)
-}
-
-/** The value that was written. Databases of earlier versions contain values that are really empty. */
-function valueOf<Stored extends Buffer | undefined>(stored: Stored): Stored | Buffer {
-  return stored?.length === 1 && stored[0] === STORED_EMPTY_VALUE[0] ? EMPTY_VALUE : stored
 }
 
 function guarded<T>(call: () => T): T {

@@ -1,10 +1,9 @@
 // Reads long ranges of a LevelDB database in another thread. The `level` package creates an object for every key and value, and freeing
 // hundreds of thousands of them can block a thread for 300 ms. This way, only the other thread waits. It sends many entries as one object.
-import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { must } from '../../base/assert.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
-import type { StoreEntry } from '../ordered-store.ts'
+import type { StoreAddress, StoreEntry } from '../ordered-store.ts'
 
 /** Iterator options of the `level` package. */
 export interface ScanOptions {
@@ -35,13 +34,6 @@ interface ScanResponse {
   readonly error?: { readonly message: string; readonly code: unknown; readonly causeCode: unknown }
 }
 
-/** What one thread needs to read the database that another one has opened. */
-interface ThreadData {
-  /** The entry point of the `level` package. */
-  readonly packageFile: string
-  readonly location: string
-}
-
 export class ScanThread {
   isEnded = false
   readonly #worker: Worker
@@ -50,7 +42,7 @@ export class ScanThread {
   #lastId = 0
   #isClosing = false
 
-  private constructor(data: ThreadData) {
+  private constructor(data: StoreAddress) {
     // Passed as text, so that the bundles do not need a separate file for the thread.
     this.#worker = new Worker(`(${serveScans.toString()})(${pack.toString()}, ${detached.toString()})`, {
       eval: true,
@@ -76,16 +68,8 @@ export class ScanThread {
     )
   }
 
-  /** Starts a thread for a database that is open with `multithreading`. Undefined in the executable, which contains no package files. */
-  static start(location: string): ScanThread | undefined {
-    try {
-      const require = createRequire(import.meta.url)
-      // Keeping the name in a variable stops bundlers from looking for the package.
-      const [name] = ['level']
-      return new ScanThread({ packageFile: require.resolve(name), location })
-    } catch {
-      return undefined
-    }
+  static start(address: StoreAddress | undefined): ScanThread | undefined {
+    return address && new ScanThread(address)
   }
 
   /**
@@ -194,7 +178,7 @@ interface LevelDatabase {
 /** The thread's program. It is passed as text, so it can only use its parameters and its own definitions. */
 function serveScans(packed: typeof pack, detach: typeof detached): void {
   const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads')
-  const { location, packageFile } = workerData as ThreadData
+  const { location, packageFile } = workerData as StoreAddress
   const load = process.getBuiltinModule('node:module').createRequire(packageFile)
   const { Level } = load(packageFile) as { Level: new (location: string, options: object) => LevelDatabase }
   const options = { keyEncoding: 'view', valueEncoding: 'view', multithreading: true, createIfMissing: false }

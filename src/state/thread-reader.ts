@@ -1,0 +1,23 @@
+// Reads values in another thread than that of the state machine.
+import { isExpired } from '../base/expiry.ts'
+import { PREFIXES, dataKey } from '../storage/keyspace.ts'
+import { openShared } from '../storage/leveldb/shared-level.ts'
+import type { StoreAddress } from '../storage/ordered-store.ts'
+import { decodeRecord } from '../storage/record.ts'
+import type { RecordContent } from '../storage/record.ts'
+import type { EntityId } from './commands/commands.ts'
+
+export type { SharedStore, StoreAddress } from '../storage/ordered-store.ts'
+
+/** Undefined if the key is missing or has expired. Throws if the record is damaged. */
+export type ReadValue = (entityId: EntityId, key: Uint8Array, nowMs: number) => RecordContent | undefined
+
+export async function openThreadReader(address: StoreAddress): Promise<ReadValue> {
+  const store = await openShared(address)
+  return (entityId, key, nowMs) => {
+    const storeKey = dataKey(PREFIXES.value, entityId, key)
+    const bytes = store.get(storeKey)
+    const record = bytes && decodeRecord(storeKey, bytes)
+    return record === undefined || isExpired(record.expiresAtMs, nowMs) ? undefined : record
+  }
+}
