@@ -1,4 +1,5 @@
 // The routes of the value store and the cache, included in the table in routes.ts. Most exist for both.
+import { COLLECTION_TYPES } from './collection-types.ts'
 import type { ErrorCode } from './errors.ts'
 import type { Permission, GrantSpace } from './grant.ts'
 import { COUNT, OFFSET, REVISION_HEADER, STREAM_ANSWER, optionalField, requiredField, route } from './route.ts'
@@ -82,6 +83,8 @@ const ENTRY = {
 } as const
 /** Present if the value next to it is not UTF-8. The value is base64 in this case. */
 export const VALUE_ENCODING = optional(choice('base64'))
+/** Present if the key holds a collection. Its value is empty in this case. */
+const KEY_TYPE = optional(choice(...COLLECTION_TYPES))
 const KEY_LIST = nullableList(string('<key>'))
 /** The value store returns its list of keys in `data`, and the cache returns a bare array. */
 const KEY_LISTS: Readonly<Record<Noun, typeof KEY_LIST>> = { value: memberOf('data', KEY_LIST), cache: KEY_LIST }
@@ -113,7 +116,7 @@ function reads(noun: Noun) {
         expiresAt: optional(ENTRY.expiresAt),
         ttlMs: optional(nullable(count(900))),
       }),
-      errors: ['KEY_NOT_FOUND'],
+      errors: ['KEY_NOT_FOUND', 'WRONG_TYPE'],
       meaning: `Returns a ${THING[noun]}. With \`meta\`, the response also has \`revision\`, \`expires_at\` and \`ttl_ms\`.`,
     }),
     iterate: route('read', of, {
@@ -129,13 +132,21 @@ function reads(noun: Noun) {
       path: `${base}/iterate/entries`,
       fields: [PREFIX, AFTER, COUNT, REVERSE, ...SCOPE],
       output: object({
-        entries: listOf(object({ key: string('<key>'), value: string('<value>'), encoding: VALUE_ENCODING, ...ENTRY })),
+        entries: listOf(
+          object({
+            key: string('<key>'),
+            value: string('<value>'),
+            encoding: VALUE_ENCODING,
+            type: KEY_TYPE,
+            ...ENTRY,
+          }),
+        ),
         next: nullable(string('<key>')),
         asOf: count(34),
       }),
       meaning:
         'Lists keys with their values in byte order. A page ends early at 4 MiB, and `next` is null on the last page. The page contains ' +
-        'every write up to revision `as_of`, so a watch can continue from there.',
+        'every write up to revision `as_of`, so a watch can continue from there. A collection has its `type` and an empty value.',
     }),
     count: route('read', of, {
       name: `${noun}.count`,
@@ -181,7 +192,7 @@ function writes(noun: Noun) {
       path: `${base}/set`,
       header: REVISION_HEADER,
       fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
-      errors: [FULL[noun]],
+      errors: ['WRONG_TYPE', FULL[noun]],
       meaning: `Creates or replaces a ${thing}.`,
     }),
     setnx: route('write', of, {
@@ -198,7 +209,7 @@ function writes(noun: Noun) {
       header: REVISION_HEADER,
       fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL, ...SCOPE],
       exactlyOneOf: ['old_value', 'revision'],
-      errors: ['CAS_MISMATCH', 'CAS_KEY_MISSING', 'REVISION_MISMATCH', FULL[noun]],
+      errors: ['CAS_MISMATCH', 'CAS_KEY_MISSING', 'REVISION_MISMATCH', 'WRONG_TYPE', FULL[noun]],
       meaning: `Replaces a ${thing} only if it still has the given value or revision. After a revision mismatch (409), the \`X-Insi-Revision\` header has the current revision.`,
     }),
     getdel: route('write', group(noun, 'read', 'write'), {
@@ -207,7 +218,7 @@ function writes(noun: Noun) {
       fields: [KEY, ...SCOPE],
       output: object({ data: string('<value>'), encoding: VALUE_ENCODING }),
       header: REVISION_HEADER,
-      errors: ['KEY_NOT_FOUND'],
+      errors: ['KEY_NOT_FOUND', 'WRONG_TYPE'],
       meaning: `Returns a ${thing} and deletes its key in one step, so that only one caller gets it.`,
     }),
     expire: route('write', of, {
@@ -263,6 +274,7 @@ export const WATCH_FRAME = object({
       /** Null if the key was deleted, has expired or was evicted. */
       value: nullable(string('<value>')),
       encoding: VALUE_ENCODING,
+      type: KEY_TYPE,
       expiresAt: absentOrNull(time),
     }),
   ),
@@ -301,7 +313,7 @@ export const VALUES = {
     fields: [KEY, INCREMENT, FLOOR, ...SCOPE],
     output: object({ data: string('<new value>') }),
     header: REVISION_HEADER,
-    errors: ['NOT_AN_INTEGER', 'INVALID_INCREMENT', 'INTEGER_OVERFLOW', 'DISK_LIMIT_EXCEEDED'],
+    errors: ['NOT_AN_INTEGER', 'INVALID_INCREMENT', 'INTEGER_OVERFLOW', 'WRONG_TYPE', 'DISK_LIMIT_EXCEEDED'],
     meaning: 'Adds to a number. A missing key counts as 0. The expiration does not change.',
   }),
 } as const

@@ -50,6 +50,10 @@ export const HTTP_SERIES = seriesTable({
     unit: 'count',
     help: 'Commands of Redis clients that failed because of the server, like a 5xx response. All other errors are mistakes of the client.',
   },
+  insi_redis_blocked_clients: {
+    unit: 'count',
+    help: 'Redis clients that wait in a blocking command, such as the idle workers of a queue. Their waiting is not part of any latency.',
+  },
   insi_http_connections: {
     unit: 'count',
     labels: ['listener'],

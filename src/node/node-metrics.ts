@@ -118,7 +118,7 @@ export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'r
   }
 }
 
-function peerReadings({ http, redis, transport }: NodeParts): Readings {
+function peerReadings({ http, redis, services, transport }: NodeParts): Readings {
   const { counters } = transport
   const inSeconds = (durationsMs: ReadonlyMap<string, number>) =>
     by('peer', Object.fromEntries([...durationsMs].map(([peer, durationMs]) => [peer, durationMs / MS_PER_SECOND])))
@@ -134,6 +134,7 @@ function peerReadings({ http, redis, transport }: NodeParts): Readings {
       unreachable: counters.droppedUnreachable,
       too_large: counters.droppedTooLarge,
     }),
+    insi_redis_blocked_clients: services.waiters.count,
     insi_http_connections: by('listener', {
       public: http.public.connectionCount,
       private: http.private.connectionCount,

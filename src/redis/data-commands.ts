@@ -87,14 +87,14 @@ export const DATA_COMMANDS: Readonly<Record<string, DataCommand>> = {
   SETEX: command(4, WRITE, (args, context) => setFor('EX', args, context)),
   PSETEX: command(4, WRITE, (args, context) => setFor('PX', args, context)),
   MSET: command(-3, WRITE, (args, context) => ({
-    operations: pairsOf(args).map(([key, value]) => ({ ...stored(key, value, context), op: 'set' })),
+    operations: pairsOf(args).map(([key, value]) => ({ ...stored(key, value, context), op: 'replace' })),
     together: { compare: [] },
     reply: replyOk,
   })),
   MSETNX: command(-3, WRITE, (args, context) => {
     const pairs = pairsOf(args)
     return {
-      operations: pairs.map(([key, value]) => ({ ...stored(key, value, context), op: 'set' })),
+      operations: pairs.map(([key, value]) => ({ ...stored(key, value, context), op: 'replace' })),
       together: {
         compare: pairs.map(([key]) => ({ type: 'missing', space: context.space, key: keyOf(key, context) })),
       },
@@ -297,7 +297,7 @@ function planSet([, key, value, ...options]: readonly Buffer[], context: PlanCon
   const isNew = conditions[0] === MISSING
   if (isPlain && (conditions.length === 0 || isNew)) {
     return {
-      operations: [{ op: isNew ? 'setnx' : 'set', ...fields, ttlMs: expiry?.ms ?? null }],
+      operations: [{ op: isNew ? 'setnx' : 'replace', ...fields, ttlMs: expiry?.ms ?? null }],
       reply: (out, [result]) => {
         if (result?.ok === false && result.code === 'KEY_EXISTS') out.null()
         else {
@@ -325,7 +325,7 @@ function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], 
   return {
     operations: [
       expiry.type === 'after'
-        ? { op: 'set', ...fields, ttlMs: expiry.ms }
+        ? { op: 'replace', ...fields, ttlMs: expiry.ms }
         : updateOf(fields.key, context, { change: { type: 'set', value: fields.value }, expiry }),
     ],
     reply: replyOk,

@@ -168,7 +168,7 @@ async function stepsOf(connection: RedisConnection, caller: Caller, queued: read
       const prepared = connection.prepare(args, context)
       if (!(prepared.plan instanceof Error)) {
         authorize(caller, prepared.route, prepared.plan)
-        for (const one of prepared.plan.operations) if (one.op !== 'publish' && one.op !== 'set') hints.push(one)
+        for (const one of prepared.plan.operations) if (one.op !== 'publish' && one.op !== 'replace') hints.push(one)
       }
       steps.push({ args, command, counted: prepared })
     } else if (Object.hasOwn(LIST_COMMANDS, name)) {

@@ -57,7 +57,7 @@ export type Replies = Pick<
 /** What all data commands consist of. */
 export type PlannedOperation = Extract<
   StoreOperation,
-  { readonly op: 'copy' | 'count' | 'publish' | 'set' | 'setnx' | 'update' }
+  { readonly op: 'copy' | 'count' | 'publish' | 'replace' | 'setnx' | 'update' }
 >
 
 export interface CommandPlan {

@@ -113,7 +113,8 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
           const record = entries.get(space, caller.entityId, key, clock.nowMs())
           readGate.keyReads.count(caller.entityId, space, record !== undefined)
           if (record === undefined) throw insiError('KEY_NOT_FOUND')
-          if (record.collection !== undefined) throw insiError('WRONG_TYPE')
+          if (record.collection !== undefined)
+            throw insiError('WRONG_TYPE', `The key holds a ${record.collection.type}, not a value`)
           readGate.count(caller, record.value.length)
           return record
         },

@@ -12,6 +12,8 @@ export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
 /** Operations that only other protocols than HTTP have. */
 export type StoreOperation =
   | ParsedOperation
+  /** Like set, but it also replaces a collection. */
+  | ({ readonly op: 'replace'; readonly space: Space } & RequestOf<'set'>)
   /** Adds to a number that is written as Redis writes them. */
   | { readonly op: 'count'; readonly space: Space; readonly key: Buffer; readonly delta: bigint }
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
@@ -32,6 +34,8 @@ export interface OperationOptions {
   readonly evict: boolean
   readonly retainMs: number
   readonly retainSizeBytes: number
+  /** Whether a key can hold a collection. Until then, commands keep a format that earlier releases can read. */
+  readonly hasCollections: () => boolean
 }
 
 /** Turns an operation of a caller into a command. */
@@ -39,7 +43,7 @@ export type TranslateOperation = (caller: Caller, operation: StoreOperation) => 
 
 export function createCommandOf(
   clock: Clock,
-  { evict, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
+  { evict, hasCollections, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
 ): TranslateOperation {
   return ({ entityId }, operation) => {
     const timeMs = clock.nowMs()
@@ -91,7 +95,9 @@ export function createCommandOf(
       }
       default: {
         const { op, value } = operation
-        return { type: `kv.${op}`, ...writeTarget, value, ttlMs: operation.ttlMs ?? standardTtlMs[space] }
+        const type = op === 'setnx' ? 'kv.setnx' : 'kv.set'
+        const command = { type, ...writeTarget, value, ttlMs: operation.ttlMs ?? standardTtlMs[space] } as const
+        return op === 'set' && hasCollections() ? { ...command, isStrict: true } : command
       }
     }
   }

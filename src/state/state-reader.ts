@@ -94,6 +94,11 @@ export class StateReader {
     return this.#current().store.shared
   }
 
+  /** Whether a collection has ever been stored, as a value or in the cache. */
+  get hasCollections(): boolean {
+    return this.#current().applied.hasCollections || this.cache.#current().applied.hasCollections
+  }
+
   get appliedIndex(): number {
     return this.#current().applied.index
   }

@@ -1,4 +1,5 @@
 // What collections have to do with the rest of a node. test/valkey compares the replies of their commands with those of Valkey.
+import { connect } from '../../src/client/node-client.ts'
 import { eventually } from '../support/eventually.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
@@ -33,7 +34,10 @@ const blocked = (count: number): Promise<true> =>
   )
 
 async function setLimits(limits: object): Promise<void> {
-  const answer = await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body: { api_key: key, limits } })
+  const answer = await node.http.call('private', '/db/api/v1/admin/limits/set', {
+    token: ROOT_KEY,
+    body: { api_key: key, limits },
+  })
   expect(answer.status).toBe(200)
 }
 
@@ -250,4 +254,40 @@ test('all readers of a stream get a new entry, but only one of a group', async (
   expect([...(await Promise.all(readers)), await Promise.race(workers)]).toEqual([entries, entries, entries])
   await client.line('DEL stream')
   expect((await Promise.all(workers)).filter((reply) => String(reply).includes('NOGROUP'))).toHaveLength(1)
+})
+
+test.each([
+  ['', 0],
+  ['/cache', 1],
+])('HTTP at %j names the type of a collection, and only deletes it or changes its TTL', async (base, number) => {
+  const call = (path: string, body?: object) =>
+    node.http.call('public', `/db/api/v1${base}/${path}`, { token: key, body })
+  await client.send('SELECT', number)
+  await client.send('RPUSH', 'queue', ...members(1_000))
+  const refused = [
+    await call('get?key=queue'),
+    await call('set', { key: 'queue', value: '' }),
+    await call('cas', { key: 'queue', old_value: '', new_value: '' }),
+    await call('getdel', { key: 'queue' }),
+  ]
+  for (const answer of refused) expect([answer.status, answer.json()]).toMatchObject([409, { code: 'WRONG_TYPE' }])
+  expect(refused[0]?.text).toContain('holds a list')
+  expect((await call('iterate/entries')).json()).toMatchObject({ entries: [{ key: 'queue', value: '', type: 'list' }] })
+  expect((await call('count')).json()).toEqual({ count: 1 })
+  expect((await call('iterate/groups')).json()).toMatchObject({ groups: [{ keys: 1, bytes: await usedBytes() }] })
+  await call('expire', { key: 'queue', ttl_ms: 1_000_000 })
+  expect(await client.line('LRANGE queue 0 -1')).toEqual(members(1_000))
+  await call('delete', { key: 'queue' })
+  await becomes('nothing is left', usedBytes, 0)
+})
+
+test('a watch shows the type of a collection, and none of its pages', async () => {
+  const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, key)
+  const watch = await insi.values.watch('')
+  await client.send('SADD', 'set', ...members(1_000))
+  await lines('DEL set', 'SET last x')
+  const changes: unknown[] = []
+  for await (const frame of watch) if (changes.push(...frame.changes) >= 3) break
+  expect(changes).toMatchObject([{ key: 'set', value: '', type: 'set' }, { key: 'set', value: null }, { key: 'last' }])
+  insi.close()
 })

@@ -204,7 +204,7 @@ describe('transactions', () => {
       'OK',
       new Error('ERR EXEC without MULTI'),
     ])
-    for (const command of ['HSET a b c', 'GET', 'SCAN', 'AUTH']) {
+    for (const command of ['PFADD a b c', 'GET', 'SCAN', 'AUTH']) {
       expect((await client.sendAll([['MULTI'], ['SET', 'a', 1], command.split(' '), ['EXEC']])).at(-1)).toEqual(ABORTED)
     }
     expect(await client.line('GET a')).toBe(null)
@@ -227,7 +227,7 @@ describe('lists of keys', () => {
       message: expect.stringContaining('invalid cursor') as string,
     })
     expect(await client.line('SCAN 0 COUNT 0')).toEqual(new Error('ERR syntax error'))
-    expect(await client.line('SCAN 0 TYPE hash')).toEqual(['0', []])
+    expect(await client.line('SCAN 0 TYPE hash COUNT 1000')).toEqual(['0', []])
     expect(await client.sendAll([['KEYS', 'key:1?'], ['DBSIZE']])).toEqual([keys.slice(10, 20), 451])
   })
 

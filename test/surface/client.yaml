@@ -626,6 +626,12 @@ insi-client:
     value: string
     encoding?:
       - base64
+    type?:
+      - hash
+      - list
+      - set
+      - stream
+      - zset
   KeyChange:
     key: string
     value: string | null
@@ -634,6 +640,12 @@ insi-client:
       - base64
     encoding?:
       - base64
+    type?:
+      - hash
+      - list
+      - set
+      - stream
+      - zset
   WatchFrame:
     revision: number
     changes:
@@ -1432,6 +1444,12 @@ insi-client:
     value: string
     encoding?:
       - base64
+    type?:
+      - hash
+      - list
+      - set
+      - stream
+      - zset
   LiveView:
     entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; }>>'
     changes:

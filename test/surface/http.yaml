@@ -25,6 +25,7 @@ routes:
       ttl_ms?: integer or null
     errors:
       - KEY_NOT_FOUND
+      - WRONG_TYPE
   value.iterate:
     path: /db/api/v1/iterate/prefix
     methods:
@@ -77,6 +78,12 @@ routes:
           value: string
           encoding?:
             - base64
+          type?:
+            - hash
+            - list
+            - set
+            - zset
+            - stream
           revision: integer
           expires_at: string or null
       next: string or null
@@ -164,6 +171,7 @@ routes:
     response: empty
     errors:
       - DISK_LIMIT_EXCEEDED
+      - WRONG_TYPE
   value.setnx:
     path: /db/api/v1/setnx
     methods:
@@ -221,6 +229,7 @@ routes:
       - CAS_KEY_MISSING
       - REVISION_MISMATCH
       - DISK_LIMIT_EXCEEDED
+      - WRONG_TYPE
   value.getdel:
     path: /db/api/v1/getdel
     methods:
@@ -244,6 +253,7 @@ routes:
         - base64
     errors:
       - KEY_NOT_FOUND
+      - WRONG_TYPE
   value.expire:
     path: /db/api/v1/expire
     methods:
@@ -354,6 +364,7 @@ routes:
       - INVALID_INCREMENT
       - INTEGER_OVERFLOW
       - DISK_LIMIT_EXCEEDED
+      - WRONG_TYPE
   cache.get:
     path: /db/api/v1/cache/get
     methods:
@@ -380,6 +391,7 @@ routes:
       ttl_ms?: integer or null
     errors:
       - KEY_NOT_FOUND
+      - WRONG_TYPE
   cache.iterate:
     path: /db/api/v1/cache/iterate/prefix
     methods:
@@ -431,6 +443,12 @@ routes:
           value: string
           encoding?:
             - base64
+          type?:
+            - hash
+            - list
+            - set
+            - zset
+            - stream
           revision: integer
           expires_at: string or null
       next: string or null
@@ -518,6 +536,7 @@ routes:
     response: empty
     errors:
       - MEMORY_LIMIT_EXCEEDED
+      - WRONG_TYPE
   cache.setnx:
     path: /db/api/v1/cache/setnx
     methods:
@@ -575,6 +594,7 @@ routes:
       - CAS_KEY_MISSING
       - REVISION_MISMATCH
       - MEMORY_LIMIT_EXCEEDED
+      - WRONG_TYPE
   cache.getdel:
     path: /db/api/v1/cache/getdel
     methods:
@@ -598,6 +618,7 @@ routes:
         - base64
     errors:
       - KEY_NOT_FOUND
+      - WRONG_TYPE
   cache.expire:
     path: /db/api/v1/cache/expire
     methods:

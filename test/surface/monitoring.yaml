@@ -40,6 +40,9 @@ metrics:
   insi_redis_server_errors_total:
     type: counter
     unit: count
+  insi_redis_blocked_clients:
+    type: gauge
+    unit: count
   insi_http_connections:
     type: gauge
     unit: count

@@ -17,6 +17,7 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
+import { LeftOut } from './import-redis.ts'
 
 const NEWLINE = 0x0a
 /** An export contains the data of a tenant, so only its owner can read it. */
@@ -42,6 +43,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   const afterDb = integerFlag(context, 'after-db')
   let last = file?.last ?? (after && { db: afterDb === standard ? undefined : afterDb, key: after })
   let count = 0
+  const leftOut = new LeftOut()
   const signal = context.interruption()
   const writeAll = async (db: number | undefined, prefix: Buffer, encoding: KeyEncoding | null): Promise<void> => {
     const keys = store.in({ db: db ?? onlyDb, keyEncoding: encoding ?? undefined })
@@ -50,11 +52,13 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
       const from = last !== undefined && last.db === db && startsWith(last.key, prefix) ? last.key : undefined
       const options = { after: from && encodeKey(from, encoding), limit: ITERATE_LIMIT_MAX, signal }
       const page = await keys.entries(`${encodeKey(prefix, encoding)}*`, options)
-      const lines = Buffer.from(page.entries.map((entry) => lineOf(entry, db, encoding)).join(''))
+      for (const { key, type } of page.entries) if (type !== undefined) leftOut.add(type, key)
+      const values = page.entries.filter(({ type }) => type === undefined)
+      const lines = Buffer.from(values.map((entry) => lineOf(entry, db, encoding)).join(''))
       if (file === undefined) output.write(lines)
       else await file.handle.appendFile(lines)
       await output.drained()
-      count += page.entries.length
+      count += values.length
       const key = keyOf(page.entries.at(-1)?.key, encoding)
       if (key !== undefined) last = { db, key }
       if (page.next === null) return
@@ -89,6 +93,11 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   } finally {
     await file?.handle.close()
   }
+  if (!leftOut.isEmpty)
+    throw new CommandFailure([
+      `Exported ${entriesText(count)}, but no collections. A backup has them too.`,
+      ...leftOut.lines().slice(1),
+    ])
   if (file === undefined) return
   context.result([{ text: `Exported ${entriesText(count)} to ${path}.`, color: 'bright-green' }], { entries: count })
 }

@@ -8,6 +8,7 @@ import { bytesOf, valueFields } from '../../client/bytes.ts'
 import type { Value } from '../../client/bytes.ts'
 import { KeyValueStore, requireKey } from '../../client/key-values.ts'
 import type { KeyGroup } from '../../client/key-values.ts'
+import type { StoredEntry } from '../../client/stored-entry.ts'
 import { Values } from '../../client/values.ts'
 import type { KeyChange, WatchFrame } from '../../client/watch.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
@@ -225,7 +226,7 @@ async function printEntries(context: CommandContext, store: KeyValueStore): Prom
     const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
     const { entries, next, asOf } = await store.entries(argument(context, 0), page)
     const { keyEncoding } = scopeFlags(context)
-    const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${row(entry)}`)
+    const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${valueText(entry)}`)
     context.result(lines, { entries: entries.map((entry) => entryToWire(entry, keyEncoding)), next, as_of: asOf })
     if (next === null) return
     if (all !== true) {
@@ -270,9 +271,12 @@ async function confirm(context: CommandContext, count: number): Promise<void> {
 
 /** An entry or a change with the field names of the API. */
 function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: string): Record<string, unknown> {
-  const { key, keyEncoding, value, encoding, revision, expiresAt } = entry
-  return { key, key_encoding: keyEncoding ?? ofAll, value, encoding, revision, expires_at: expiresAt }
+  const { key, keyEncoding, value, encoding, type, revision, expiresAt } = entry
+  return { key, key_encoding: keyEncoding ?? ofAll, value, encoding, type, revision, expires_at: expiresAt }
 }
+
+const valueText = (entry: Pick<StoredEntry, 'encoding' | 'type' | 'value'>): string =>
+  entry.type === undefined ? row(entry) : `(${entry.type})`
 
 async function printGroups(context: CommandContext, store: KeyValueStore): Promise<void> {
   let groups: readonly KeyGroup[] = []
@@ -308,17 +312,17 @@ function printChanges(context: CommandContext, { revision, changes, gap }: Watch
     output.print(JSON.stringify({ revision, changes: changes.map((change) => entryToWire(change)) }))
   } else {
     const time = timeText(new Date(context.http().clock.nowMs()))
-    for (const { key, keyEncoding, value, encoding } of changes) {
+    for (const { key, keyEncoding, value, ...more } of changes) {
       const name = keyEncoding === undefined ? keyText(context, key) : row({ value: key, encoding: keyEncoding })
       if (output.isTerminal) {
         output.print(
           value === null
             ? { text: `${time}  ${name} was deleted`, color: 'yellow' }
-            : `${time}  ${name} = ${row({ value, encoding })}`,
+            : `${time}  ${name} = ${valueText({ value, ...more })}`,
         )
         continue
       }
-      const what = value === null ? ['delete', name] : ['set', name, row({ value, encoding })]
+      const what = value === null ? ['delete', name] : ['set', name, valueText({ value, ...more })]
       output.print([revision, ...what].join('\t'))
     }
   }

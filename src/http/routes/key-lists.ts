@@ -25,9 +25,16 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
           pages.push(await store.entries(caller, { ...range, limit, reverse, signal }, consistency))
         }
         const { hasMore, records } = merged(pages, limit, reverse)
-        const entries = records.map(({ expiresAtMs, key, revision, value }) => {
+        const entries = records.map(({ collection, expiresAtMs, key, revision, value }) => {
           const { text, encoding } = encodeValue(value)
-          return { key: scope.shown(key), value: text, encoding, revision, expiresAt: timeOf(expiresAtMs) }
+          return {
+            key: scope.shown(key),
+            value: text,
+            encoding,
+            type: collection?.type,
+            revision,
+            expiresAt: timeOf(expiresAtMs),
+          }
         })
         const next = hasMore ? (entries.at(-1)?.key ?? null) : null
         return { entries, next, asOf: Math.min(...pages.map(({ asOf }) => asOf)) }

@@ -183,11 +183,11 @@ export class Overlay {
     const { key, space } = operation
     const expiryAfter = (ttlMs: number | null): number => expiryOf(ttlMs ?? (space === 'cache' ? cacheTtlMs : 0), nowMs)
     // It does not depend on the record, so other writers cannot get in its way.
-    const current = operation.op === 'set' ? undefined : this.contentOf(space, key)
+    const current = operation.op === 'replace' ? undefined : this.contentOf(space, key)
     if (current === 'lost') return rejected('VALUE_LOST')
     switch (operation.op) {
       case 'setnx':
-      case 'set':
+      case 'replace':
         if (current !== undefined) return rejected('KEY_EXISTS')
         this.store(space, key, { payload: operation.value, expiresAtMs: expiryAfter(operation.ttlMs) })
         return accepted(0)

@@ -6,6 +6,7 @@
 //   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
 import { Fifo } from '../../base/fifo.ts'
+import type { CollectionType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { isMarked } from '../../state/database-keys.ts'
@@ -30,11 +31,13 @@ const SHORT_PREFIX_BYTES = 64
 export class RecordedChange {
   readonly space: Space
   readonly expiresAtMs: number
+  readonly type: CollectionType | undefined
   readonly #bytes: Buffer
   readonly #keyBytes: number
   readonly #hasValue: boolean
 
-  constructor({ space, key, value, expiresAtMs }: WriteChange) {
+  constructor({ space, key, value, expiresAtMs, collection }: WriteChange) {
+    this.type = collection?.type
     this.space = space
     this.expiresAtMs = expiresAtMs
     this.#keyBytes = key.length

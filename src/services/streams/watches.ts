@@ -361,7 +361,7 @@ function frameOf(revision: number, changes: readonly RecordedChange[], keyEncodi
   return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
 }
 
-function changeJson({ key, value, expiresAtMs }: RecordedChange, keyEncoding: KeyEncoding | null): string {
+function changeJson({ key, value, expiresAtMs, type }: RecordedChange, keyEncoding: KeyEncoding | null): string {
   const name = nameOf(key)
   const isExact = keyEncoding !== null || !isMarked(key) || isTextKey(name)
   const keyJson = isExact
@@ -370,6 +370,7 @@ function changeJson({ key, value, expiresAtMs }: RecordedChange, keyEncoding: Ke
   if (value === null) return `{"key":${keyJson},"value":null}`
   const expiryJson = expiresAtMs === 0 ? 'null' : `"${new Date(expiresAtMs).toISOString()}"`
   const { text, encoding } = encodeValue(value)
+  const typeJson = type === undefined ? '' : `,"type":"${type}"`
   const encodingJson = encoding === undefined ? '' : `,"encoding":"${encoding}"`
-  return `{"key":${keyJson},"value":${JSON.stringify(text)}${encodingJson},"expires_at":${expiryJson}}`
+  return `{"key":${keyJson},"value":${JSON.stringify(text)}${encodingJson}${typeJson},"expires_at":${expiryJson}}`
 }

@@ -70,6 +70,7 @@ function applyToCell(
   if (isCollection && NEEDS_VALUE.has(command.type) && command.type !== 'kv.expire') return rejected('WRONG_TYPE')
   switch (command.type) {
     case 'kv.set':
+      if (isCollection && command.isStrict === true) return rejected('WRONG_TYPE')
       return write(tx, cell, limits, command, command.value)
     case 'kv.setnx':
       if (liveRecord(tx, cell) !== undefined) return rejected('KEY_EXISTS')

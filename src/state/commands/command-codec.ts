@@ -129,7 +129,7 @@ function versionOf(command: Command): number {
 }
 
 function isSinceDatabases(command: Command): boolean {
-  if (command.type === 'kv.bump' && command.isStrict === true) return true
+  if ('isStrict' in command) return true
   if (command.type === 'kv.copy' && isMarked(command.target)) return true
   if (command.type === 'kv.delete-range') return isMarked(command.prefix)
   if (command.type === 'restore.write')

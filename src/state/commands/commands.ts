@@ -38,6 +38,8 @@ interface SetCommand<Type> extends WriteCommand {
   readonly type: Type
   readonly value: Uint8Array
   readonly ttlMs: number
+  /** Rejected with WRONG_TYPE instead of replacing a collection. */
+  readonly isStrict?: true
 }
 
 /** Replaces the value if it equals `oldValue`. Rejected with CAS_MISMATCH or CAS_KEY_MISSING. */

@@ -15,7 +15,7 @@
 //   batch         entityId u32 | operations
 //   guarded       entityId u32 | isAtomic u8 | comparisons | operations
 //
-//   space         0 value, 1 cache, 2 cache with `evict`
+//   space         0 value, 1 cache, 2 cache with `evict`. For set, plus 4 with `isStrict`
 //   operations    count u16 | for each: size u32 | type u8 | body
 //   comparisons   count u16 | for each: type u8 | space u8 | key (u16 length) | value (u32 length), revision u48 or nothing
 import { assert, unreachable } from '../../base/assert.ts'
@@ -38,6 +38,7 @@ import { copy, put, update } from './update-codec.ts'
 
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
 const EVICTING_CACHE_CODE = 2
+const STRICT_SET_BIT = 4
 const COMPARE_CODES = { value: 0, exists: 1, missing: 2, revision: 3 } as const
 
 const INT64_BYTES = 8
@@ -57,11 +58,6 @@ type BodyOf<Type extends OperationCommand['type']> = Omit<CommandOf<Type>, 'type
 
 const onlyKey: Field<Target> = { write: (writer, target) => void writeKey(writer, target), read: readKey }
 
-const keyAndValue: Field<BodyOf<'kv.set'>> = {
-  write: (writer, command) => void writeKey(writer, command).uint48(command.ttlMs).raw(command.value),
-  read: (reader) => ({ ...readWriteKey(reader), ttlMs: reader.uint48(), value: reader.rest() }),
-}
-
 /** The key, followed by `rest`. */
 function keyAnd<Rest extends object>(rest: Field<Rest>): Field<Target & Rest> {
   return {
@@ -74,8 +70,23 @@ function keyAnd<Rest extends object>(rest: Field<Rest>): Field<Target & Rest> {
 export const OPERATION_FORMATS: {
   readonly [Type in OperationCommand['type']]: Field<BodyOf<Type>> & { readonly code: number }
 } = {
-  'kv.set': { code: 1, ...keyAndValue },
-  'kv.setnx': { code: 2, ...keyAndValue },
+  'kv.set': {
+    code: 1,
+    write: (writer, command) =>
+      void writeKey(writer, command, command.isStrict ? STRICT_SET_BIT : 0)
+        .uint48(command.ttlMs)
+        .raw(command.value),
+    read: (reader) => {
+      const code = reader.uint8()
+      const command = { ...readWriteKey(reader, code & ~STRICT_SET_BIT), ttlMs: reader.uint48(), value: reader.rest() }
+      return code & STRICT_SET_BIT ? { ...command, isStrict: true } : command
+    },
+  },
+  'kv.setnx': {
+    code: 2,
+    write: (writer, command) => void writeKey(writer, command).uint48(command.ttlMs).raw(command.value),
+    read: (reader) => ({ ...readWriteKey(reader), ttlMs: reader.uint48(), value: reader.rest() }),
+  },
   'kv.cas': {
     code: 3,
     write: (writer, command) =>
@@ -231,7 +242,9 @@ export function readGuarded(reader: ByteReader, timeMs: number): GuardedCommand 
 /** Whether an operation is on the cache, from its first byte. Undefined if the type is not an operation. */
 export function operationNamesCache(reader: ByteReader, typeCode: number): boolean | undefined {
   if (!OPERATIONS_BY_CODE.has(typeCode)) return undefined
-  return typeCode !== OPERATION_FORMATS['event.publish'].code && reader.uint8() !== SPACE_CODES.value
+  return (
+    typeCode !== OPERATION_FORMATS['event.publish'].code && (reader.uint8() & ~STRICT_SET_BIT) !== SPACE_CODES.value
+  )
 }
 
 /** The same for a txn, batch or guarded that consists of these parts. */
@@ -317,9 +330,12 @@ function readCompare(reader: ByteReader): Compare {
   }
 }
 
-function writeKey(writer: ByteWriter, { space, entityId, key, evict = false }: Target): ByteWriter {
+function writeKey(writer: ByteWriter, { space, entityId, key, evict = false }: Target, bits = 0): ByteWriter {
   const code = evict && space === 'cache' ? EVICTING_CACHE_CODE : SPACE_CODES[space]
-  return writer.uint8(code).uint32(entityId).bytes16(key)
+  return writer
+    .uint8(code | bits)
+    .uint32(entityId)
+    .bytes16(key)
 }
 
 function readSpace(reader: ByteReader): Space {
@@ -331,8 +347,7 @@ function readKey(reader: ByteReader): Target {
 }
 
 /** The key of a command that can evict entries. */
-function readWriteKey(reader: ByteReader): Target {
-  const code = reader.uint8()
+function readWriteKey(reader: ByteReader, code = reader.uint8()): Target {
   if (code > EVICTING_CACHE_CODE) throw new MalformedBytes('the space is unknown')
   const space = code === SPACE_CODES.value ? 'value' : 'cache'
   const target = { space, entityId: reader.uint32(), key: reader.bytes16() } as const
