@@ -270,7 +270,7 @@ test.each([
     await call('cas', { key: 'queue', old_value: '', new_value: '' }),
     await call('getdel', { key: 'queue' }),
   ]
-  for (const answer of refused) expect([answer.status, answer.json()]).toMatchObject([409, { code: 'WRONG_TYPE' }])
+  for (const answer of refused) expect([answer.status, answer.json()]).toMatchObject([409, { error_type: 'WRONG_TYPE' }])
   expect(refused[0]?.text).toContain('holds a list')
   expect((await call('iterate/entries')).json()).toMatchObject({ entries: [{ key: 'queue', value: '', type: 'list' }] })
   expect((await call('count')).json()).toEqual({ count: 1 })

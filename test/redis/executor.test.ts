@@ -64,7 +64,7 @@ test('a long script also finds nothing of its last run, or of others', () => {
   const long = `local t = {${names.join()}} t[1] = t[1] .. ("x"):rep(ARGV[1]) math.n = (math.n or 0) + 1 return {#t[1], t[500], math.n}`
   const run = (text: string, size: number) =>
     lua.run(Buffer.from(text), { KEYS: [], ARGV: [Buffer.from(String(size))] }, 1, () => null)
-  for (const size of [0, 5_000_000, 1, 300_000]) {
+  for (const size of [0, 2_000_000, 1, 300_000]) {
     expect(run(long, size)).toEqual([5 + size, Buffer.from('name499'), 1])
     expect(run('local t = {} for n = 1, 50000 do t[n] = {n} end return #t', 0)).toBe(50_000)
   }

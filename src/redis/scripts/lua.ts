@@ -71,6 +71,9 @@ const REPLY_BYTES_MAX = 2 * MIB
 const COMPILED_KIB_MAX = 16 * 1024
 const [IMAGE_CODE_BYTES_MIN, IMAGE_CODE_BYTES_MAX] = [4 * 1024, 256 * 1024]
 
+/** Well above how many times its size compiled code takes up when it is loaded. */
+const IMAGE_GROWTH_MAX = 32
+
 const REPLY_ERROR = `ERR the reply of the script is too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`
 const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_MAX}`
 
@@ -164,8 +167,7 @@ export class Lua {
     this.#randomSeed = this.#call('luaL_ref', this.#state, REGISTRY)
     this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
     this.#heapStart = this.#call('emscripten_stack_get_base')
-    // The last number may end with zeros.
-    this.#initial = this.#imageUpTo(this.#bytes.findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES)
+    this.#initial = this.#takeImage()
   }
 
   /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
@@ -218,17 +220,20 @@ export class Lua {
     if ('code' in compiled && this.#load(compiled.code) !== 0) throw new ScriptEnd(MEMORY_ERROR)
   }
 
-  #imageUpTo(end: number): Image {
-    const all = new Uint8Array(this.#memory.buffer)
+  /** The memory from the end of the heap up to `zerosEnd` must be zero. */
+  #takeImage(zerosEnd = this.#bytes.length): Image {
+    const all = new Uint8Array(this.#memory.buffer, 0, Math.min(zerosEnd, this.#bytes.length))
+    // The last number may end with zeros.
+    const end = all.findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES
     return { data: all.slice(0, this.#call('emscripten_stack_get_end')), heap: all.slice(this.#heapStart, end) }
   }
 
   #imageOf(code: Buffer): Image {
+    const start = this.#heapStart + this.#initial.heap.length
+    const end = start + IMAGE_GROWTH_MAX * code.length
+    this.#bytes.fill(0, start, Math.min(end, this.#bytes.length))
     this.#begin({ code })
-    // No gap in the heap is that large, so this block comes after everything else.
-    const end = this.#allocate(2 * this.#initial.heap.length + 4 * code.length)
-    this.#call('free', end)
-    return this.#imageUpTo(end + 2 * NUMBER_BYTES)
+    return this.#takeImage(end)
   }
 
   #reset({ data, heap }: Image): void {
