@@ -27,7 +27,7 @@ import type {
   StoreSnapshot,
   WriteOp,
 } from '../ordered-store.ts'
-import { STORED_EMPTY_VALUE, SharedLevel, addressOf, valueOf } from './shared-level.ts'
+import { EMPTY_VALUE, STORED_EMPTY_VALUE, SharedLevel, addressOf, valueOf } from './shared-level.ts'
 
 /** Size of LevelDB's cache for uncompressed blocks. */
 const CACHE_SIZE_BYTES = 16 * 1024 * 1024

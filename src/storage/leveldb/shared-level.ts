@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import type { OrderedStore, SharedStore, StoreAddress } from '../ordered-store.ts'
 
-const EMPTY_VALUE = Buffer.alloc(0)
+export const EMPTY_VALUE = Buffer.alloc(0)
 /**
  * Stored instead of an empty value, because the `level` package leaks 32 bytes of memory for each empty value that it writes. No other value
  * is that short.
