@@ -135,6 +135,8 @@ module.exports = {
         'peers/',
         'tls/',
         'state/state-reader.ts',
+        'state/collection-records.ts',
+        'state/thread-reader.ts',
         'state/commands/',
         'state/apply/updated.ts',
         'state/database-keys.ts',

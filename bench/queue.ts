@@ -37,7 +37,11 @@ async function processedPerSecond(connection: Redis, seconds: number): Promise<n
     count += 1
     if (performance.now() - startMs >= seconds * 1_000) resolve(count / seconds)
   })
-  return promise.finally(() => worker.close())
+  try {
+    return await promise
+  } finally {
+    await worker.close()
+  }
 }
 
 export async function measureQueue(runCount: number, seconds: number, backlogCount: number): Promise<void> {
@@ -51,8 +55,8 @@ export async function measureQueue(runCount: number, seconds: number, backlogCou
     for (const queue of queues) for (let count = 0; count < backlogCount; count += BULK_COUNT) await queue.addBulk(bulk)
     console.log('| BullMQ | Insi, jobs/s | Valkey, jobs/s | Insi ÷ Valkey |\n|---|---|---|---|')
     const measures = {
-      add: (at: number) => addedPerSecond(queues[at]!, seconds),
-      process: (at: number) => processedPerSecond(connections[at]!, seconds),
+      add: (at: number) => addedPerSecond(queues[at] as Queue, seconds),
+      process: (at: number) => processedPerSecond(connections[at] as Redis, seconds),
     }
     for (const [name, measure] of Object.entries(measures)) {
       const rounds: [number, number][] = []

@@ -18,9 +18,10 @@ import { ReplyWriter } from './reply-writer.ts'
 
 /** What commands can read and return before the node does something else. This takes a few milliseconds. */
 const BRIEF_BYTES_MAX = 2 * 1024 * 1024
-/** Reading and decoding a record, or looking for an argument, takes about as long as copying this much. */
+/** Reading and decoding a record, handling an argument, or looking at a member takes about as long as copying this much. */
 const RECORD_BYTES = 16 * 1024
 const ARGUMENT_BYTES = 2 * 1024
+const MEMBER_BYTES = 128
 const SEED_COUNT = 2 ** 31
 
 /** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
@@ -41,6 +42,7 @@ export class BriefReads {
     const { context, deps } = this.#connection
     const batch = { nowMs: context.nowMs(), cacheTtlMs: 0, replyBytesMax: 0, idStart: Buffer.alloc(0), records: [] }
     const overlay = new Overlay(batch, (question) => this.#answer(question, batch.nowMs))
+    overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
     const seed = deps.random.int(SEED_COUNT)
     return new CollectionCall({
       overlay,

@@ -643,5 +643,5 @@ function requireArity(name: string, arity: number, args: readonly Buffer[]): voi
 
 function unknownCommand([name, ...args]: readonly Buffer[]): string {
   const shown = args.slice(0, 3).map((one) => `'${one.toString('utf8', 0, 32)}'`)
-  return `ERR unknown command '${name?.toString('utf8', 0, 64) ?? ''}', with args beginning with: ${shown.join(' ')}. docs/REDIS.md lists what Insi leaves out`
+  return `ERR unknown command '${name?.toString('utf8', 0, 64) ?? ''}', with args beginning with: ${shown.join(' ')} (see docs/REDIS.md)`
 }

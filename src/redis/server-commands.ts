@@ -102,6 +102,7 @@ const SECTIONS: Readonly<Record<string, (connection: RedisConnection, caller: Ca
     uptime_in_seconds: Math.floor((deps.clock.monotonicMs() - deps.startedMs) / MS_PER_SECOND),
   }),
   Clients: ({ tenant }, caller) => ({
+    blocked_clients: 0,
     ...usageFor(caller, {
       connected_clients: tenant.connections.size,
       blocked_clients: [...tenant.connections].filter(({ waiter }) => waiter !== null).length,

@@ -25,12 +25,12 @@ const WRONG_TYPE = new Error('WRONGTYPE Operation against a key holding the wron
 const members = (count: number, start = 0): string[] => Array.from({ length: count }, (_, at) => `member-${start + at}`)
 const lines = (...all: readonly string[]): Promise<Reply[]> => client.sendAll(all.map((one) => one.split(' ')))
 const usedBytes = async (): Promise<number> =>
-  Number(/used_memory:(\d+)/.exec(String(await client.line('INFO memory')))?.[1])
-const becomes = (what: string, read: () => Promise<unknown> | unknown, wanted: unknown): Promise<true> =>
+  Number(/used_memory:(\d+)/.exec((await client.line('INFO memory')) as string)?.[1])
+const becomes = (what: string, read: () => Promise<unknown>, wanted: unknown): Promise<true> =>
   eventually(what, async () => ((await read()) === wanted ? true : undefined))
 const blocked = (count: number): Promise<true> =>
   eventually(`${count} clients block`, async () =>
-    String(await client.line('INFO clients')).includes(`blocked_clients:${count}\r`) ? true : undefined,
+    ((await client.line('INFO clients')) as string).includes(`blocked_clients:${count}\r`) ? true : undefined,
   )
 
 async function setLimits(limits: object): Promise<void> {
@@ -117,7 +117,7 @@ describe.each([0, 1])('in database %d', (number) => {
     await client.line('RPUSH queue a')
     expect(await replies[0]).toEqual(['queue', 'a'])
     await client.line('RPUSH queue b c d')
-    expect((await Promise.all(replies.slice(1))).flat().sort()).toEqual(['b', 'c', 'queue', 'queue'])
+    expect((await Promise.all(replies.slice(1))).flat().map(String).sort()).toEqual(['b', 'c', 'queue', 'queue'])
     expect(await client.line('LRANGE queue 0 -1')).toEqual(['d'])
   })
 })
@@ -170,6 +170,27 @@ test('a reply can be larger than a message between nodes, but not endless', asyn
   )
 })
 
+test('many pipelines of one API key can run at once', async () => {
+  const clients = await Promise.all([1, 2, 3].map(() => node.connect(key)))
+  const replies = await Promise.all(
+    clients.map((one) => one.sendAll(members(1_000).map((member) => ['RPUSH', 'list', member]))),
+  )
+  expect(new Set(replies.flat()).size).toBe(3_000)
+})
+
+test('a read that does much with few pages leaves the main thread', async () => {
+  await client.send('SADD', 'set', ...members(1_000))
+  const { jobs } = node.service
+  let count = 0
+  const runHere = jobs.runHere.bind(jobs)
+  jobs.runHere = (submitted) => ((count += 1), runHere(submitted))
+  await lines('SMEMBERS set', 'SRANDMEMBER set -100')
+  expect(count).toBe(0)
+  expect(await client.send('ZUNION', 100, ...Array.from({ length: 100 }, () => 'set'))).toHaveLength(1_000)
+  expect(await client.line('SRANDMEMBER set -10000')).toHaveLength(10_000)
+  expect(count).toBe(2)
+})
+
 test('commands for strings refuse a collection, and WATCH sees its changes', async () => {
   await client.line('HSET hash a 1')
   const refused = [
@@ -207,7 +228,7 @@ test('permissions hold for every key that a command names', async () => {
     ].map((line) => own.line(line)),
     ...['LPOP secret', 'LLEN secret', 'ZADD z INCR 1 a'].map((line) => writer.line(line)),
   ]
-  for (const reply of await Promise.all(denied)) expect(String(reply)).toMatch(/^Error: NOPERM/)
+  for (const reply of await Promise.all(denied)) expect((reply as Error).message).toMatch(/^NOPERM/)
   expect([await own.line('RPUSH app:a x'), await writer.line('RPUSH secret y')]).toEqual([1, 2])
 })
 
@@ -253,7 +274,9 @@ test('all readers of a stream get a new entry, but only one of a group', async (
   const entries = [['stream', [['2-0', ['new', '2']]]]]
   expect([...(await Promise.all(readers)), await Promise.race(workers)]).toEqual([entries, entries, entries])
   await client.line('DEL stream')
-  expect((await Promise.all(workers)).filter((reply) => String(reply).includes('NOGROUP'))).toHaveLength(1)
+  expect(
+    (await Promise.all(workers)).filter((reply) => reply instanceof Error && reply.message.startsWith('NOGROUP')),
+  ).toHaveLength(1)
 })
 
 test.each([
@@ -270,7 +293,8 @@ test.each([
     await call('cas', { key: 'queue', old_value: '', new_value: '' }),
     await call('getdel', { key: 'queue' }),
   ]
-  for (const answer of refused) expect([answer.status, answer.json()]).toMatchObject([409, { error_type: 'WRONG_TYPE' }])
+  for (const answer of refused)
+    expect([answer.status, answer.json()]).toMatchObject([409, { error_type: 'WRONG_TYPE' }])
   expect(refused[0]?.text).toContain('holds a list')
   expect((await call('iterate/entries')).json()).toMatchObject({ entries: [{ key: 'queue', value: '', type: 'list' }] })
   expect((await call('count')).json()).toEqual({ count: 1 })

@@ -23,6 +23,8 @@ class StoredTree implements PageStore {
 
   count(): void {}
 
+  visit(): void {}
+
   /** Returns how many pages it has written. */
   commit(work: (tree: Tree) => void): number {
     const collection = new Collection(this.state, true, this)

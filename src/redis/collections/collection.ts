@@ -29,7 +29,7 @@ export interface CollectionState {
 }
 
 /** The stored pages of all collections in a space. */
-export interface PageStore extends Pick<Pages, 'count'> {
+export interface PageStore extends Pick<Pages, 'count' | 'visit'> {
   read(id: Buffer, page: number, following?: () => readonly number[]): Node
   /** Of a page that has been read. */
   sizeBytesOf(id: Buffer, page: number): number
@@ -138,6 +138,7 @@ export class Collection {
         if (page !== 0) this.#freed = { page, others: this.#freed }
       },
       count: (sizeBytes) => this.#store.count(sizeBytes),
+      visit: (count) => this.#store.visit(count),
     }))
   }
 

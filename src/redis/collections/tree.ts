@@ -11,6 +11,8 @@ const NODE_BYTES_MIN = NODE_BYTES_MAX / 4
 const SPLIT_CHILDREN_MIN = 4
 /** A range reads this many times as far ahead as it has come. */
 const READ_AHEAD_FACTOR = 4
+/** A search takes about as long as looking at this many entries. */
+const SEARCH_ENTRIES = 4
 
 export interface Pages {
   /** `following` are likely to be read soon. */
@@ -18,6 +20,8 @@ export interface Pages {
   free(page: number): void
   /** Reports how much more there is to store. */
   count(sizeBytes: number): void
+  /** Reports how many entries have been looked at. */
+  visit(count: number): void
 }
 
 export type Entry = readonly [key: string, value: string]
@@ -51,6 +55,7 @@ export class Tree {
   }
 
   get(key: string): string | undefined {
+    this.#pages.visit(SEARCH_ENTRIES)
     let node = this.root
     while (!node.isLeaf) node = this.#nodeOf(childOf(node, childAtKey(node, key)))
     const at = lowerBound(node.keys, key, 0)
@@ -59,6 +64,7 @@ export class Tree {
 
   /** The number of entries with smaller keys. */
   rankOf(key: string): number {
+    this.#pages.visit(SEARCH_ENTRIES)
     let [node, rank] = [this.root, 0]
     while (!node.isLeaf) {
       const at = childAtKey(node, key)
@@ -70,9 +76,9 @@ export class Tree {
 
   /** The number of entries whose keys are smaller, or begin with `prefix`. */
   rankAfter(prefix: string): number {
-    const end = prefix.replace(/\xff+$/, '')
-    if (end === '') return this.count
-    return this.rankOf(end.slice(0, -1) + String.fromCharCode(end.charCodeAt(end.length - 1) + 1))
+    let last = prefix.length - 1
+    while (prefix[last] === '\xff') last -= 1
+    return last < 0 ? this.count : this.rankOf(prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1))
   }
 
   at(rank: number): Entry | undefined {
@@ -92,6 +98,7 @@ export class Tree {
         step * aheadCount,
       )
       must(items[first], 'the counts are right')
+      this.#pages.visit(Math.min(items.length, count - done))
       for (let at = first; at >= 0 && at < items.length && done < count; at += step, done += 1)
         yield [keys[at] ?? '', items[at] as string]
     }
@@ -144,6 +151,7 @@ export class Tree {
 
   /** `aheadCount`: how many entries after this one will probably be read. If it is negative, before it. */
   #leafAt(rank: number, aheadCount: number): [leaf: Node, at: number] {
+    this.#pages.visit(SEARCH_ENTRIES)
     let [node, rest] = [this.root, rank]
     while (!node.isLeaf) {
       const [parent, [at, inChild]] = [node, childAtRank(node, rest)]

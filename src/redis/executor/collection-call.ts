@@ -11,8 +11,9 @@ import { Collection, copyOf, emptyState } from '../collections/collection.ts'
 import { RedisError, SAME_KEYS, WRONG_TYPE } from '../errors.ts'
 import { routesOf, targetOf } from '../plan.ts'
 import type { PlanContext, Replies } from '../plan.ts'
+import type { Content } from './effects.ts'
 import { NoRoom } from './overlay.ts'
-import type { Content, Overlay } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
 
 /** What a string adds to a reply besides its bytes, roughly. */
 const TEXT_OVERHEAD_BYTES = 8

@@ -2,9 +2,15 @@
 import { pageKeyOf } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { encodeState } from '../collections/collection.ts'
-import type { PageStore } from '../collections/collection.ts'
+import type { CollectionState, PageStore } from '../collections/collection.ts'
 import type { Effects, Place } from './formats.ts'
-import type { Content } from './overlay.ts'
+
+export interface Content {
+  /** Empty for a collection that has changed. */
+  readonly payload: Buffer
+  readonly expiresAtMs: number
+  readonly collection?: CollectionState
+}
 
 export interface Change extends Place {
   /** Undefined if the key is deleted. */

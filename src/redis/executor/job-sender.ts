@@ -6,7 +6,6 @@ import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
-import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, codeOf, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
@@ -19,6 +18,8 @@ import type { Outcome, Place, Submitted } from './formats.ts'
 import { LegacyScripts } from './legacy-scripts.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
+/** Each connection can add a whole pipeline, whose memory it counts itself. */
+const JOBS_PER_LANE_MAX = 250_000
 /** Larger requests would delay everything else that the nodes send to each other. */
 const FULL_BYTES = 1024 * 1024
 /** A larger job runs on this node. */
@@ -66,8 +67,7 @@ export class JobSender {
     const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
     const lane = `${space} ${entityId} ${presentedKeyUuid}`
     const queue = this.#lanes.get(lane) ?? []
-    if (queue.length >= WAITING_REQUESTS_PER_ENTITY_MAX + JOBS_PER_REQUEST_MAX)
-      return Promise.reject(insiError('OVERLOADED'))
+    if (queue.length >= JOBS_PER_LANE_MAX) return Promise.reject(insiError('OVERLOADED'))
     const done = Promise.withResolvers<Outcome>()
     queue.push({ ...submitted, done, isAlone: false, conflictCount: 0 })
     if (!this.#lanes.has(lane)) void this.#runLane(lane, space, queue)

@@ -6,10 +6,9 @@ import type { PageStore } from '../collections/collection.ts'
 import { decodeNode } from '../collections/nodes.ts'
 import type { Node } from '../collections/nodes.ts'
 
-export interface PageSource {
+export interface PageSource extends Pick<PageStore, 'count' | 'visit'> {
   /** Null if the record is missing or damaged. */
   fetch(key: Buffer, following: () => readonly Buffer[]): Buffer | null
-  count(sizeBytes: number): void
 }
 
 interface Page {
@@ -44,5 +43,9 @@ export class OverlayPages implements PageStore {
 
   count(sizeBytes: number): void {
     this.#source.count(sizeBytes)
+  }
+
+  visit(count: number): void {
+    this.#source.visit(count)
   }
 }

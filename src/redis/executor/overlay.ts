@@ -9,12 +9,12 @@ import { COLLECTION_ID_BYTES } from '../../state/collection-records.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult, Space } from '../../state/commands/commands.ts'
 import { decodeState } from '../collections/collection.ts'
-import type { CollectionState, PageStore } from '../collections/collection.ts'
+import type { PageStore } from '../collections/collection.ts'
 import { RedisError } from '../errors.ts'
 import type { PlannedOperation } from '../plan.ts'
 import { MIB } from '../scripts/lua-stack.ts'
 import { recordsOf } from './effects.ts'
-import type { Change } from './effects.ts'
+import type { Change, Content } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
 import { OverlayPages } from './overlay-pages.ts'
 
@@ -23,6 +23,8 @@ const KEYS_MAX = 16_384
 const RECORDS_BYTES_MAX = 32 * MIB
 /** No more jobs are added after this, so that the next one probably fits into the commit too. */
 const FULL_BYTES = MIB
+/** The same, because a batch has the time limit of a single job. */
+const FULL_VISITS = 500_000
 const OPERATION_BYTES = 64
 
 /** A job needs more than is left of a batch. Scripts cannot catch this. */
@@ -30,13 +32,6 @@ export class NoRoom extends RedisError {}
 
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}
-
-export interface Content {
-  /** Empty for a collection that has changed. */
-  readonly payload: Buffer
-  readonly expiresAtMs: number
-  readonly collection?: CollectionState
-}
 
 /** A stored record that the results depend on. */
 interface Read {
@@ -61,6 +56,9 @@ export class Overlay {
   readonly #replaced: Map<string, Omit<Change, 'before'> | undefined>[] = []
   #readBytes = 0
   #commitBytes = 0
+  #visitCount = 0
+  /** Called with the number of members that a command has looked at. */
+  onVisit = (count: number): void => void (this.#visitCount += count)
 
   constructor(
     batch: Surroundings,
@@ -74,7 +72,7 @@ export class Overlay {
   }
 
   get isFull(): boolean {
-    return this.#commitBytes > FULL_BYTES || this.#readBytes > RECORDS_BYTES_MAX / 2
+    return this.#commitBytes > FULL_BYTES || this.#readBytes > RECORDS_BYTES_MAX / 2 || this.#visitCount > FULL_VISITS
   }
 
   /** Waits for the answer. */
@@ -163,6 +161,7 @@ export class Overlay {
         return value
       },
       count: (sizeBytes) => this.#count(sizeBytes - OPERATION_BYTES),
+      visit: (count) => this.onVisit(count),
     }))
   }
 

@@ -3,6 +3,7 @@ import { InsiError } from '../../base/errors.ts'
 import { storeKeyOfEviction } from '../../storage/keyspace.ts'
 import { memoryOfEntry } from '../../storage/memory-store.ts'
 import { decodeHead, pagesKeyOf } from '../collection-records.ts'
+import type { UsedEntries } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import type { MarkerWindow } from '../tables/marker-window.ts'
@@ -12,9 +13,6 @@ import { removeRecord, cellAt } from './records.ts'
 
 /** Maximum number of evictions per log entry. Limits how long an entry can take to apply. */
 const EVICTION_COUNT_MAX = 4096
-
-/** Store keys of cache entries that must not be evicted, with one character per byte. */
-export type UsedEntries = ReadonlySet<string>
 
 /**
  * Evicts entries until `attempt` no longer returns MEMORY_LIMIT_EXCEEDED. Evicted entries are not restored, even if evicting them did not

@@ -2,6 +2,7 @@
 import { must, unreachable } from '../../base/assert.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
 import { entriesUsedBy, isLarger } from '../commands/command-needs.ts'
+import type { UsedEntries } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
 import type {
   BatchCommand,
@@ -15,7 +16,6 @@ import type {
 import type { EntryContext } from './entry-context.ts'
 import { applyEventPublish } from './events.ts'
 import { evictAgain } from './eviction.ts'
-import type { UsedEntries } from './eviction.ts'
 import { applyKv } from './key-values.ts'
 import { afterForgetting } from './once.ts'
 import { isLost, liveRecord, cellOf } from './records.ts'

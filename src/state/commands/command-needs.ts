@@ -1,11 +1,13 @@
 // Finds out what a command needs before it is applied: which data it uses, and whether it may take up more disk space.
 import { PREFIXES, dataKey } from '../../storage/keyspace.ts'
-import type { UsedEntries } from '../apply/eviction.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
 import { directOf, operationsIn } from './commands.ts'
 import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand } from './commands.ts'
 import { isOperation } from './operation-codec.ts'
+
+/** Store keys of cache entries that must not be evicted, with one character per byte. */
+export type UsedEntries = ReadonlySet<string>
 
 /** Which data a command uses. */
 interface UsedPlaces {
