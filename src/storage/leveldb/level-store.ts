@@ -6,6 +6,7 @@ import { Level } from 'level'
 import { assert } from '../../base/assert.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { latin1Of } from '../../base/latin1.ts'
 import { TABLE_SIZE_BYTES, diskSpaceOf, writeBufferBytes } from '../disk-space.ts'
 import { checkDatabase, checkTablesInUse } from './level-check.ts'
 import type { CheckOptions } from './level-check.ts'
@@ -54,6 +55,11 @@ type NodeLevel = Level<Buffer, Buffer> & {
   getProperty(property: string): string
 }
 
+interface Writing {
+  readonly ops: readonly WriteOp[]
+  byKey?: ReadonlyMap<string, WriteOp>
+}
+
 export class LevelStore implements OrderedStore {
   readonly #db: NodeLevel
   readonly #links: BatchLinks
@@ -65,6 +71,8 @@ export class LevelStore implements OrderedStore {
   #tail: Promise<unknown> = Promise.resolve()
   /** The memtable flush in progress, if any. Never rejects. */
   #flushing: Promise<void> | null = null
+  /** LevelDB shows this batch at a moment that another thread chooses, perhaps between two gets. So get() shows it from the start. */
+  #writing: Writing | null = null
   #isCompact = false
   readonly #longReads = new Set<StoreIterator>()
   /** Started on first use. */
@@ -121,7 +129,14 @@ export class LevelStore implements OrderedStore {
   }
 
   get(key: Uint8Array): Buffer | undefined {
+    const op = this.#writing === null ? undefined : this.#writtenOp(this.#writing, key)
+    if (op !== undefined) return op.type === 'put' ? Buffer.from(op.value) : undefined
     return guarded(() => valueOf(this.#db.getSync(bufferOf(key))))
+  }
+
+  #writtenOp(writing: Writing, key: Uint8Array): WriteOp | undefined {
+    writing.byKey ??= new Map(writing.ops.map((op) => [latin1Of(op.key), op]))
+    return writing.byKey.get(latin1Of(key))
   }
 
   iterate(range: RangeOptions): StoreIterator {
@@ -289,7 +304,8 @@ export class LevelStore implements OrderedStore {
     const link = this.#links.next()
     batch.put(link.key, link.value)
     this.#emptyRanges.beginWrite(ops)
-    await batch.write()
+    this.#writing = { ops }
+    await batch.write().finally(() => (this.#writing = null))
     this.#emptyRanges.endWrite()
     if (ops.length > 0) this.#isCompact = false
   }

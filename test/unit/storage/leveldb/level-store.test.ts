@@ -326,3 +326,20 @@ function sizeOf(of: string): number {
   const sizes = readdirSync(of).map((name) => statSync(path.join(of, name), { throwIfNoEntry: false })?.size ?? 0)
   return sizes.reduce((sum, size) => sum + size, 0)
 }
+
+test('gets that follow each other without a pause see the same state, also while a batch is being written', async () => {
+  const store = await LevelStore.open(directory)
+  const key = Buffer.from('key')
+  const stateCounts = new Set<number>()
+  for (let round = 0; round < 20; round += 1) {
+    const written = store.batch([put('key', 'first'), round % 2 === 0 ? put('key', 'last') : { type: 'del', key }], {
+      sync: false,
+    })
+    // The batch reaches LevelDB's thread after a few promises.
+    for (let count = 0; count < 50; count += 1) await Promise.resolve()
+    stateCounts.add(new Set(Array.from({ length: 2_000 }, () => store.get(key)?.toString())).size)
+    await written
+  }
+  await store.close()
+  expect([...stateCounts]).toEqual([1])
+})
