@@ -1,0 +1,11 @@
+// Runs job queues on three nodes. Needs python3 and sidekiq.
+import base from '../../jest.config.js'
+
+export default {
+  ...base,
+  rootDir: '../..',
+  testMatch: ['<rootDir>/test/queues/**/*.test.ts'],
+  globalSetup: '<rootDir>/test/support/bundle-programs.ts',
+  // The first tests also wait for the workers to start.
+  testTimeout: 180_000,
+}
