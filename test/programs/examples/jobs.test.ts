@@ -3,9 +3,10 @@
 import { createServer } from 'node:http'
 import type { ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { Queue } from 'bullmq'
 import { eventually } from '../../support/eventually.ts'
 import { ExampleProgram } from '../../support/examples/example-program.ts'
-import { HttpNode } from '../../support/nodes/http-node.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
 
 /** A request of a worker that has not been answered yet. */
 interface Visit {
@@ -13,20 +14,22 @@ interface Visit {
   readonly response: ServerResponse
 }
 
-let node: HttpNode
-let key: string
+let node: RedisNode
+let url: string
+let queue: Queue<string>
 let visits: Visit[]
-const pages = createServer(({ url = '' }, response) => visits.push({ page: url, response }))
+const pages = createServer(({ url: page = '' }, response) => visits.push({ page, response }))
 
 beforeAll(async () => {
-  node = await HttpNode.start()
-  node.services.upkeep.start() // removes expired leases
+  node = await RedisNode.start()
   await new Promise<void>((resolve) => pages.listen(0, '127.0.0.1', resolve))
 })
 beforeEach(async () => {
-  key = await node.createKey()
+  url = `redis://:${await node.http.createKey()}@127.0.0.1:${node.port}/0`
+  queue = new Queue('pages', { connection: { url } })
   visits = []
 })
+afterEach(() => queue.close())
 afterAll(async () => {
   pages.closeAllConnections()
   pages.close()
@@ -35,27 +38,17 @@ afterAll(async () => {
 
 const urlOf = (page: string): string => `http://127.0.0.1:${(pages.address() as AddressInfo).port}${page}`
 
-function start(file: string, words: readonly string[] = [], leaseMs = 10_000): ExampleProgram {
-  const env = { INSI_URL: `http://127.0.0.1:${node.port('public')}`, INSI_API_KEY: key, LEASE_MS: String(leaseMs) }
-  return new ExampleProgram(['node', `jobs/${file}`, ...words], env)
-}
+const start = (file: string, words: readonly string[] = [], lockMs = 30_000): ExampleProgram =>
+  new ExampleProgram(['node', `jobs/${file}`, ...words], { REDIS_URL: url, LOCK_MS: String(lockMs) })
 
 const addJobs = async (...names: readonly string[]): Promise<void> => {
   expect(await start('add.ts', names.map(urlOf)).ended()).toBe('')
 }
 
-async function entriesOf(prefix: string): Promise<readonly { readonly value: string; readonly revision: number }[]> {
-  const answer = await node.call('public', `/db/api/v1/iterate/entries?prefix=${prefix}`, { token: key })
-  return (answer.json() as { entries: { value: string; revision: number }[] }).entries
-}
-
-const visited = (count: number): Promise<Visit> =>
-  eventually(`${count} visits`, () => (visits.length >= count ? visits[count - 1] : undefined))
+const visited = (count: number): Promise<Visit> => eventually(`${count} visits`, () => visits[count - 1])
 
 const everyJobDone = (): Promise<true> =>
-  eventually('no job is left', async () => ((await entriesOf('')).length === 0 ? true : undefined), {
-    timeoutMs: 20_000,
-  })
+  eventually('no job is left', async () => (await queue.getJobCountByTypes()) === 0 || undefined)
 
 test('three workers do every job once, and work at the same time', async () => {
   const names = Array.from({ length: 12 }, (_, at) => `/${at}`)
@@ -70,31 +63,12 @@ test('three workers do every job once, and work at the same time', async () => {
   for (const { output } of [first, second, third]) expect(output).toMatch(/^(http:\S+ has 5 characters\n)+$/)
 })
 
-test('a worker that waits takes a new job, and keeps it for as long as it takes', async () => {
-  await using one = start('worker.ts', [], 3_000)
-  await using other = start('worker.ts', [], 3_000)
-  await eventually('both wait', () => (node.services.watches.count === 2 ? true : undefined))
-  await addJobs('/long')
-  const { response } = await visited(1)
-  const revisions = new Set<number>()
-  await eventually('the first lease would have expired', async () => {
-    for (const { revision } of await entriesOf('lease:')) revisions.add(revision)
-    return revisions.size > 4 ? true : undefined
-  })
-  response.end()
-  await everyJobDone()
-  expect(visits).toHaveLength(1)
-  expect(one.output + other.output).toBe(`${urlOf('/long')} has 0 characters\n`)
-})
-
 test('if a worker is killed in the middle of a job, another one finishes it', async () => {
   await addJobs('/page')
-  await using killed = start('worker.ts', [], 5_000)
+  await using killed = start('worker.ts', [], 2_000)
   await visited(1)
-  await using other = start('worker.ts', [], 2_000)
-  await eventually('the other one waits', () => (node.services.watches.count === 1 ? true : undefined))
   await killed.kill()
-  expect(visits).toHaveLength(1)
+  await using other = start('worker.ts', [], 3_000)
   ;(await visited(2)).response.end('Hello')
   await everyJobDone()
   expect(other.output).toBe(`${urlOf('/page')} has 5 characters\n`)
@@ -102,22 +76,9 @@ test('if a worker is killed in the middle of a job, another one finishes it', as
 
 test('a job that fails three times is kept for inspection', async () => {
   await addJobs('/broken')
-  await using worker = start('worker.ts', [], 1_000)
+  await using worker = start('worker.ts')
   for (const count of [1, 2, 3]) (await visited(count)).response.writeHead(500).end()
-  const failed = await eventually('it is kept', async () => (await entriesOf('failed:'))[0])
-  expect(failed.value).toBe(urlOf('/broken'))
-  expect(await entriesOf('')).toHaveLength(1)
+  await eventually('it gives up', () => worker.output.includes('Attempt 3 failed: http') || undefined)
+  expect(await queue.getFailed()).toMatchObject([{ data: urlOf('/broken') }])
   expect(visits).toHaveLength(3)
-  expect(worker.output).toContain('Attempt 3 of 3 failed: Error: http')
-})
-
-test('large jobs of other workers do not hide a free one', async () => {
-  const body = { value: 'x'.repeat(1024 * 1024) }
-  for (const id of [1, 2, 3, 4, 5]) {
-    await node.call('public', '/db/api/v1/set', { token: key, body: { ...body, key: `job:${id}` } })
-    await node.call('public', '/db/api/v1/set', { token: key, body: { key: `lease:${id}`, value: 'another worker' } })
-  }
-  await node.call('public', '/db/api/v1/set', { token: key, body: { key: 'job:6', value: urlOf('/free') } })
-  await using _worker = start('worker.ts')
-  expect((await visited(1)).page).toBe('/free')
 })
