@@ -118,11 +118,11 @@ const eventsSchema = section('Published events.', {
 const entityDefaultsSchema = section('Default limits for new entities.', {
   disk: option(sizeOrUnlimited().prefault('1GiB'), { description: 'Size of keys, values and blobs.' }),
   memory: option(sizeOrUnlimited().prefault('250MiB'), { description: 'Size of keys and values in the cache.' }),
-  eventsPerDay: option(amount('events').prefault(1_000_000), { description: 'Events published within 24 hours.' }),
+  eventsPerDay: option(amount('events').prefault(250_000_000), { description: 'Events published within 24 hours.' }),
   subscribers: option(amount('subscribers').prefault(1_000), {
     description: 'Concurrent subscribers across all nodes.',
   }),
-  dataRequestsPerSecond: option(amount('requests/s').prefault(50_000), {
+  dataRequestsPerSecond: option(amount('requests/s').prefault(250_000), {
     description:
       'Requests to the value store and the cache, and such operations in a `batch` or `txn`, across all nodes.',
   }),

@@ -45,7 +45,7 @@ test('repeating a declaration returns the same key, and writes nothing', async (
   expect(node.http.state.reader.appliedIndex).toBe(appliedIndex)
   expect(await root.entities.ensure('shop', { limits: { memoryBytes: 7 } })).toEqual({ ...first, outcome: 'updated' })
   const { limits } = await root.limits.of(first.key)
-  expect(limits).toMatchObject({ diskBytes: 5_000, memoryBytes: 7, subscribers: null, eventsPerDay: 1_000_000 })
+  expect(limits).toMatchObject({ diskBytes: 5_000, memoryBytes: 7, subscribers: null, eventsPerDay: 250_000_000 })
 })
 
 test('concurrent declarations create one entity', async () => {

@@ -287,7 +287,7 @@ cluster.yaml:
     environment: INSI_ENTITY_DEFAULTS_MEMORY
   entityDefaults.eventsPerDay:
     type: integer
-    default: '1000000'
+    default: '250000000'
     spellings:
       - eventsPerDay
       - events_per_day
@@ -300,7 +300,7 @@ cluster.yaml:
     environment: INSI_ENTITY_DEFAULTS_SUBSCRIBERS
   entityDefaults.dataRequestsPerSecond:
     type: integer
-    default: '50000'
+    default: '250000'
     spellings:
       - dataRequestsPerSecond
       - data_requests_per_second

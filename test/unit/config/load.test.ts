@@ -43,9 +43,9 @@ describe('a file', () => {
     expect(config.entityDefaults).toEqual({
       diskBytes: 1024 ** 3,
       memoryBytes: 250 * 1024 ** 2,
-      eventsPerDay: 1_000_000,
+      eventsPerDay: 250_000_000,
       subscribers: 1_000,
-      dataRequestsPerSecond: 50_000,
+      dataRequestsPerSecond: 250_000,
       eventRequestsPerSecond: 5_000,
     })
     expect(config.limits.keepAliveTimeoutMs).toBeGreaterThan(600_000)
