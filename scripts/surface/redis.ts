@@ -1,4 +1,5 @@
 // The commands for Redis clients.
+import { COLLECTION_COMMANDS } from '../../src/redis/collections/commands.ts'
 import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
 import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
 import type { SurfaceMap } from './surface.ts'
@@ -8,6 +9,6 @@ export function redisSurface(): SurfaceMap {
   const wordsOf = (arity: number): string => (arity < 0 ? `${-arity} or more words` : `${arity} words`)
   return {
     commands: Object.fromEntries(commands.map(([name, { arity }]) => [name, wordsOf(arity)])),
-    'in transactions and scripts': Object.keys(DATA_COMMANDS),
+    'in transactions and scripts': [...Object.keys(DATA_COMMANDS), ...COLLECTION_COMMANDS.keys()],
   }
 }

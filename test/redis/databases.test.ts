@@ -1,4 +1,5 @@
 // A database that does not exist is never database 0.
+import { COLLECTION_COMMANDS } from '../../src/redis/collections/commands.ts'
 import { Redis } from 'ioredis'
 import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
 import { NO_DATABASE } from '../../src/redis/errors.ts'
@@ -34,6 +35,7 @@ test('ioredis with the URL of another database deletes nothing', async () => {
 test('no command on keys runs until a SELECT succeeds', async () => {
   const onKeys = [
     ...Object.keys(DATA_COMMANDS).flatMap((name) => (name === 'PUBLISH' ? [] : `${name} kept 1`)),
+    ...[...COLLECTION_COMMANDS].map(([name, { arity }]) => `${name}${' 1'.repeat(Math.abs(arity) - 1)}`),
     'FLUSHDB',
     'FLUSHALL',
     'DBSIZE',
