@@ -32,11 +32,8 @@ export async function runBlocking(
     if (command.route === 'get') return (await readSome(connection, caller, [part]))[0] as Buffer | Error
     return replyOf(await deps.jobs.run({ ...jobOf(connection, caller, database, part), isWanted }))
   }
-  const awaited = { keys: command.awaited ?? command.keys }
-  const running =
-    wait === null
-      ? attempt(() => true)
-      : block(connection, caller, { wait, attempt, names: keysOf(awaited as CollectionCommand, args) })
+  const names = keysOf(command.awaited ?? command.keys, args)
+  const running = wait === null ? attempt(() => true) : block(connection, caller, { wait, attempt, names })
   const reply = await running.catch(asError)
   if (reply === 'timeout') {
     const out = Object.assign(new ReplyWriter(), { version: connection.out.version })
@@ -93,7 +90,7 @@ async function block(
     type: wait.type,
     group: wait.group,
   })
-  connection.waiter = waiter
+  connection.blocked = { waiter, space: database.space }
   try {
     // A client that has only closed its side may still read the first reply.
     let isWanted = (): boolean => !connection.isClosed
@@ -110,7 +107,7 @@ async function block(
       if (!isWoken) return 'timeout'
     }
   } finally {
-    connection.waiter = null
+    connection.blocked = null
     waiter.leave()
   }
 }

@@ -10,6 +10,7 @@ import type { RedisConnection } from './connection.ts'
 import { isUnavailable } from './errors.ts'
 import { foundAt } from './executor/attempt.ts'
 import { CollectionCall } from './executor/collection-call.ts'
+import { SEED_COUNT } from './executor/formats.ts'
 import type { Answer, JobPart, Question } from './executor/formats.ts'
 import { NoRoom, Overlay } from './executor/overlay.ts'
 import { answer, collectionPartOf, jobOf, replyOf } from './job-commands.ts'
@@ -22,7 +23,6 @@ const BRIEF_BYTES_MAX = 2 * 1024 * 1024
 const RECORD_BYTES = 16 * 1024
 const ARGUMENT_BYTES = 2 * 1024
 const MEMBER_BYTES = 128
-const SEED_COUNT = 2 ** 31
 
 /** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
 export class BriefReads {

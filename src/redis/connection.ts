@@ -113,7 +113,7 @@ export class RedisConnection {
   transaction: Transaction | null = null
   watched: Seen[] = []
   /** Null unless a command blocks. */
-  waiter: Waiter | null = null
+  blocked: { readonly waiter: Waiter; readonly space: Database['space'] } | null = null
   readonly #socket: Socket
   readonly #sender: ReplySender
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
@@ -163,7 +163,7 @@ export class RedisConnection {
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
-      this.waiter?.interrupt()
+      this.blocked?.waiter.interrupt()
       this.subscriptions.close()
       this.#leaveTenant()
       // A command in progress still needs its memory.
@@ -227,7 +227,7 @@ export class RedisConnection {
   /** Answers what has been received, and then closes the connection. What arrives in the meantime is answered too. */
   finish(): void {
     this.#acceptsUntilMs = Math.min(this.#acceptsUntilMs, this.deps.clock.monotonicMs() + LAST_COMMANDS_MS)
-    this.waiter?.interrupt()
+    this.blocked?.waiter.interrupt()
     if (this.#isBusy) return
     this.#isEnding = true
     if (!this.#socket.writableEnded) this.#socket.end()
@@ -241,11 +241,15 @@ export class RedisConnection {
 
   /** Closes the connection if its key was deleted or has expired, or if it has not logged in for `loginMsMax`. */
   check(loginMsMax: number): void {
-    const { clock, reader } = this.deps
+    const { clock, reader, services } = this.deps
     const caller = this.#caller
     const nowMs = clock.monotonicMs()
     const isOver = caller === null ? nowMs - this.#startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
-    if (isOver || this.#isEnding) this.finish()
+    const { space } = this.#databaseOf(this.#number)
+    // The tenant can choose other caches while a command waits.
+    if (isOver || this.#isEnding || space !== (this.blocked?.space ?? space)) this.finish()
+    // Without a copy, this node does not hear of changes.
+    else if (this.blocked?.space === 'cache' && services.cacheGroup.isBehind) this.blocked.waiter.call()
   }
 
   /** Ignores everything that follows. */

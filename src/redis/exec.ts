@@ -11,7 +11,7 @@ import type { RedisConnection } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import type { Prepared } from './data-runner.ts'
 import { RedisError, errorReplyText } from './errors.ts'
-import { LIST_COMMANDS } from './executor/batch-lists.ts'
+import { KEY_LIST_COMMANDS } from './executor/batch-lists.ts'
 import type { JobCommand, Place } from './executor/formats.ts'
 import { collectionPartOf } from './job-commands.ts'
 import { channelOf } from './messages.ts'
@@ -74,7 +74,7 @@ async function runAsJob(connection: RedisConnection, caller: Caller, queued: rea
   const job = {
     grants: caller.grants,
     // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
-    version: has('HELLO') ? 3 : out.version,
+    version: queued.some(([first, version]) => word(first) === 'HELLO' && word(version) === '3') ? 3 : out.version,
     number,
     watched,
     commands: steps.flatMap(({ command }) => command ?? []),
@@ -171,8 +171,8 @@ async function stepsOf(connection: RedisConnection, caller: Caller, queued: read
         for (const one of prepared.plan.operations) if (one.op !== 'publish' && one.op !== 'replace') hints.push(one)
       }
       steps.push({ args, command, counted: prepared })
-    } else if (Object.hasOwn(LIST_COMMANDS, name)) {
-      const route = routesOf(context.space)[must(LIST_COMMANDS[name], 'it is known').route]
+    } else if (Object.hasOwn(KEY_LIST_COMMANDS, name)) {
+      const route = routesOf(context.space)[must(KEY_LIST_COMMANDS[name], 'it is known').route]
       requireAccess(caller, route)
       steps.push({ args, command, counted: { name, route } })
     } else if (COLLECTION_COMMANDS.has(name)) {

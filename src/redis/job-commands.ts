@@ -21,7 +21,7 @@ const LARGE_WEIGHT = 32
 const EXPIRE_NAMES: ReadonlySet<string> = new Set(['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT'])
 
 /** The names of the keys that a command uses. Some may be missing if its arguments are wrong. */
-export function keysOf({ keys }: Pick<CollectionCommand, 'keys'>, args: readonly Buffer[]): Buffer[] {
+export function keysOf(keys: CollectionCommand['keys'], args: readonly Buffer[]): Buffer[] {
   if (keys === undefined) return args.slice(1, 2)
   try {
     return keys(textsOf(args)).map((one) => Buffer.from(one, 'latin1'))
@@ -47,7 +47,7 @@ export function jobOf(
 export function collectionPartOf(args: readonly Buffer[], database: Database): JobPart {
   const command = COLLECTION_COMMANDS.get(word(args[0]))
   if (command !== undefined && !isArityMet(command.arity, args)) throw new RedisError(wrongCount(word(args[0])))
-  return { command: { args, text: null }, hints: placesOf(keysOf(command ?? {}, args), database) }
+  return { command: { args, text: null }, hints: placesOf(keysOf(command?.keys, args), database) }
 }
 
 /** 0 if the command cannot run together with the others. */

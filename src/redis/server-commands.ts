@@ -105,7 +105,7 @@ const SECTIONS: Readonly<Record<string, (connection: RedisConnection, caller: Ca
     blocked_clients: 0,
     ...usageFor(caller, {
       connected_clients: tenant.connections.size,
-      blocked_clients: [...tenant.connections].filter(({ waiter }) => waiter !== null).length,
+      blocked_clients: [...tenant.connections].filter(({ blocked }) => blocked !== null).length,
     }),
   }),
   Memory: memoryOf,

@@ -2,11 +2,11 @@
 import { GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
 import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import { RedisError } from './errors.ts'
-import { LIST_COMMANDS } from './executor/batch-lists.ts'
+import { KEY_LIST_COMMANDS } from './executor/batch-lists.ts'
 
 /** Whether a command that is not a data command uses a database. */
 export const usesData = (name: string): boolean =>
-  name.startsWith('EVAL') || COLLECTION_COMMANDS.has(name) || Object.hasOwn(LIST_COMMANDS, name)
+  name.startsWith('EVAL') || COLLECTION_COMMANDS.has(name) || Object.hasOwn(KEY_LIST_COMMANDS, name)
 
 export type Queued = readonly Buffer[]
 

@@ -10,6 +10,8 @@ const WRITE_COUNT = 10
 
 /** The scripts of all nodes also share a key. */
 const SCRIPT = 'redis.call("INCR", "shared") return redis.call("INCR", KEYS[1])'
+/** Like the pop of a large job. */
+const LARGE_REPLY = 'return {redis.call("INCR", KEYS[1]), ("x"):rep(300000)}'
 
 let cluster: ProcessCluster
 let token: string
@@ -52,7 +54,9 @@ function incrementsOn(nodeId: string, clients: Redis[]): Increment[] {
       return [...new Set(results.map(({ data }) => data))].join()
     },
   ]
-  return [...overRedis, overHttp, ...mixed]
+  const large = connect(0)
+  const withLargeReply: Increment = async (key) => ((await large.eval(LARGE_REPLY, 1, key)) as unknown[])[0]
+  return [...overRedis, overHttp, ...mixed, withLargeReply]
 }
 
 test(

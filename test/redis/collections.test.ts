@@ -145,6 +145,20 @@ test('a full queue can be emptied, and a command over the quota does not fail th
   for (const member of members(2_000).sort().slice(0, 300)) expect(await client.send('ZREM', 'zset', member)).toBe(1)
 })
 
+test('a trim that keeps several pages works over the quota', async () => {
+  await client.send('RPUSH', 'queue', ...members(10_000))
+  await setLimits({ bytes_on_disk: 1_000 })
+  expect(await lines('LTRIM queue 0 499', 'LRANGE queue 0 -1')).toEqual(['OK', members(500)])
+})
+
+test('a client that blocks is disconnected when its database becomes a cache', async () => {
+  const other = await node.connect(key)
+  const reply = other.line('BLPOP queue 0')
+  await blocked(1)
+  await node.http.call('public', '/db/api/v1/settings/set', { token: key, body: { cache_databases: [0] } })
+  expect(await reply).toEqual(new Error('closed'))
+})
+
 test('the cache evicts whole keys, and no more than it has to', async () => {
   await setLimits({ bytes_in_memory: 250_000 })
   await client.line('SELECT 1')

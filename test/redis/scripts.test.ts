@@ -258,7 +258,7 @@ test('a node reads no more data than a script can use', async () => {
     readCount += 1
     return get(...args)
   }
-  const tooMuch = new Error('ERR the script or transaction uses too much data. The limit is 32 MiB')
+  const tooMuch = new Error('ERR the command or transaction uses too much data. The limit is 32 MiB')
   expect(await run('for _, key in ipairs(KEYS) do redis.call("STRLEN", key) end', names.length, ...names)).toEqual(
     tooMuch,
   )

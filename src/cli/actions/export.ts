@@ -95,7 +95,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   }
   if (!leftOut.isEmpty)
     throw new CommandFailure([
-      `Exported ${entriesText(count)}, but no collections. A backup has them too.`,
+      `Exported ${entriesText(count)}. Collections were skipped. Use a backup to copy them.`,
       ...leftOut.lines().slice(1),
     ])
   if (file === undefined) return

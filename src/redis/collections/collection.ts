@@ -8,6 +8,13 @@ import type { Child, Node } from './nodes.ts'
 import { Tree } from './tree.ts'
 import type { Pages } from './tree.ts'
 
+/** Deleting fewer members than this is fast in any case. */
+const REFILL_COUNT_MIN = 1_000
+/** Adding a member writes about this many times as much as deleting one of a range. */
+const REFILL_FACTOR = 8
+/** The members that stay have to fit into a commit. */
+const REFILL_BYTES_MAX = 3 * 1024 * 1024
+
 /** Stored pages that are no longer needed. */
 interface Freed {
   readonly page: number
@@ -142,6 +149,12 @@ export class Collection {
     }))
   }
 
+  /** Whether to clear it and add the members that stay, instead of deleting the others. */
+  isFasterToRefill(count: number, keptCount: number): boolean {
+    const fits = (this.#base.pagesBytes * keptCount) / count <= REFILL_BYTES_MAX
+    return fits && count - keptCount > Math.max(REFILL_COUNT_MIN, REFILL_FACTOR * keptCount)
+  }
+
   /** Removes all members at once. Their pages are removed in the background. */
   clear(): void {
     this.#base = emptyState(this.#base.type)
@@ -161,12 +174,3 @@ export class Collection {
     return { ...base, details: this.details, roots, freed: this.#freed }
   }
 }
-
-/** Deleting fewer members than this is fast in any case. */
-const REFILL_COUNT_MIN = 1_000
-/** Adding a member writes about this many times as much as deleting one of a range. */
-const REFILL_FACTOR = 8
-
-/** Whether to clear a collection and add the members that stay, instead of deleting the others. */
-export const isFasterToRefill = (count: number, keptCount: number): boolean =>
-  count - keptCount > Math.max(REFILL_COUNT_MIN, REFILL_FACTOR * keptCount)

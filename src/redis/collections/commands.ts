@@ -1,16 +1,16 @@
 // All commands that compute their changes in the executor: those for collections and bits, and COPY, which may have to copy pages.
 import { databaseNumberOf } from '../arguments.ts'
-import { BIT_COMMANDS } from './bits.ts'
+import { BIT_COMMANDS } from './bit-commands.ts'
 import { command } from './call.ts'
 import type { CollectionCommand } from './call.ts'
-import { HASH_COMMANDS } from './hashes.ts'
-import { LIST_COMMANDS } from './lists.ts'
+import { HASH_COMMANDS } from './hash-commands.ts'
+import { LIST_COMMANDS } from './list-commands.ts'
 import { fail, oneOf } from './options.ts'
-import { SET_COMMANDS } from './sets.ts'
-import { SORTED_SET_COMMANDS } from './sorted-sets.ts'
-import { STREAM_GROUP_COMMANDS } from './stream-groups.ts'
-import { STREAM_READ_COMMANDS } from './stream-reads.ts'
-import { STREAM_COMMANDS } from './streams.ts'
+import { SET_COMMANDS } from './set-commands.ts'
+import { SORTED_SET_COMMANDS } from './sorted-set-commands.ts'
+import { STREAM_GROUP_COMMANDS } from './stream-group-commands.ts'
+import { STREAM_READ_COMMANDS } from './stream-read-commands.ts'
+import { STREAM_COMMANDS } from './stream-commands.ts'
 
 const COPY = command(
   -3,

@@ -17,7 +17,7 @@ export const keysIn = (entries: Iterable<Entry>): string[] => Array.from(entries
 export const deleteAll = (tree: Tree, members: readonly string[]): number =>
   members.filter((member) => tree.delete(member) !== undefined).length
 
-/** Replies with a page of HSCAN, SSCAN or ZSCAN. `textsOf` is what it has of an entry. */
+/** Replies with a page of HSCAN, SSCAN or ZSCAN. `textsOf` returns the strings to send for an entry. */
 export function scan(
   call: Call,
   [cursorText, ...options]: readonly string[],

@@ -73,7 +73,7 @@ class Reader {
   }
 }
 
-/** Joins texts. The result never begins with that for as many other texts. */
+/** Joins texts. For a fixed number of texts, no result is a prefix of another. */
 export function pack(texts: readonly string[]): string {
   let packed = ''
   for (const text of texts) packed += varint(text.length) + text

@@ -75,14 +75,16 @@ export function popOptionsOf<End extends string>(args: readonly string[], ...end
   return more.length > 0 ? fail() : options
 }
 
-/** The arguments of SINTERCARD and ZINTERCARD after the keys. */
-export function limitOf(options: readonly string[]): number {
+/** Counts for SINTERCARD and ZINTERCARD. `options` are the arguments after the keys. */
+export function countUpToLimit(options: readonly string[], members: () => IteratorObject<unknown>): number {
   let limit = 0
   for (let at = 0; at < options.length; at += 2) {
     oneOf(options[at], 'LIMIT')
     limit = atLeast(0, options[at + 1], "ERR LIMIT can't be negative")
   }
-  return limit === 0 ? Number.POSITIVE_INFINITY : limit
+  return members()
+    .take(Math.min(limit || Number.POSITIVE_INFINITY, Number.MAX_SAFE_INTEGER))
+    .reduce((count: number) => count + 1, 0)
 }
 
 export const firstOf = <Item>(items: IteratorObject<Item>, count: number): Item[] =>

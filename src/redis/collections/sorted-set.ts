@@ -1,7 +1,6 @@
 // A sorted set has two trees. The first has the keys `score | member`, and the second has the members with their scores. A score is stored
 // as 8 bytes that have the same order as the numbers.
 import type { Call } from './call.ts'
-import { isFasterToRefill } from './collection.ts'
 import type { Collection } from './collection.ts'
 import type { Tree } from './tree.ts'
 
@@ -86,7 +85,7 @@ export class SortedSet {
   }
 
   deleteRange(start: number, end: number): void {
-    if (isFasterToRefill(this.count, this.count - (end - start))) {
+    if (this.#collection.isFasterToRefill(this.count, this.count - (end - start))) {
       const kept = [...this.range(0, start), ...this.range(end)]
       this.#collection.clear()
       for (const one of kept) this.set(...one)

@@ -1,7 +1,6 @@
-// A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-groups.ts for
+// A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-group.ts for
 // the other trees.
 import type { Call } from './call.ts'
-import { isFasterToRefill } from './collection.ts'
 import type { Collection } from './collection.ts'
 import { pack, unpack } from './nodes.ts'
 import { fail } from './options.ts'
@@ -112,7 +111,7 @@ export class Stream {
   deleteFirst(count: number): void {
     const { collection, entries } = this
     const allCount = collection.trees.reduce((sum, tree) => sum + tree.count, 0)
-    if (!isFasterToRefill(allCount, allCount - count)) return entries.deleteRange(0, count)
+    if (!collection.isFasterToRefill(allCount, allCount - count)) return entries.deleteRange(0, count)
     const kept = collection.trees.map((tree, at) => [...tree.range(at === 0 ? count : 0)])
     collection.clear()
     for (const [at, all] of kept.entries()) for (const entry of all) collection.tree(at).set(...entry)

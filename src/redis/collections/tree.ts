@@ -9,7 +9,7 @@ const NODE_BYTES_MAX = 1024
 const NODE_BYTES_MIN = NODE_BYTES_MAX / 4
 /** So that long keys cannot make the tree high. */
 const SPLIT_CHILDREN_MIN = 4
-/** A range reads this many times as far ahead as it has come. */
+/** A range reads ahead by this multiple of the entries that it has read so far. */
 const READ_AHEAD_FACTOR = 4
 /** A search takes about as long as looking at this many entries. */
 const SEARCH_ENTRIES = 4
@@ -87,7 +87,7 @@ export class Tree {
     return [leaf.keys[at] ?? '', leaf.items[at] as string]
   }
 
-  /** The entries from the rank `start` up to `end`, without that. The tree must not change in the meantime. */
+  /** The entries from the rank `start` up to, but not including, `end`. The tree must not change in the meantime. */
   *range(start = 0, end = this.count, isReversed = false): Generator<Entry> {
     const count = Math.min(end, this.count) - start
     const step = isReversed ? -1 : 1

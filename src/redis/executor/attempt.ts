@@ -52,8 +52,10 @@ export class Attempt {
   async run(requests: readonly (Work & { readonly seed: number })[], jobCountMax: number): Promise<Effects> {
     const { config, engine, random } = this.#deps
     const hints = requests.flatMap((one) => one.hints)
-    // Other nodes get their read barrier this way.
-    const isSkipped = engine.readsValues === true && this.#leading !== null
+    // A head from this thread could be newer than the pages that the other one finds.
+    const isNeeded = ({ space }: Place): boolean => space === 'cache' || engine.readsValues !== true
+    // Other nodes than the leader get their read barrier this way.
+    const records = await this.#fetch(this.#leading === null ? hints : hints.filter(isNeeded))
     const batch = batchFormat.encode({
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
@@ -62,7 +64,7 @@ export class Attempt {
       jobCountMax,
       replyBytesMax: this.#leading === null ? LOCAL_REPLY_BYTES_MAX : REPLY_BYTES_MAX,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
-      records: await this.#fetch(isSkipped ? hints.filter(({ space }) => space === 'cache') : hints),
+      records: records.filter(isNeeded),
       requests,
     })
     const answer = async (question: Buffer): Promise<Buffer> => {

@@ -30,7 +30,7 @@ interface ListCommand {
   readonly run: (lists: Lists, args: readonly Buffer[]) => (out: Replies) => void
 }
 
-export const LIST_COMMANDS: Readonly<Record<string, ListCommand>> = {
+export const KEY_LIST_COMMANDS: Readonly<Record<string, ListCommand>> = {
   SCAN: {
     arity: -2,
     route: 'iterate',

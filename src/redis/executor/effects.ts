@@ -30,7 +30,8 @@ export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => Pag
   for (const { before, content, key, space } of all) {
     const encoded = content?.collection && encodeState(content.collection, pagesOf(space), newId)
     const value = encoded?.head ?? content?.payload ?? null
-    const oldId = before?.collection?.id
+    const { id: oldId, pagesBytes = 0 } = before?.collection ?? {}
+    const keepsPages = Buffer.isBuffer(oldId) && liveIds.has(oldId)
     changes.push({
       space,
       key,
@@ -38,10 +39,12 @@ export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => Pag
       value: value === before?.payload ? null : value,
       expiresAtMs: content?.expiresAtMs ?? 0,
       isCollection: encoded !== undefined,
-      keepsPages: Buffer.isBuffer(oldId) && liveIds.has(oldId),
+      keepsPages,
     })
     addedBytes[space] += (value === null ? 0 : key.length + value.length) + (encoded?.addedBytes ?? 0)
     if (before !== undefined) addedBytes[space] -= key.length + before.payload.length
+    // The old pages are only removed later, so it has to be a clear gain, like that of a trim.
+    if (!keepsPages) addedBytes[space] -= pagesBytes / 2
     for (const [number, page] of encoded?.pages ?? [])
       changes.push({
         space,

@@ -17,7 +17,7 @@ import { RedisError, isUnavailable } from '../errors.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim } from './batch-claim.ts'
-import { failedOutcome, outcomesFormat, workFormat } from './formats.ts'
+import { SEED_COUNT, failedOutcome, outcomesFormat, workFormat } from './formats.ts'
 import type { Work } from './formats.ts'
 
 export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
@@ -26,9 +26,8 @@ const JOBS_PER_BATCH_MAX = 512
 const REQUESTS_PER_BATCH_MAX = 8
 /** Keys can also expire under a claim. */
 export const ATTEMPTS_MAX = 100
-/** An outcome that does not fit into its receipt is lost with the leader. */
-const RECEIPT_BYTES_MAX = 256 * 1024
-const SEED_COUNT = 2 ** 31
+/** For all outcomes of a batch, which share a message with its changes. One that does not fit is lost with the leader. */
+const RECEIPTS_BYTES_MAX = 3 * 1024 * 1024
 const ENTITIES_MAX = 10_000
 /** The latest answers take up at most 16 MiB. */
 const ANSWER_PAGES_MAX = 4_096
@@ -181,7 +180,7 @@ export class Executor {
         outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
       )
       const receiptsOf = (isOnlyCache: boolean): StoreOperation[] =>
-        claim === null ? [] : ran.map(({ one, outcomes }) => this.#receiptOf(one.request, outcomes, isOnlyCache))
+        claim === null ? [] : this.#receiptsOf(ran, isOnlyCache)
       if (await attempt.commit(effects, receiptsOf)) {
         for (const { one, outcomes } of ran) answer(one, outcomes)
         return
@@ -197,19 +196,27 @@ export class Executor {
     throw insiError('OVERLOADED', `The keys have expired ${ATTEMPTS_MAX} times while the script ran`)
   }
 
-  #receiptOf(
-    { laneId: key, sequence, space }: JobsRequest,
-    outcomes: readonly Buffer[],
+  #receiptsOf(
+    ran: readonly { readonly one: Waiting; readonly outcomes: readonly Buffer[] }[],
     isOnlyCache: boolean,
-  ): StoreOperation {
+  ): StoreOperation[] {
     // A single node has no next leader.
-    let leftBytes = this.#deps.replicator.channel.memberCount > 1 ? RECEIPT_BYTES_MAX : 0
-    const kept = outcomes.map((outcome) => {
+    let leftBytes = this.#deps.replicator.channel.memberCount > 1 ? RECEIPTS_BYTES_MAX : 0
+    const kept = (outcome: Buffer): Buffer => {
       if (outcome.length > leftBytes) return NO_BYTES
       leftBytes -= outcome.length
       return outcome
+    }
+    return ran.map(({ one, outcomes }) => {
+      const { laneId: key, sequence, space } = one.request
+      return {
+        op: 'receipt',
+        space: isOnlyCache ? space : 'value',
+        key,
+        sequence,
+        value: outcomesFormat.encode(outcomes.map(kept)),
+      }
     })
-    return { op: 'receipt', space: isOnlyCache ? space : 'value', key, sequence, value: outcomesFormat.encode(kept) }
   }
 
   /** Answers a request whose earlier attempt has been applied, or may have been. Returns whether it has. */

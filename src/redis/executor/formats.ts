@@ -162,6 +162,8 @@ const found = struct({
 })
 export type Found = ValueOf<typeof found>
 
+export const SEED_COUNT = 2 ** 31
+
 export const batchFormat = payloadOf(
   'a batch',
   struct({

@@ -266,7 +266,7 @@ export class Overlay {
     const bytesMax = Math.max(RECORDS_BYTES_MAX, 2 * this.#batch.replyBytesMax)
     this.#readBytes += value?.length ?? 0
     if (this.#readBytes > bytesMax)
-      throw new NoRoom(`ERR the script or transaction uses too much data. The limit is ${bytesMax / MIB} MiB`)
+      throw new NoRoom(`ERR the command or transaction uses too much data. The limit is ${bytesMax / MIB} MiB`)
   }
 
   #keep(records: readonly Found[]): void {
@@ -287,6 +287,7 @@ export class Overlay {
 
   #count(sizeBytes: number): void {
     this.#commitBytes += OPERATION_BYTES + sizeBytes
+    // This is only an upper estimate, which bounds the memory. The commit checks the real size.
     if (this.#commitBytes > RECORDS_BYTES_MAX)
       throw new NoRoom(
         `ERR the script or transaction changes too much data. The limit is ${OPERATIONS_BYTES_MAX} bytes`,

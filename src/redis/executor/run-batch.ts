@@ -18,9 +18,10 @@ import type { Lua } from '../scripts/lua.ts'
 import { ReplyValue, writeValue } from '../scripts/script-values.ts'
 import type { ScriptValue } from '../scripts/script-values.ts'
 import { withoutShebang } from '../scripts/shebang.ts'
-import { LIST_COMMANDS } from './batch-lists.ts'
+import { KEY_LIST_COMMANDS } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
 import {
+  SEED_COUNT,
   answerFormat,
   batchFormat,
   decodeJobs,
@@ -36,7 +37,8 @@ const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
 /** No more jobs are added after this, because a batch has the same time limit as a single script. */
 const FULL_STEPS = 5_000_000
-const SEED_COUNT = 2 ** 31
+/** The same, so that the reply of the next job still fits into the receipts. */
+const FULL_REPLY_BYTES = 256 * 1024
 /** Between the jobs of a request. Each of their commands takes the next seed. */
 const SEED_STEP = 65_537
 
@@ -55,8 +57,7 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
   const isFull = (): boolean =>
     jobCount >= batch.jobCountMax ||
     overlay.isFull ||
-    // The next job can add as much again.
-    replyBytes > batch.replyBytesMax / 2 ||
+    replyBytes > FULL_REPLY_BYTES ||
     lua.stepCount - startStepCount > FULL_STEPS
   all: for (const { jobs, seed, spaces } of batch.requests) {
     const own: Buffer[] = []
@@ -206,7 +207,7 @@ class JobRun {
     const command = COLLECTION_COMMANDS.get(name)
     if (command !== undefined) return this.#collectionCommand(out, command, args.map(latin1Of), scope)
     if (Object.hasOwn(DATA_COMMANDS, name)) return this.#dataCommand(out, name, args, scope)
-    if (Object.hasOwn(LIST_COMMANDS, name)) return this.#listCommand(out, name, args, scope)
+    if (Object.hasOwn(KEY_LIST_COMMANDS, name)) return this.#listCommand(out, name, args, scope)
     if (name === 'SELECT') {
       scope.number = null
       if (args.length !== 2) throw new RedisError(WRONG_COUNT)
@@ -258,7 +259,7 @@ class JobRun {
 
   #listCommand(out: Replies, name: string, args: readonly Buffer[], scope: Scope): number {
     const { job, overlay, spaces } = this.#parts
-    const command = LIST_COMMANDS[name]
+    const command = KEY_LIST_COMMANDS[name]
     if (command === undefined || !isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
     if (scope.number === null) throw new RedisError(NO_DATABASE)
     if (scope.isReadOnly && command.route === 'deleteRange') throw new RedisError(READ_ONLY)

@@ -38,10 +38,6 @@ export class Waiter {
     this.#onLeave = onLeave
   }
 
-  get isAsleep(): boolean {
-    return this.#wake !== null
-  }
-
   /** Call this after an attempt that has found nothing. Resolves with false at `endMs` in monotonic time, or after interrupt(). */
   async sleep(endMs: number): Promise<boolean> {
     this.#answering.clear()
@@ -65,12 +61,13 @@ export class Waiter {
     this.#wake?.()
   }
 
-  call(line: Line): void {
+  /** Without a line, only this one tries again. */
+  call(line: Line = { type: 'list', group: undefined, waiters: new Set() }): void {
     this.#called.add(line)
     this.#wake?.()
   }
 
-  /** It may not have taken what it was woken for, so another one has to look. */
+  /** Passes its wake-ups on, because it may not have used them. */
   leave(): void {
     this.#onLeave()
     for (const line of this.#called.union(this.#answering)) {

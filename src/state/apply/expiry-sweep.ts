@@ -2,7 +2,7 @@
 import { SUM_CHARS_MAX } from '../../base/decimals.ts'
 import { InsiError } from '../../base/errors.ts'
 import { parseExpiryKey } from '../../storage/keyspace.ts'
-import { isRemovedPages } from '../collection-records.ts'
+import { isRemovedPages, pagesKeyOf } from '../collection-records.ts'
 import { accepted, directOf, operationsIn } from '../commands/commands.ts'
 import type { Command, CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import { removeRange } from './entities.ts'
@@ -34,8 +34,11 @@ export async function applyExpirySweep(
   const sweptCount = await sweepExpired(tx, entityId, countMax)
   const removedCount = sweptCount + (await forgetResults(tx, entityId, countMax - sweptCount))
   const isDue = expiry.isDue(entityId, tx.timeMs) || resultExpiry.isDue(entityId, tx.timeMs)
-  return accepted(tx.index, { removedCount, done: !isDue })
+  return accepted(tx.index, { removedCount, done: !isDue || (removedCount === 0 && isRestoring(tx, entityId)) })
 }
+
+const isRestoring = ({ tables }: EntryContext, entityId: EntityId): boolean =>
+  tables.entities.entity(entityId)?.status === 'restoring'
 
 /**
  * The entity whose expired records must be removed first, because `command` may need their space. Undefined if there is none. This ensures
@@ -93,6 +96,8 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
     if (cell.stored?.expiresAtMs !== expiresAtMs) {
       throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')
     }
+    // Its pages may still be arriving.
+    if (isRestoring(tx, entityId) && pagesKeyOf(storeKey, cell.stored) !== null) break
     if (isRemovedPages(storeKey)) {
       removed += await removePages(tx, storeKey, countMax - removed)
       if (removed >= countMax || tx.writes.isEntryFull) break

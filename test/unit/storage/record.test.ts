@@ -10,7 +10,13 @@ describe('a stored record', () => {
     fc.assert(
       fc.property(bytes, uint48, uint48, bytes, (key, revision, expiresAtMs, payload) => {
         const record = decodeRecord(key, encodeRecord(key, revision, expiresAtMs, payload))
-        expect(record).toEqual({ revision, expiresAtMs, payload: Buffer.from(payload), isLost: false })
+        expect(record).toEqual({
+          revision,
+          expiresAtMs,
+          payload: Buffer.from(payload),
+          isLost: false,
+          isCollection: false,
+        })
       }),
     )
   })

@@ -25,7 +25,8 @@ const noGroup = (key?: string, name?: string): never =>
 /** Returns the subcommand. `arities` do not count the command's name. */
 function subcommandOf<Name extends string>(name: string, args: readonly string[], arities: Record<Name, number>): Name {
   const subcommand = upper(args[0]) as Name
-  if (!Object.hasOwn(arities, subcommand)) fail(`ERR unknown subcommand '${shown(args[0])}'. Try ${name} HELP.`)
+  if (!Object.hasOwn(arities, subcommand))
+    fail(`ERR unknown subcommand '${shown(args[0])}'. Use one of ${Object.keys(arities).join(', ')}`)
   const arity = arities[subcommand]
   return (arity < 0 ? args.length >= -arity : args.length === arity)
     ? subcommand
@@ -45,7 +46,7 @@ function manage(call: Call, args: readonly string[]): void {
   for (let at = 0; at < options.length; at += 1) {
     if (subcommand === 'CREATE' && upper(options[at]) === 'MKSTREAM') createsStream = true
     else if (upper(options[at]) === 'ENTRIESREAD' && at + 1 < options.length) readCount = integerOf(options[(at += 1)])
-    else fail(`ERR unknown subcommand or wrong number of arguments for '${shown(args[0])}'. Try XGROUP HELP.`)
+    else fail(`ERR unknown subcommand or wrong number of arguments for '${shown(args[0])}'`)
     if (readCount < UNKNOWN) fail('ERR value for ENTRIESREAD must be positive or -1')
   }
   const stream = new Stream(call, key)
@@ -210,8 +211,7 @@ function describe(call: Call, args: readonly string[]): void {
   const { collection, details, entries } = stream
   if (!collection.exists) fail(NO_SUCH_KEY)
   if (subcommand === 'STREAM') {
-    if (name !== undefined)
-      fail('ERR XINFO STREAM has no options here. Use XINFO GROUPS, XRANGE and XPENDING instead of FULL')
+    if (name !== undefined) fail('ERR XINFO STREAM FULL is not supported. Use XINFO GROUPS, XRANGE and XPENDING')
     return replyFacts(call, {
       length: entries.count,
       // Clients expect these.

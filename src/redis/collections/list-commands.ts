@@ -2,7 +2,6 @@
 import { wrongCount } from '../errors.ts'
 import { command } from './call.ts'
 import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
-import { isFasterToRefill } from './collection.ts'
 import {
   NOT_POSITIVE,
   NO_SUCH_KEY,
@@ -173,7 +172,7 @@ export const LIST_COMMANDS: CollectionCommands = {
     const list = call.open(key, 'list')
     const { count } = list.members
     const [start, end] = ranksOf(...positions, count)
-    if (isFasterToRefill(count, end - start)) {
+    if (list.isFasterToRefill(count, end - start)) {
       const kept = valuesIn(list.members.range(start, end))
       list.clear()
       push(list.members, 'RIGHT', kept)

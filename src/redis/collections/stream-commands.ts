@@ -24,7 +24,7 @@ const TRIM_STEP = 100
 const TRIM_STEPS_MAX = 100
 
 interface Trimming {
-  /** How many entries are too many. */
+  /** The number of entries to trim. */
   excessOf?: (stream: Stream) => number
   isRough: boolean
   limit?: number

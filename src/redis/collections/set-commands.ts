@@ -2,7 +2,7 @@
 import { command } from './call.ts'
 import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
 import { deleteAll, keysIn, randomEntries, replyRandom, scan } from './members.ts'
-import { NOT_POSITIVE, atLeast, countedKeys, fail, limitOf } from './options.ts'
+import { NOT_POSITIVE, atLeast, countedKeys, fail, countUpToLimit } from './options.ts'
 import type { Tree } from './tree.ts'
 
 /** Redis keeps a set of up to this many integers in their order, and programs rely on that. */
@@ -116,11 +116,7 @@ export const SET_COMMANDS: CollectionCommands = {
     (call, args) => {
       const keyCount = atLeast(1, args[0], 'ERR numkeys should be greater than 0')
       if (keyCount >= args.length) fail("ERR Number of keys can't be greater than number of args")
-      const limit = limitOf(args.slice(1 + keyCount))
-      const members = combined(call, 'inter', countedKeys(args))
-      let count = 0
-      while (count < limit && members.next().done !== true) count += 1
-      call.out.integer(count)
+      call.out.integer(countUpToLimit(args.slice(1 + keyCount), () => combined(call, 'inter', countedKeys(args))))
     },
     { keys: countedKeys },
   ),

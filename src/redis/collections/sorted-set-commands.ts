@@ -1,4 +1,5 @@
 // The commands for sorted sets.
+import { wrongCount } from '../errors.ts'
 import { numberText } from '../scripts/libraries/wide-numbers.ts'
 import { command } from './call.ts'
 import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
@@ -10,7 +11,7 @@ import {
   fail,
   floatOf,
   integerOf,
-  limitOf,
+  countUpToLimit,
   oneOf,
   popOptionsOf,
   ranksOf,
@@ -146,7 +147,7 @@ const countCommand = (by: By, route: 'delete' | 'get'): CollectionCommand =>
 
 const rankCommand = (name: string, isReversed: boolean): CollectionCommand =>
   command(-3, 'get', (call, [key, member = '', option, ...more]) => {
-    if (more.length > 0) fail(`ERR wrong number of arguments for '${name}' command`)
+    if (more.length > 0) fail(wrongCount(name))
     if (option !== undefined) oneOf(option, 'WITHSCORE')
     const set = open(call, key)
     const score = set.scoreOf(member)
@@ -347,11 +348,7 @@ export const SORTED_SET_COMMANDS: CollectionCommands = {
     'get',
     (call, args) => {
       const sources = sourcesOf(call, 'ZINTERCARD', args)
-      const limit = limitOf(args.slice(1 + sources.length))
-      const members = combined('INTER', sources)
-      let count = 0
-      while (count < limit && members.next().done !== true) count += 1
-      call.out.integer(count)
+      call.out.integer(countUpToLimit(args.slice(1 + sources.length), () => combined('INTER', sources)))
     },
     { keys: countedKeys },
   ),
