@@ -210,7 +210,7 @@ test.each(Object.entries(CASES))('%s', async (_name, lines) => {
 test('the same commands give the same replies when they are sent at once, and in a transaction', async () => {
   for (const [name, lines] of Object.entries(CASES)) {
     // MSETNX is not possible in a transaction, and these errors end it.
-    const possible = lines.filter(([line]) => !/^(MSETNX|HSET|toString|GET$)/.test(line))
+    const possible = lines.filter(([line]) => !/^(MSETNX|PFADD|toString|GET$)/.test(line))
     const words = possible.map(([line]) => line.split(' '))
     const replies = [name, ...possible.map(([, reply]) => reply)]
     expect([name, ...(await client.sendAll(words))]).toEqual(replies)
