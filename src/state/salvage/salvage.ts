@@ -203,6 +203,8 @@ async function salvageData(
     if (content !== undefined) {
       if (pages.keeps(key, content)) await state.putData(key, value, content)
     } else if (headKey !== undefined) await markLost(key, 0, state, report, headKey)
+    // No key disappears with it. If a collection still needs the page, commands fail with VALUE_LOST.
+    else if (isPage(key)) report.lost('a part of a collection that is deleted, lost or unknown')
     else if (isPlausible(key, state)) await markLost(key, 0, state, report)
     else {
       report.lost(`a ${spaceOf(prefix)} with a damaged key; remaining bytes of the key: ${key.toString('hex')}`)

@@ -24,11 +24,13 @@ export class SalvagedState {
   #writes: PendingWrites
   #sizeBytes = 0
   #nextEntityId: number
+  #hasCollections: boolean
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
     this.applied = applied
     this.#nextEntityId = applied.nextEntityId
+    this.#hasCollections = applied.hasCollections
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
 
@@ -54,7 +56,12 @@ export class SalvagedState {
   }
 
   /** Adds a value or cache entry, including its expiration and usage. */
-  async putData(key: Buffer, value: Buffer, { expiresAtMs, isLost, payload }: RecordContent): Promise<void> {
+  async putData(
+    key: Buffer,
+    value: Buffer,
+    { expiresAtMs, isCollection, isLost, payload }: RecordContent,
+  ): Promise<void> {
+    this.#hasCollections ||= isCollection
     const entityId = entityIdOfKey(key)
     const sizeBytes = key.length - DATA_KEY_OFFSET + payload.length
     this.tables.usage.charge(
@@ -95,7 +102,13 @@ export class SalvagedState {
     await this.flush()
     const { contentSum, hash } = this.#writes
     const stateHash = hasLosses ? hash : this.applied.stateHash
-    const point = { ...this.applied, contentSum, stateHash, nextEntityId: this.#nextEntityId }
+    const point = {
+      ...this.applied,
+      contentSum,
+      stateHash,
+      nextEntityId: this.#nextEntityId,
+      hasCollections: this.#hasCollections,
+    }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))
     await this.#store.batch(ops, { sync: true })

@@ -60,6 +60,15 @@ const change = fc.oneof(
 
 const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
   evictable({ type: type('kv.set'), value: bytes, ttlMs: uint48 }),
+  evictable({ type: type('kv.set'), value: bytes, ttlMs: uint48, isStrict: fc.constant(true) }),
+  evictable({
+    type: type('kv.put'),
+    value: fc.option(bytes),
+    expiresAtMs: uint48,
+    isCollection: fc.boolean(),
+    keepsPages: fc.boolean(),
+    isFree: fc.boolean(),
+  }),
   evictable({ type: type('kv.setnx'), value: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas'), oldValue: bytes, newValue: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas-revision'), revision: uint48, newValue: bytes, ttlMs: uint48 }),
@@ -120,8 +129,8 @@ const blob = {
 
 const place = fc.constantFrom({ space: 'value', evict: false } as const, { space: 'cache', evict: true } as const)
 const restored = fc
-  .tuple(place, bytes, uint48)
-  .map(([of, key, expiresAtMs]) => ({ ...of, key, value: key, expiresAtMs }))
+  .tuple(place, fc.constantFrom({}, { isCollection: true }), bytes, uint48)
+  .map(([of, kind, key, expiresAtMs]) => ({ ...of, ...kind, key, value: key, expiresAtMs }))
 const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   operation,
   fc.record({ type: type('blob.delete'), ...blob }),

@@ -1,3 +1,4 @@
+import { encodeHead, isPage, pageKeyOf } from '../../../src/state/collection-records.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { SalvageReport } from '../../../src/state/salvage/salvage.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
@@ -25,9 +26,11 @@ import {
   createAlias,
   createEntity,
   del,
+  deleteEntity,
   dumpOf,
   expire,
   publish,
+  purge,
   recountUsage,
   set,
   setnx,
@@ -57,10 +60,10 @@ beforeEach(async () => {
   )
 })
 
-async function damage(key: Buffer, at = -1): Promise<void> {
+async function damage(key: Buffer, at = -1, bits = 0x10): Promise<void> {
   const value = Buffer.from(must(damaged.get(key), 'the record is there'))
   const offset = at < 0 ? value.length + at : at
-  value[offset] = must(value[offset], 'the offset is inside the record') ^ 0x10
+  value[offset] = must(value[offset], 'the offset is inside the record') ^ bits
   await damaged.batch([{ type: 'put', key, value }], { sync: true })
 }
 
@@ -153,6 +156,81 @@ describe('a damaged value', () => {
     expect(state.value('b', ENTITY, 90_000)).toBeUndefined()
     await state.apply(sweep(9, { entityId: ENTITY, timeMs: 100_000 }))
     expect(state.reader.lostValueCount).toBe(0)
+  })
+})
+
+describe.each(['value', 'cache'] as const)('a collection with pages in the space %s', (space) => {
+  const at = { entityId: ENTITY, space, timeMs: 1_000 }
+  const id = Buffer.alloc(12, 7)
+  const [head, page] = [Buffer.from('list'), pageKeyOf(id, 2)]
+  const storeKey = (key: Buffer): Buffer => dataKey(PREFIXES[space], ENTITY, key)
+  const pageCount = async (): Promise<number> =>
+    (await contentOf(stores.current())).filter(({ key }) => key[0] === PREFIXES[space] && isPage(key)).length
+  const name = `name-of-tenant's ${space === 'value' ? 'value' : 'cache entry'} for the key 'list'`
+  let driver: StateDriver
+  beforeEach(async () => {
+    const put = {
+      type: 'kv.put',
+      ...at,
+      expiresAtMs: 0,
+      isCollection: false,
+      keepsPages: false,
+      isFree: false,
+    } as const
+    const value = encodeHead({ type: 'list', memberCount: 3, id, pagesBytes: 72, content: Buffer.from('root') })
+    driver = await StateDriver.open(stores)
+    await driver.applyAll(
+      { ...put, key: head, value, isCollection: true },
+      ...[1, 2, 3].map((number) => ({ ...put, key: pageKeyOf(id, number), value: Buffer.from('page') })),
+    )
+  })
+
+  test('loses only a damaged page, and deleting it frees all of them', async () => {
+    await damage(storeKey(page))
+    const { state, report } = await salvaged()
+    expect(report).toMatchObject({ losses: [`a part of ${name}`], isIncomplete: false })
+    expect(() => state.reader.get(space, ENTITY, page, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
+    expect(await pageCount()).toBe(3)
+    await state.applyAll(del('list', at), sweep(9, at))
+    expect([await pageCount(), state.reader.lostValueCount]).toEqual([0, 0])
+    expect(state.reader.usage(ENTITY)).toMatchObject({ diskBytes: 10, memoryBytes: 13 })
+  })
+
+  test.each<[string, number, number]>([
+    ['its content', -1, 1],
+    ...[1, 2, 4, 5, 6, 8, 16, 32, 64, 128].map((bits): [string, number, number] => [
+      `the bits ${bits} of its version`,
+      0,
+      bits,
+    ]),
+  ])('is lost with its pages if its head has damage in %s', async (_what, offset, bits) => {
+    await damage(storeKey(head), offset, bits)
+    expect((await salvaged()).report).toMatchObject({ losses: [name], isIncomplete: false })
+    expect(await pageCount()).toBe(0)
+  })
+
+  test('does not take a page with the version of a head for one', async () => {
+    await damage(storeKey(page), 0, 5)
+    expect((await salvaged()).report.losses).toEqual([`a part of ${name}`])
+  })
+
+  test('that was deleted leaves nothing, and its damaged pages are not taken for unknown keys', async () => {
+    await driver.apply(del('list', at))
+    await damage(storeKey(page))
+    const { state, report } = await salvaged()
+    expect(report).toMatchObject({ lossCount: 1, isIncomplete: false })
+    expect([await pageCount(), state.reader.expiredEntities(5_000)]).toEqual([0, []])
+  })
+
+  test('still keeps earlier releases out if the record with the format version is damaged', async () => {
+    await damage(APPLIED_KEY)
+    expect((await salvaged()).state.machine.loaded.applied.hasCollections).toBe(true)
+  })
+
+  test.each([0, 1])('is purged in steps with its entity, after %d deletions', async (count) => {
+    await driver.applyAll(...[del('list', at)].slice(0, count), deleteEntity('tenant'))
+    while (driver.reader.entity(ENTITY) !== undefined) await driver.apply(purge(ENTITY, 1))
+    expect((await dumpOf(stores.current())).filter((line) => line.includes(id.toString('hex')))).toEqual([])
   })
 })
 
