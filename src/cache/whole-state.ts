@@ -76,7 +76,11 @@ export async function wholeState(
   }
   for (const entry of usage) contentSum = addToSum(contentSum, checksumOf(entry))
   for await (const entry of cacheRecords(entries, omitted)) contentSum = addToSum(contentSum, checksumOf(entry))
-  const point = encodeAppliedPoint({ ...applied, contentSum })
+  // Earlier releases must also refuse a restored state whose only collections are cache entries.
+  const cachePoint = entries.get(APPLIED_KEY)
+  const hasCollections =
+    applied.hasCollections || (cachePoint !== undefined && decodeAppliedPoint(cachePoint).hasCollections)
+  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
     for await (const entry of entriesOf(values, wholeRange())) {

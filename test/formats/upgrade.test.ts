@@ -1,14 +1,18 @@
 // A cluster of the latest release is upgraded to the current code, one node at a time, while clients write.
 import { execFileSync } from 'node:child_process'
-import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { once } from 'node:events'
+import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
+import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { bundle } from '../support/bundle-programs.ts'
 import { eventually } from '../support/eventually.ts'
+import { expectCollections, storeCollections } from '../support/large-collections.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSID, ROOT } from '../support/programs.ts'
+import { dumpOf } from '../unit/state/state-fixtures.ts'
 
 const TEST_TIMEOUT_MS = 300_000
 /** So that the test still works while other programs use the processor. */
@@ -32,10 +36,39 @@ beforeAll(async () => {
 }, TEST_TIMEOUT_MS)
 afterAll(() => rm(checkout, { recursive: true, force: true }))
 
+async function expectCollectionsRefused(cluster: ProcessCluster, nodeId: string): Promise<void> {
+  const client = await cluster.redis(nodeId)
+  for (const number of [0, 1]) {
+    await client.send('SELECT', number)
+    for (const line of ['RPUSH list a', 'EVAL redis.call("SADD","list","a") 0']) {
+      expect(await client.line(line)).toHaveProperty('message', expect.stringMatching(/^TRYAGAIN/))
+    }
+  }
+}
+
+/** The log and the records of a stopped node. LevelDB rewrites its files whenever it opens them. */
+async function dataOf(cluster: ProcessCluster, nodeId: string): Promise<string[]> {
+  const log = cluster.dataOf(nodeId, 'log')
+  const files = await Promise.all((await readdir(log)).map((name) => readFile(path.join(log, name), 'hex')))
+  const stores = await ReplaceableLevelStore.open(cluster.dataOf(nodeId, 'state'))
+  const records = await dumpOf(stores.current())
+  await stores.close()
+  return [...files, ...records]
+}
+
+async function expectNoWayBack(cluster: ProcessCluster, nodeId: string): Promise<void> {
+  await cluster.end(nodeId, 'SIGTERM')
+  const before = await dataOf(cluster, nodeId)
+  cluster.nodeProgram = path.join(checkout, 'programs/insid.js')
+  expect(await once(cluster.start(nodeId), 'close')).toEqual([1, null])
+  expect(cluster.output(nodeId)).toContain('was written by a different release')
+  expect(await dataOf(cluster, nodeId)).toEqual(before)
+}
+
 test(
-  'no acknowledged write is lost, and all nodes keep the same state',
+  'no acknowledged write is lost, and all nodes keep the same state. Collections need all nodes, and rule out the earlier release',
   async () => {
-    const cluster = await ProcessCluster.create({ nodeCount: 3 })
+    const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true })
     try {
       cluster.nodeProgram = path.join(checkout, 'programs/insid.js')
       cluster.startAll()
@@ -50,16 +83,26 @@ test(
       }
       cluster.nodeProgram = INSID
       for (const nodeId of cluster.nodeIds) {
+        // A new leader knows collections, so it has to refuse them for the sake of the last member.
+        if (nodeId === 'node2') await cluster.insic('--root', 'cluster', 'transfer', 'node0')
         await moreWrites()
+        if (nodeId !== 'node0') await expectCollectionsRefused(cluster, 'node0')
         await cluster.end(nodeId, 'SIGTERM')
         cluster.start(nodeId)
         await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
       }
+      const client = await cluster.redis('node2')
+      await eventually('collections work', async () =>
+        (await client.line('SADD first a')) instanceof Error ? undefined : true,
+      )
+      await storeCollections(client)
       // Nodes compare their states at least once during these writes.
       await moreWrites()
       expect(await writer.stop()).toMatchObject({ abandoned: 0 })
       expect(await writer.lost(targets)).toEqual([])
       for (const nodeId of cluster.nodeIds) expect(cluster.output(nodeId)).not.toContain('its state at index')
+      await expectCollections(await cluster.redis('node0'))
+      await expectNoWayBack(cluster, 'node0')
     } finally {
       await cluster.destroy()
     }

@@ -11,6 +11,7 @@ import { eventually } from '../eventually.ts'
 import { sendRequest } from '../connections/http-call.ts'
 import type { Answer } from '../connections/http-call.ts'
 import { freePorts } from '../connections/ports.ts'
+import { RedisClient } from '../connections/redis-client.ts'
 import { INSID, PROGRAM_ENVIRONMENT } from '../programs.ts'
 
 export type { Answer } from '../connections/http-call.ts'
@@ -249,6 +250,11 @@ export class ProcessCluster {
       },
       body,
     )
+  }
+
+  /** Connects a Redis client with the root key. The connection ends with the node. */
+  redis(nodeId: string): Promise<RedisClient> {
+    return RedisClient.open(this.node(nodeId).redisPort, this.rootKey)
   }
 
   set(nodeId: string, key: string, value: string): Promise<Answer> {

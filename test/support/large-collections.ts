@@ -1,0 +1,39 @@
+// Collections of every type that are large enough to have pages, for tests of everything that copies data.
+import type { RedisClient } from './connections/redis-client.ts'
+
+/** Reading all of them needs so many pages that a thread does it. */
+export const MEMBERS = Array.from({ length: 400 }, (_, at) => String(at).padStart(400, '0'))
+const SOME = MEMBERS.slice(0, 10)
+const PAIRS = SOME.flatMap((one, at) => [String(at), one])
+
+/** Each has the command that writes it, the one that reads it, and the reply to that. */
+const COLLECTIONS = [
+  [['RPUSH', 'list', ...MEMBERS], 'LRANGE list 0 -1', MEMBERS],
+  [['ZADD', 'zset', ...PAIRS], 'ZRANGE zset 0 -1', SOME],
+  [['HSET', 'hash', ...PAIRS], 'HGETALL hash', PAIRS],
+  [['SADD', 'set', ...SOME], 'SMEMBERS set', SOME],
+  [['XADD', 'stream', '1-1', ...PAIRS], 'XRANGE stream - +', [['1-1', PAIRS]]],
+] as const
+
+/** Database 0 is durable, and 1 is the cache. */
+export async function storeCollections(client: RedisClient, databases = [0, 1]): Promise<void> {
+  for (const number of databases) {
+    const replies = await client.sendAll([['SELECT', number], ...COLLECTIONS.map(([write]) => write)])
+    expect(replies.filter((reply) => reply instanceof Error)).toEqual([])
+  }
+}
+
+export async function expectCollections(client: RedisClient, databases = [0, 1]): Promise<void> {
+  for (const number of databases) {
+    await client.send('SELECT', number)
+    for (const [, read, reply] of COLLECTIONS) expect([number, await client.line(read)]).toEqual([number, reply])
+  }
+}
+
+/** What the usage of the selected database's space has beyond the size of the database's keys, such as pages without a head. */
+export async function strayBytes(client: RedisClient): Promise<number> {
+  let sizeBytes = Number(/used_memory:(\d+)/.exec((await client.line('INFO memory')) as string)?.[1])
+  for (const key of (await client.line('KEYS *')) as string[])
+    sizeBytes -= Number(await client.send('MEMORY', 'USAGE', key))
+  return sizeBytes
+}
