@@ -5,19 +5,26 @@ import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { zstdCompressSync } from 'node:zlib'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
+import { isPage } from '../../src/state/collection-records.ts'
+import { PREFIXES } from '../../src/storage/keyspace.ts'
 import { eventually } from '../support/eventually.ts'
 import { openSocket } from '../support/connections/event-client.ts'
-import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
-import type { Answer } from '../support/nodes/http-node.ts'
+import { MEMBERS, expectCollections, storeCollections, strayBytes } from '../support/large-collections.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { Answer, HttpNode } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import { contentOf } from '../unit/state/state-fixtures.ts'
 
 const API = '/db/api/v1'
 const BINARY = Buffer.from([0, 255, 10, 13])
 
+let redis: RedisNode
 let node: HttpNode
 beforeEach(async () => {
-  node = await HttpNode.start()
+  redis = await RedisNode.start()
+  node = redis.http
 })
-afterEach(() => node.stop())
+afterEach(() => redis.stop())
 
 const set = (token: string, key: string, value: string, more: object = {}) =>
   node.call('public', `${API}/set`, { token, body: { key, value, ...more } })
@@ -139,6 +146,39 @@ test('in place of the live one, its keys lead to the restored data, and other en
     return entities.length === 2 ? true : undefined
   })
   expect(await fileOf(token, 'photo')).toBe('text/plain a picture')
+})
+
+test('collections are restored without the pages of those that are gone, and a purge leaves no pages', async () => {
+  const token = await node.createKey('shop')
+  const client = await redis.connect(token)
+  await storeCollections(client)
+  // Nothing removes pages until the upkeep starts.
+  for (const number of [0, 1]) {
+    await client.send('SELECT', number)
+    for (const name of ['deleted', 'expired']) await client.send('RPUSH', name, ...MEMBERS.slice(0, 20))
+    expect([await client.line('DEL deleted'), await client.line('PEXPIRE expired 1')]).toEqual([1, 1])
+    await eventually('it has expired', async () => (await client.line('EXISTS expired')) === 0 || undefined)
+    expect(await strayBytes(client)).toBeGreaterThan(16_000)
+  }
+  const restored = (await restore('shop', await backup(), 'copy')).json() as { readonly key: string }
+  expect(restored).toMatchObject({ values: 5, cache_entries: 5, lost_values: 0 })
+  const copy = await redis.connect(restored.key)
+  for (const number of [0, 1]) {
+    await expectCollections(copy, [number])
+    expect(await strayBytes(copy)).toBe(0)
+    expect(await copy.line('LTRIM list 1 0')).toBe('OK')
+  }
+  await expectCollections(client)
+
+  for (const key of [token, restored.key])
+    await node.call('private', `${API}/admin/api/delete`, { token: ROOT_KEY, body: { key } })
+  const leftCount = async (): Promise<number> => {
+    const stores = [node.state, node.servicesDeps.cacheState.machine].map(({ loaded }) => contentOf(loaded.store))
+    return (await Promise.all(stores)).flat().filter(({ key }) => isPage(key) || key[0] === PREFIXES.expiry).length
+  }
+  expect(await leftCount()).toBeGreaterThan(MEMBERS.length)
+  node.services.upkeep.start()
+  await eventually('nothing is left', async () => (await leftCount()) === 0 || undefined)
 })
 
 test('another entity with the same name is never replaced', async () => {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { openSocket } from '../../support/connections/event-client.ts'
 import { eventually } from '../../support/eventually.ts'
+import { expectCollections, storeCollections } from '../../support/large-collections.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 import { startInsid } from '../insid-process.ts'
 
@@ -16,7 +17,7 @@ const CANARY = 'canary-value-5b1f'
 let cluster: ProcessCluster
 let backups: string
 beforeAll(async () => {
-  cluster = await ProcessCluster.running(3)
+  cluster = await ProcessCluster.running(3, { hasRedis: true })
   backups = await mkdtemp(path.join(tmpdir(), 'insi-backups-'))
 }, 60_000)
 afterAll(async () => {
@@ -127,6 +128,7 @@ test('a backup contains everything acknowledged before it, and three nodes can s
   const tenantKey = /insi_[\w-]+/.exec(created.stdout)?.[0] ?? 'none'
   expect((await cluster.set('node0', 'canary', CANARY)).status).toBe(200)
   expect((await photoOn('node1', { method: 'PUT', body: PHOTO }))[0]).toBe(200)
+  await storeCollections(await cluster.redis('node1'))
   const tenant = await useTenant(tenantKey)
   const writer = writeKeys()
   await eventually('some are written', async () => (writer.acknowledged() >= 50 ? true : undefined))
@@ -192,6 +194,8 @@ test('a backup contains everything acknowledged before it, and three nodes can s
     expect(await cluster.get(nodeId, 'canary')).toBe(CANARY)
     for (let at = 0; at < before; at += 7) expect(await cluster.get(nodeId, `live-${at}`)).toBe(`value of live-${at}`)
   }
+  // This node has them from a snapshot of the restored one.
+  await expectCollections(await cluster.redis('node2'))
   const hash = createHash('sha256').update(PHOTO).digest('hex')
   for (const nodeId of NODES) expect(await photoOn(nodeId)).toEqual([200, hash])
   expect((await publish('after the restore')).status).toBe(200)
@@ -204,7 +208,7 @@ test('a backup contains everything acknowledged before it, and three nodes can s
   await expectTenantBegins(tenantKey, tenant)
   expect((await cluster.set('node2', 'after', 'the restore')).status).toBe(200)
   expect(await cluster.get('node0', 'after')).toBe('the restore')
-}, 90_000)
+}, 120_000)
 
 test('an incomplete backup is refused, and no node starts from what it left behind', async () => {
   const [name = ''] = await readdir(backups)

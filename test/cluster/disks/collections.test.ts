@@ -1,0 +1,56 @@
+// Large collections on three real processes, through a snapshot, a restart and kill -9.
+import { eventually } from '../../support/eventually.ts'
+import { MEMBERS, expectCollections, storeCollections, strayBytes } from '../../support/large-collections.ts'
+import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
+
+let cluster: ProcessCluster
+beforeAll(async () => {
+  const extraYaml = 'raft: { logEntriesMax: 100, logRetainedEntries: 0 }\n'
+  cluster = await ProcessCluster.running(3, { hasRedis: true, extraYaml })
+  await storeCollections(await cluster.redis('node0'))
+}, 60_000)
+afterAll(() => cluster.destroy())
+
+async function restartAll(signal: NodeJS.Signals): Promise<void> {
+  await Promise.all(cluster.nodeIds.map((nodeId) => cluster.end(nodeId, signal)))
+  cluster.startAll()
+  await cluster.ready()
+}
+
+test('a follower installs a snapshot while a thread has its store open, and then reads the new pages', async () => {
+  const leader = await cluster.leader()
+  const [away = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
+  const [writer, reader] = [await cluster.redis(leader), await cluster.redis(away)]
+  await expectCollections(reader, [1, 0])
+  const printedCount = cluster.output(away).length
+  cluster.process(away)?.kill('SIGSTOP')
+  try {
+    // More entries than can wait in its connection.
+    for (let count = 0; count < 200; count += 1) {
+      if (count === 150) expect(await writer.send('RPUSH', 'later', ...MEMBERS)).toBe(MEMBERS.length)
+      expect(await writer.send('SET', 'filler', count)).toBe('OK')
+    }
+  } finally {
+    cluster.process(away)?.kill('SIGCONT')
+  }
+  await eventually(
+    'it has a snapshot',
+    () => cluster.output(away).includes('installed a snapshot', printedCount) || undefined,
+  )
+  await cluster.ready()
+  expect(await reader.line('LRANGE later 0 -1')).toEqual(MEMBERS)
+  await expectCollections(reader)
+}, 90_000)
+
+test('all nodes have them after they were stopped in an orderly way, also in the cache', async () => {
+  await restartAll('SIGTERM')
+  await Promise.all(cluster.nodeIds.map(async (nodeId) => expectCollections(await cluster.redis(nodeId))))
+}, 90_000)
+
+test('after all nodes were killed, durable ones are whole, and the pages of a deleted one are still removed', async () => {
+  expect(await (await cluster.redis('node0')).line('DEL later')).toBe(1)
+  await restartAll('SIGKILL')
+  const client = await cluster.redis('node1')
+  await expectCollections(client, [0])
+  await eventually('the pages are gone', async () => (await strayBytes(client)) === 0 || undefined)
+}, 90_000)
