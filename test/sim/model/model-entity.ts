@@ -10,6 +10,8 @@ export interface ModelRecord {
   readonly expiresAtMs: number
   /** Whether it can be evicted from the cache. */
   readonly evictable: boolean
+  /** For the head of a collection with pages: what their keys begin with. */
+  readonly pagesKey?: string
 }
 
 export interface ModelEvent {

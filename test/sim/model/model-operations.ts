@@ -10,10 +10,12 @@ import type {
   GuardedCommand,
   KvCommand,
   OperationCommand,
+  PutCommand,
   RejectionCode,
   Space,
   TxnCommand,
 } from '../../../src/state/commands/commands.ts'
+import { decodeHead } from '../../../src/state/collection-records.ts'
 import { byText, isOver } from './model-entity.ts'
 import type { ModelEntity, ModelEvent, ModelRecord, ModelStep } from './model-entity.ts'
 import { update, updatedLength } from './model-update.ts'
@@ -23,6 +25,7 @@ const DAY_MS = 86_400_000
 const EVENT_BYTES = 128
 const EVENT_HEAD_BYTES = 17
 const TRIM_COUNT = 16
+export const PAGE_MARK = '\xfe\xff'
 
 export function rejection(code: RejectionCode, details?: Readonly<Record<string, number>>): CommandResult {
   return details === undefined ? { ok: false, code } : { ok: false, code, details }
@@ -204,6 +207,8 @@ function attempt(entity: ModelEntity, step: ModelStep, command: KvCommand): Comm
       return update(entity, step, command, record, put)
     case 'kv.copy':
       return copy(entity, step, command, record)
+    case 'kv.put':
+      return putRecord(entity, step, command)
     case 'kv.get':
       return { ok: true, revision: step.index, ...(record === undefined ? {} : { value: bytesOf(record.value) }) }
     case 'kv.delete':
@@ -212,6 +217,29 @@ function attempt(entity: ModelEntity, step: ModelStep, command: KvCommand): Comm
     default:
       throw new Error('there is no other operation on a key')
   }
+}
+
+/** Only this command knows collections here, because no simulation sends others to their keys. */
+function putRecord(entity: ModelEntity, step: ModelStep, command: PutCommand): CommandResult {
+  const { evict = false, expiresAtMs, isCollection, isFree, keepsPages, space, value } = command
+  const key = textOf(command.key)
+  const before = entity.records[space].get(key)
+  if (value !== null) {
+    const full = isFree ? null : overQuota(entity, space, key, textOf(value))
+    if (full !== null) return full
+    const id = isCollection ? decodeHead(Buffer.from(value)).id : null
+    const pages = id === null ? {} : { pagesKey: PAGE_MARK + textOf(id) }
+    const evictable = evict && !key.startsWith(PAGE_MARK)
+    entity.put(step, space, key, { value: textOf(value), revision: step.index, expiresAtMs, evictable, ...pages })
+  } else if (before !== undefined) entity.remove(step, space, key)
+  if (before?.pagesKey !== undefined && !keepsPages)
+    entity.put(step, space, before.pagesKey, {
+      value: '',
+      revision: step.index,
+      expiresAtMs: step.timeMs,
+      evictable: false,
+    })
+  return { ok: true, revision: step.index }
 }
 
 /** Moves the record by copying it first, and compares only the final usage with the quota. */

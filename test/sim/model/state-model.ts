@@ -17,7 +17,7 @@ import { ModelEntity, byText, isOver } from './model-entity.ts'
 import type { ModelProfile, ModelStep } from './model-entity.ts'
 import { ModelKeys } from './model-keys.ts'
 import { applyRestore } from './model-restore.ts'
-import { applyBatch, applyGuarded, applyTxn, deleteRange, operate, rejection } from './model-operations.ts'
+import { PAGE_MARK, applyBatch, applyGuarded, applyTxn, deleteRange, operate, rejection } from './model-operations.ts'
 
 /** How many expired records of an entity are removed before a command that may need their space. */
 const ROOM_SWEEP_COUNT = 4_096
@@ -117,10 +117,14 @@ export class StateModel {
         SPACES.indexOf(one.space) - SPACES.indexOf(other.space) ||
         byText(one.key, other.key),
     )
-    const removed = expired.slice(0, countMax)
+    // The pages of a deleted collection go first, and then the record that stands for them.
+    const all = expired.flatMap(({ key, space }) =>
+      [...(key.startsWith(PAGE_MARK) ? entity.keys(space, key).slice(1) : []), key].map((one) => ({ space, key: one })),
+    )
+    const removed = all.slice(0, countMax)
     for (const { space, key } of removed) entity.remove(step, space, key)
     if (expired.length > 0) step.places.push('records expired')
-    return [removed.length, expired.length]
+    return [removed.length, all.length]
   }
 
   #evaluate(step: ModelStep, command: Command): CommandResult {
