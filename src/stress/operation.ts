@@ -20,6 +20,7 @@ export const PROMISES = {
   reads: 'Reads are linearizable',
   transactions: 'Transactions are atomic',
   counters: 'Counters are exact',
+  queues: 'Queues stay whole, in order',
   files: 'Files stay intact',
   events: 'Events arrive once, in order',
   quotas: 'Quotas are exact',

@@ -29,13 +29,13 @@ export function screenOf(run: StressRun): string[] {
   const rows = run.measurements.rows()
   const isRunning = rows.length > 0
   const load = isRunning ? [nodesOf(run), ...tableOf(rows), chartOf(run)] : ['']
-  return [...headOf(run), ...load, ...promisesOf(run), footOf(run)]
+  return [...headOf(run), ...load, ...promisesOf(run, footOf(run))]
 }
 
 function footOf({ phase, scorecard }: StressRun): string {
   if (phase !== 'running') return styled('cyan', PHASES[phase])
   if (scorecard.violationCount === 0) return styled('dim', PHASES[phase])
-  return styled('red', 'Ctrl-C ends the run, and shows the operations that broke a promise')
+  return styled('red', 'Ctrl-C shows what broke the promise')
 }
 
 /** One line for logs. */
@@ -181,7 +181,8 @@ function chartOf(run: StressRun): string {
   return `${styled('cyan', bars.join(''))} ${countText(perSecond.at(-1) ?? 0)}/s${failures}`
 }
 
-function promisesOf({ scorecard }: StressRun): string[] {
+/** `foot` takes the place that is left at the end of the second column. */
+function promisesOf({ scorecard }: StressRun, foot = ''): string[] {
   const cells = Object.entries(PROMISES).map(([name, text]) => {
     const { broken, checked } = scorecard.counts[name as PromiseName]
     const [color, mark] =
@@ -190,7 +191,7 @@ function promisesOf({ scorecard }: StressRun): string[] {
     return `${styled(color, mark)} ${text} ${styled('dim', `${count.padStart(PROMISE_CHARS - text.length - 4)} `)}`
   })
   const half = Math.ceil(cells.length / 2)
-  return cells.slice(0, half).map((cell, at) => cell + (cells[at + half] ?? ''))
+  return cells.slice(0, half).map((cell, at) => cell + (cells[at + half] ?? foot))
 }
 
 function violationOf({ message, operations, promise }: Violation): string[] {

@@ -20,6 +20,7 @@ import type { MeasuredKind } from './measurements.ts'
 import { violation, Scorecard } from './operation.ts'
 import type { RecordedOperation } from './operation.ts'
 import { probeQuotas, probeRates } from './probes.ts'
+import { Queue } from './queue.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
 
 export interface RunOptions {
@@ -179,21 +180,23 @@ export class StressRun {
     const { clock } = this.#parts
     this.phase = 'creating'
     const tenants = await this.#createTenants(context)
+    const queue = new Queue(context)
     const subscribed = new AbortController()
     setMaxListeners(0, subscribed.signal)
     const subscribers = tenants.map(({ topic }) => topic.subscribe(subscribed.signal))
     try {
       this.phase = 'running'
       this.#startedMs = clock.monotonicMs()
-      await this.#load(context, tenants, { ending, leaving })
+      await this.#load(context, tenants, queue, { ending, leaving })
       this.#endedMs = clock.monotonicMs()
       this.phase = 'checking'
       if (!(await this.#isHealthy(context.sender, leaving)) && !leaving.aborted) this.#notRecovered()
-      const check = async (tenant: Tenant): Promise<void> => {
-        if (leaving.aborted || (await tenant.finalCheck()) || leaving.aborted) return
-        this.scorecard.broken(violation('recovery', `The final check of ${tenant.context.name} got no response`))
+      const check = async (part: Tenant | Queue, name: string): Promise<void> => {
+        if (leaving.aborted || (await part.finalCheck()) || leaving.aborted) return
+        this.scorecard.broken(violation('recovery', `The final check of ${name} got no response`))
       }
-      await Readable.from(tenants).forEach(check, A_FEW_AT_A_TIME)
+      await Readable.from(tenants).forEach((tenant: Tenant) => check(tenant, tenant.context.name), A_FEW_AT_A_TIME)
+      await check(queue, 'queue')
       this.isChecked = !leaving.aborted
     } finally {
       subscribed.abort()
@@ -222,7 +225,12 @@ export class StressRun {
   }
 
   /** Runs the load, the probes and the faults until time is up or `ending` aborts. */
-  async #load(context: RunContext, tenants: readonly Tenant[], { ending, leaving }: Interruptions): Promise<void> {
+  async #load(
+    context: RunContext,
+    tenants: readonly Tenant[],
+    queue: Queue,
+    { ending, leaving }: Interruptions,
+  ): Promise<void> {
     const { clock, random } = this.#parts
     const { distribution, durationMs, entityCount, isChaotic, keyCount, mix, ratePerSecond } = this.options
     const over = new AbortController()
@@ -255,6 +263,7 @@ export class StressRun {
         runLoad({ clock, ratePerSecond, send }, signal),
         probeQuotas(context, signal),
         probeRates(context, signal),
+        queue.run(signal),
         this.chaos?.run(signal),
       ])
     } finally {
