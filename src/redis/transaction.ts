@@ -1,5 +1,6 @@
 // The commands that a client has queued since MULTI. See exec.ts for how they run.
 import { GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
+import { textsOf } from './arguments.ts'
 import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import { RedisError } from './errors.ts'
 import { KEY_LIST_COMMANDS } from './executor/batch-lists.ts'
@@ -19,6 +20,7 @@ export class Transaction {
 
   /** The arguments are copied, because they are kept for longer than the data that they arrived with. */
   add(name: string, args: Queued): void {
+    COLLECTION_COMMANDS.get(name)?.check?.(textsOf(args))
     if (this.commands.length >= GUARDED_COMMANDS_MAX) {
       throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
     }

@@ -45,7 +45,7 @@ export class RandomCollectionCommands {
     const [list, hash, set, zset, stream] = ['list', 'hash', 'set', 'zset', 'stream'].map((type) =>
       rarely(anyKey, any(`${type}1`, `${type}2`)),
     ) as [Part, Part, Part, Part, Part]
-    const bits = rarely(anyKey, any('bits1', 'bits2'))
+    const bits = rarely(anyKey, any('mask1', 'mask2'))
     const member = any('a', 'b', 'c', '', '1', '10', '-2', 'ü', `500${'.'.repeat(20)}`)
     const index = rarely(
       any('x', '1.0', '9223372036854775807'),

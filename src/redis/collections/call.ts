@@ -57,6 +57,8 @@ export interface CollectionCommand {
   readonly run: (call: Call, args: readonly string[]) => void
   /** By default, the first argument. */
   readonly keys?: (args: readonly string[]) => readonly string[]
+  /** Throws if a subcommand is unknown or has the wrong number of arguments. */
+  readonly check?: (args: readonly string[]) => unknown
   /** Null if the command does not block. */
   readonly wait?: (args: readonly string[]) => Wait | null
   /** The keys that it waits for. By default, all. */
@@ -71,5 +73,5 @@ export const command = (
   arity: number,
   route: CollectionCommand['route'],
   run: CollectionCommand['run'],
-  more: Pick<CollectionCommand, 'awaited' | 'keys' | 'pinned' | 'wait'> = {},
+  more: Pick<CollectionCommand, 'awaited' | 'check' | 'keys' | 'pinned' | 'wait'> = {},
 ): CollectionCommand => ({ arity, route, run, ...more })

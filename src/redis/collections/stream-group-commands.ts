@@ -12,7 +12,7 @@ const AUTOCLAIM_COUNT = 100
 const AUTOCLAIM_FACTOR = 10
 
 const textOfKey = (key: string): string => textOfId(idOfKey(key))
-const secondArgument = { keys: (args: readonly string[]) => args.slice(1, 2) }
+const second = (args: readonly string[]): string[] => args.slice(1, 2)
 
 function groupOf(call: Call, key?: string, name?: string): Group {
   const group = new Group(new Stream(call, key), name)
@@ -33,14 +33,19 @@ function subcommandOf<Name extends string>(name: string, args: readonly string[]
     : fail(wrongCount(`${name}|${subcommand}`))
 }
 
-function manage(call: Call, args: readonly string[]): void {
-  const subcommand = subcommandOf('XGROUP', args, {
+const groupSubcommandOf = (args: readonly string[]) =>
+  subcommandOf('XGROUP', args, {
     CREATE: -4,
     SETID: -4,
     DESTROY: 3,
     CREATECONSUMER: 4,
     DELCONSUMER: 4,
   })
+const infoSubcommandOf = (args: readonly string[]) =>
+  subcommandOf('XINFO', args, { STREAM: -2, GROUPS: 2, CONSUMERS: 3 })
+
+function manage(call: Call, args: readonly string[]): void {
+  const subcommand = groupSubcommandOf(args)
   const [, key, name, argument = '', ...options] = args
   let [createsStream, readCount] = [false, UNKNOWN]
   for (let at = 0; at < options.length; at += 1) {
@@ -205,7 +210,7 @@ function replyFacts(call: Call, facts: Readonly<Record<string, Entry | number | 
 }
 
 function describe(call: Call, args: readonly string[]): void {
-  const subcommand = subcommandOf('XINFO', args, { STREAM: -2, GROUPS: 2, CONSUMERS: 3 })
+  const subcommand = infoSubcommandOf(args)
   const [, key, name] = args
   const stream = new Stream(call, key)
   const { collection, details, entries } = stream
@@ -259,7 +264,7 @@ function consumerFacts({ nowMs }: Call, group: Group, key?: string) {
 }
 
 export const STREAM_GROUP_COMMANDS: CollectionCommands = {
-  XGROUP: command(-2, 'set', manage, secondArgument),
+  XGROUP: command(-2, 'set', manage, { keys: second, check: groupSubcommandOf }),
   XACK: command(-4, 'delete', (call, [key, name, ...texts]) => {
     const group = new Group(new Stream(call, key), name)
     const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
@@ -268,5 +273,5 @@ export const STREAM_GROUP_COMMANDS: CollectionCommands = {
   XCLAIM: command(-6, 'cas', claim),
   XAUTOCLAIM: command(-6, 'cas', claimIdle),
   XPENDING: command(-3, 'get', listPending),
-  XINFO: command(-2, 'get', describe, secondArgument),
+  XINFO: command(-2, 'get', describe, { keys: second, check: infoSubcommandOf }),
 }
