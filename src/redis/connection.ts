@@ -272,6 +272,13 @@ export class RedisConnection {
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
+    if (
+      caller.entityId !== this.#caller?.entityId &&
+      !this.deps.tenants.hasRoom(caller.entityId, this.deps.config.limits.connectionsMax)
+    ) {
+      this.quit()
+      throw new RedisError(`${TOO_MANY_CLIENTS}: the last connections of this node are for other tenants`)
+    }
     if (caller.entityId !== this.#caller?.entityId && !this.memory.logIn(caller)) {
       this.quit()
       throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)

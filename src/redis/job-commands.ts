@@ -47,6 +47,7 @@ export function jobOf(
 export function collectionPartOf(args: readonly Buffer[], database: Database): JobPart {
   const command = COLLECTION_COMMANDS.get(word(args[0]))
   if (command !== undefined && !isArityMet(command.arity, args)) throw new RedisError(wrongCount(word(args[0])))
+  command?.check?.(textsOf(args))
   return { command: { args, text: null }, hints: placesOf(keysOf(command?.keys, args), database) }
 }
 

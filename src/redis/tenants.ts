@@ -6,6 +6,7 @@ import type { Database } from '../state/database-keys.ts'
 
 /** Tenants whose figures are remembered although they have no connections. */
 const IDLE_TENANTS_MAX = 10_000
+const CONNECTIONS_SHARE_MAX = 0.9
 /** Counting reads every key, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
 const COUNT_REUSE_FACTOR = 50
 const COUNT_REUSE_MS_MAX = 60_000
@@ -52,6 +53,11 @@ export class Tenants<Connection> {
 
   connectionsOf(entityId: EntityId): Iterable<Connection> {
     return this.#connected.get(entityId)?.connections ?? []
+  }
+
+  /** Whether the tenant may have another of the listener's connections. */
+  hasRoom(entityId: EntityId, connectionsMax: number): boolean {
+    return (this.#connected.get(entityId)?.connections.size ?? 0) < CONNECTIONS_SHARE_MAX * connectionsMax
   }
 
   enter(entityId: EntityId, connection: Connection): Tenant<Connection> {

@@ -184,6 +184,18 @@ test('a reply can be larger than a message between nodes, but not endless', asyn
   )
 })
 
+test('a backlog of large entries stops neither consumers nor producers', async () => {
+  const value = 'x'.repeat(500_000)
+  await client.line('XGROUP CREATE stream group 0 MKSTREAM')
+  for (let count = 0; count < 80; count += 1) await client.send('XADD', 'stream', '*', 'field', value)
+  const entries = [expect.anything(), expect.anything(), expect.anything()]
+  for (const id of ['>', '>', '>', '0'])
+    expect(await client.line(`XREADGROUP GROUP group ann STREAMS stream ${id}`)).toEqual([['stream', entries]])
+  expect(((await client.line('XAUTOCLAIM stream group bob 0 0')) as Reply[])[1]).toEqual(entries)
+  await client.sendAll(Array.from({ length: 5 }, () => 'XADD stream MAXLEN ~ 0 * field small'.split(' ')))
+  expect(await client.line('XLEN stream')).toBeLessThan(50)
+})
+
 test('many pipelines of one API key can run at once', async () => {
   const clients = await Promise.all([1, 2, 3].map(() => node.connect(key)))
   const replies = await Promise.all(
@@ -236,6 +248,7 @@ test('permissions hold for every key that a command names', async () => {
       'LRANGE secret 0 -1',
       'RPOPLPUSH secret app:a',
       'BLPOP app:a secret 0',
+      'RPOPLPUSH app:empty secret',
       'COPY secret app:a',
       'SUNION app:a secret',
       'XREAD BLOCK 0 STREAMS secret $',

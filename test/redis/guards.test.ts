@@ -134,3 +134,13 @@ test('another key does not give access to the events of an existing subscription
     ['pmessage', '*', 'public.a', '2'],
   ])
 })
+
+test('one tenant cannot have all connections', async () => {
+  const small = await RedisNode.start({ config: 'limits: { connectionsMax: 20 }' })
+  const key = await small.http.createKey()
+  for (let count = 0; count < 18; count += 1) await small.connect(key)
+  const refusal = await (await small.connect(null)).send('AUTH', key)
+  const reply = await (await small.connect()).line('PING')
+  await small.stop()
+  expect([(refusal as Error).message, reply]).toEqual([expect.stringContaining('max number of clients'), 'PONG'])
+})

@@ -279,7 +279,7 @@ test('a script that takes few steps but too long is ended, and its neighbors are
   const slow = 'redis.call("INCR", "n") return ("a"):rep(100):find(("a*"):rep(30) .. "b")'
   const count = 'return redis.call("INCR", "n")'
   const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
-  expect(replies).toEqual([1, new Error('ERR the script takes too long. The limit is 1000 ms'), 2])
+  expect(replies).toEqual([1, new Error('ERR the command or script takes too long. The limit is 1000 ms'), 2])
   await hasty.stop()
 })
 

@@ -39,13 +39,12 @@ class Connection {
   }
 }
 
-/** Removes what may differ: messages, the last digits of TTLs, and how errors in scripts name their place and a subcommand. */
+/** Removes what may differ: messages, the last digits of TTLs, and how errors say where in a script they happened. */
 function comparable(replies: string): readonly string[] {
   return replies
     .replaceAll(MESSAGE, '')
     .replaceAll(/^:(\d{8,9})$/gm, (_, seconds: string) => `:about ${Math.round(Number(seconds) / 1e4)}`)
     .replaceAll(/ script: (\w+, )?on @user_script:1\.| \(user_script:1\)/g, '')
-    .replaceAll(/wrong number of arguments for '\w+\|\w+' command/g, 'Wrong number of args calling command from script')
     .split('\r\n')
 }
 

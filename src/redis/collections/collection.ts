@@ -149,6 +149,11 @@ export class Collection {
     }))
   }
 
+  /** The average size of a member in the stored pages, with everything else in them. */
+  get memberBytes(): number {
+    return this.#base.pagesBytes / Math.max(1, this.members.count)
+  }
+
   /** Whether to clear it and add the members that stay, instead of deleting the others. */
   isFasterToRefill(count: number, keptCount: number): boolean {
     const fits = (this.#base.pagesBytes * keptCount) / count <= REFILL_BYTES_MAX

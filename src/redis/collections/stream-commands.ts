@@ -22,6 +22,8 @@ import type { StreamId } from './stream.ts'
 /** With `~`, entries are deleted in steps of this size, and by default at most this many steps at a time. */
 const TRIM_STEP = 100
 const TRIM_STEPS_MAX = 100
+/** It also stops after about this much, so that a backlog of large entries cannot make every XADD fail. */
+const TRIM_BYTES_MAX = 4 * 1024 * 1024
 
 interface Trimming {
   /** The number of entries to trim. */
@@ -75,6 +77,7 @@ function trim(stream: Stream, { excessOf, isRough, limit = TRIM_STEP * TRIM_STEP
   let count = excessOf?.(stream) ?? 0
   if (isRough && limit > 0) count = Math.min(count, limit)
   if (isRough && count < stream.entries.count) count -= count % TRIM_STEP
+  if (isRough) count = Math.min(count, Math.ceil(TRIM_BYTES_MAX / stream.collection.memberBytes))
   stream.deleteFirst(count)
   return count
 }

@@ -3,7 +3,7 @@ import { wrongCount } from '../errors.ts'
 import { command } from './call.ts'
 import type { Call, CollectionCommands } from './call.ts'
 import { NO_SUCH_KEY, atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from './options.ts'
-import { Group, UNKNOWN, groupsOf } from './stream-group.ts'
+import { Delivery, Group, UNKNOWN, groupsOf } from './stream-group.ts'
 import { Stream, boundOf, idOf, idOfKey, keyOfId, parseId, replyEntries, replyEntry, textOfId } from './stream.ts'
 import type { Entry } from './tree.ts'
 
@@ -187,11 +187,17 @@ function claimIdle(call: Call, [key, name, consumer = '', idleText, start, ...op
   const keys = firstOf(group.pending({ first }), AUTOCLAIM_FACTOR * count + 1).map((one) => one.key)
   const entries: Entry[] = []
   const deleted: string[] = []
+  const delivery = new Delivery()
   let at = 0
-  for (; at < Math.min(keys.length, AUTOCLAIM_FACTOR * count) && entries.length + deleted.length < count; at += 1) {
+  for (
+    ;
+    at < Math.min(keys.length, AUTOCLAIM_FACTOR * count) && entries.length + deleted.length < count && !delivery.isFull;
+    at += 1
+  ) {
     const result = claimOne(call, group, keys[at] ?? '', claiming)
     if (result === 'deleted') deleted.push(textOfKey(keys[at] ?? ''))
     else if (result !== 'kept') entries.push(result)
+    if (result !== 'kept') delivery.add(result === 'deleted' ? '' : result[1])
   }
   call.out.array(3)
   call.text(textOfKey(keys[at] ?? keyOfId(0n)))

@@ -12,6 +12,9 @@ import type { Entry, Tree } from './tree.ts'
 
 /** Otherwise, readers that find nothing would change the stream, and wake each other forever. */
 const SEEN_RESOLUTION_MS = 1_000
+const DELIVERY_BYTES_MAX = 1024 * 1024
+/** What an entry adds to a commit or a reply, roughly. */
+const PENDING_BYTES = 100
 export const UNKNOWN = -1
 
 /** An entry that has been delivered, but not acknowledged. `key` is that of the entry. */
@@ -30,6 +33,19 @@ export interface Position {
 export const groupsOf = ({ collection }: Stream): Tree => collection.tree(1)
 
 const rangeOf = (tree: Tree, prefix: string): [number, number] => [tree.rankOf(prefix), tree.rankAfter(prefix)]
+
+/** Ends a reply to a consumer before it reaches a limit. The consumer gets the other entries when it asks again. */
+export class Delivery {
+  #sizeBytes = 0
+
+  get isFull(): boolean {
+    return this.#sizeBytes >= DELIVERY_BYTES_MAX
+  }
+
+  add(packed = ''): void {
+    this.#sizeBytes += PENDING_BYTES + packed.length
+  }
+}
 
 export class Group {
   readonly stream: Stream
@@ -136,9 +152,14 @@ export class Group {
   }
 
   /** Returns the next entries, and moves the group past them. */
-  take(countMax: number): Entry[] {
+  take(countMax: number, delivery: Delivery): Entry[] {
     const { stream } = this
-    const entries = stream.after(this.position.lastId, countMax)
+    const entries: Entry[] = []
+    for (const entry of stream.after(this.position.lastId, countMax)) {
+      if (delivery.isFull) break
+      delivery.add(entry[1])
+      entries.push(entry)
+    }
     if (entries.length === 0) return entries
     const [{ addedCount, deletedId, lastId: endId }, { firstId }] = [stream.details, stream]
     let { lastId, readCount } = this.position

@@ -2,7 +2,7 @@
 import { command } from './call.ts'
 import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
 import { fail, firstOf, integerOf, shown, upper } from './options.ts'
-import { Group } from './stream-group.ts'
+import { Delivery, Group } from './stream-group.ts'
 import { ID_MAX, Stream, idOf, replyEntries, textOfId } from './stream.ts'
 
 type Name = 'XREAD' | 'XREADGROUP'
@@ -14,6 +14,7 @@ interface Options {
   group?: string
   consumer: string
   isAcknowledged: boolean
+  readonly delivery: Delivery
   keys: string[]
   ids: string[]
 }
@@ -24,6 +25,7 @@ function optionsOf(name: Name, args: readonly string[]): Options {
     timeoutMs: null,
     consumer: '',
     isAcknowledged: false,
+    delivery: new Delivery(),
     keys: [],
     ids: [],
   }
@@ -58,7 +60,7 @@ function readStream(call: Call, key: string, idText: string, { count }: Options)
   const stream = new Stream(call, key)
   if (idText === '>')
     fail('ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.')
-  const entries = idText === '$' ? [] : stream.after(idOf(idText), count)
+  const entries = idText === '$' ? [] : [...stream.after(idOf(idText), count)]
   return entries.length === 0 ? null : entries
 }
 
@@ -66,7 +68,7 @@ function readGroup(
   call: Call,
   key: string,
   idText: string,
-  { consumer, count, group: name, isAcknowledged }: Options,
+  { consumer, count, delivery, group: name, isAcknowledged }: Options,
 ): Found | null {
   const group = new Group(new Stream(call, key), name)
   const deliveredMs = Math.floor(call.nowMs)
@@ -77,7 +79,7 @@ function readGroup(
       'ERR The $ ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for those that are pending',
     )
   if (idText === '>') {
-    const entries = group.take(count)
+    const entries = group.take(count, delivery)
     if (!isAcknowledged)
       for (const [one] of entries) group.assign({ key: one, consumer, deliveredMs, deliveryCount: 1 })
     group.see(consumer, deliveredMs, entries.length > 0 && !isAcknowledged)
@@ -85,11 +87,16 @@ function readGroup(
   }
   const after = idOf(idText)
   group.see(consumer, deliveredMs, false)
-  return firstOf(group.pending({ consumer, first: after < ID_MAX ? after + 1n : after }), count).map((pending) => {
+  const found: [string, string | undefined][] = []
+  for (const pending of firstOf(group.pending({ consumer, first: after < ID_MAX ? after + 1n : after }), count)) {
+    // An empty list would say that nothing is pending.
+    if (delivery.isFull && found.length > 0) break
     const packed = group.stream.entries.get(pending.key)
     if (packed !== undefined) group.assign({ ...pending, deliveredMs, deliveryCount: pending.deliveryCount + 1 })
-    return [pending.key, packed]
-  })
+    delivery.add(packed)
+    found.push([pending.key, packed])
+  }
+  return found
 }
 
 function readCommand(

@@ -103,9 +103,9 @@ export class Stream {
     return key === undefined ? 0n : idOfKey(key)
   }
 
-  after(id: StreamId, countMax: number): Entry[] {
+  after(id: StreamId, countMax: number): Generator<Entry> {
     const start = this.entries.rankAfter(keyOfId(id))
-    return [...this.entries.range(start, start + countMax)]
+    return this.entries.range(start, start + countMax)
   }
 
   deleteFirst(count: number): void {

@@ -112,7 +112,12 @@ export class Attempt {
     })
     for (const event of events) operations.push({ op: 'publish', ...event })
     operations.push(...receipts(events.length === 0 && !spaces.has('value')))
-    return services.transactions.commit(this.#caller, operations, reads.map(compareOf), isWanted)
+    return services.transactions
+      .commit(this.#caller, operations, reads.map(compareOf), isWanted)
+      .catch((error: unknown) => {
+        const isTooLarge = hasCollections && error instanceof InsiError && error.code === 'BODY_TOO_LARGE'
+        throw isTooLarge ? insiError('BODY_TOO_LARGE', `${error.message}. Change fewer members at a time`) : error
+      })
   }
 
   async #answer(question: Question): Promise<Answer> {

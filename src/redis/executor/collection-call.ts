@@ -53,10 +53,12 @@ export class CollectionCall implements Call {
   }
 
   /** `texts` do not include the command's name. */
-  run({ route, run }: CollectionCommand, texts: readonly string[]): void {
+  run({ keys, route, run }: CollectionCommand, texts: readonly string[]): void {
     const { context, overlay } = this.#parts
     this.require(route)
     if (texts.some(({ length }) => length > this.valueBytesMax)) throw insiError('VALUE_TOO_LARGE')
+    // Otherwise, a wrong key would only be noticed when the others have members.
+    if (this.#parts.grants.length > 0) for (const name of keys?.(texts) ?? []) this.#keyOf(name)
     run(this, texts)
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection

@@ -237,7 +237,7 @@ class JobRun {
 
   #collectionCommand(out: Replies, command: CollectionCommand, args: readonly string[], scope: Scope): number {
     const { batch, job, overlay } = this.#parts
-    if (!isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
+    if (!isArityMet(command.arity, args) || !passesCheck(command, args)) throw new RedisError(WRONG_COUNT)
     if (scope.number === null) throw new RedisError(NO_DATABASE)
     if (scope.isReadOnly && command.route !== 'get') throw new RedisError(READ_ONLY)
     const [context, seed, { replyBytesMax }] = [this.#contextOf(scope.number), this.#nextSeed(), batch]
@@ -272,6 +272,15 @@ class JobRun {
     const replies = databases.map((database) => command.run({ ...lists, database }, args))
     replies.at(-1)?.(out)
     return 1
+  }
+}
+
+function passesCheck({ check }: CollectionCommand, args: readonly string[]): boolean {
+  try {
+    check?.(args.slice(1))
+    return true
+  } catch {
+    return false
   }
 }
 

@@ -63,7 +63,7 @@ export class Threads implements Engine {
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
     const late = this.#clock.after(this.#msMax, () =>
-      reject(new RedisError(`ERR the script takes too long. The limit is ${this.#msMax} ms`)),
+      reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`)),
     )
     const reply = (data: Buffer): void => {
       answers.postMessage(copyOf(data))
