@@ -63,11 +63,12 @@ export class RandomCollectionCommands {
       rarely(any(all('0', key), all('3', key)), any(all('1', key), all('2', key, key)))
     const limit = maybe('LIMIT', any('0', '1', '2', '100', 'x'), index)
     const withScores = maybe('WITHSCORES')
+    const weight = rarely(any('x', 'inf'), any('1', '2', '0.5'))
     const weighted = all(
       '2',
       any(zset, set),
       zset,
-      maybe('WEIGHTS', score, score),
+      maybe('WEIGHTS', weight, weight),
       maybe('AGGREGATE', any('SUM', 'min', 'MAX', 'x')),
     )
     const id = rarely(

@@ -50,7 +50,6 @@ function rangeOf([startText = '0', endText, unit = 'BYTE', ...more]: readonly st
 }
 
 function count(call: Call, [key = '', ...options]: readonly string[]): void {
-  if (options.length === 1) fail()
   const { bitsIn, isBackward } = rangeOf(options)
   const bytes = call.string(key) ?? NO_BYTES
   const [start, end] = isBackward ? [0, 0] : bitsIn(bytes)
