@@ -190,7 +190,7 @@ export class RandomCommands {
           ['DISCARD'],
           ['READWRITE', 'x'],
         ),
-      () => ['KEYS', this.#pick('a', 'b*', '[c]', 'a?b', 'z*')],
+      () => ['KEYS', this.#pick('a', 'b*', '[c]', 'a?b', 'y*')],
       () => [this.#pick('PING', 'ECHO'), ...this.#some(3, () => this.#value()).slice(1)],
       () => ['EVAL_RO', `return redis.call("${this.#pick('GET', 'DEL', 'INCR')}", KEYS[1])`, '1', this.#key()],
       () => ['SCRIPT', 'LOAD', this.#pick('return 1', 'return (')],
