@@ -9,6 +9,7 @@ import { isArityMet, placesOf, textsOf, word } from './arguments.ts'
 import type { CollectionCommand } from './collections/call.ts'
 import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection } from './connection.ts'
+import { DATA_COMMANDS } from './data-commands.ts'
 import { RedisError, errorReplyText, wrongCount } from './errors.ts'
 import type { JobPart, Outcome, Submitted } from './executor/formats.ts'
 import { routesOf } from './plan.ts'
@@ -45,8 +46,9 @@ export function jobOf(
 
 /** Throws if it has the wrong number of arguments. */
 export function collectionPartOf(args: readonly Buffer[], database: Database): JobPart {
-  const command = COLLECTION_COMMANDS.get(word(args[0]))
-  if (command !== undefined && !isArityMet(command.arity, args)) throw new RedisError(wrongCount(word(args[0])))
+  const name = word(args[0])
+  const command = COLLECTION_COMMANDS.get(name)
+  if (!isArityMet((command ?? DATA_COMMANDS[name])?.arity ?? 0, args)) throw new RedisError(wrongCount(name))
   command?.check?.(textsOf(args))
   return { command: { args, text: null }, hints: placesOf(keysOf(command?.keys, args), database) }
 }
