@@ -196,7 +196,10 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
     ['EXISTS a', 0],
   ],
   'unknown commands': [
-    ['PFADD a b c', new Error("ERR unknown command 'PFADD', with args beginning with: 'a' 'b' 'c' (see docs/REDIS.md)")],
+    [
+      'PFADD a b c',
+      new Error("ERR unknown command 'PFADD', with args beginning with: 'a' 'b' 'c' (see docs/REDIS.md)"),
+    ],
     ['toString', new Error("ERR unknown command 'toString', with args beginning with:  (see docs/REDIS.md)")],
   ],
 }
