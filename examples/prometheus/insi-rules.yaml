@@ -373,7 +373,7 @@ groups:
           description: A client is sending more requests than it is allowed to, and ignores the Retry-After header. `insic --root top` shows the tenants with the most requests.
           runbook: docs/runbooks/InsiRateLimited.md
       - alert: InsiQuotaNear
-        expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="insi",pod!=""}) >= 0.9
+        expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="insi",pod!="",resource!="memory"} or (insi_entity_quota_usage_ratio_max{namespace="insi",pod!=""} unless on (pod) insi_cache_evicts{namespace="insi",pod!=""} == 1)) >= 0.9
         for: 15m
         labels:
           severity: warning

@@ -252,7 +252,9 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiQuotaNear',
     severity: 'warning',
     for: '15m',
-    expression: `max by (resource) (${ours('insi_entity_quota_usage_ratio_max')}) >= 0.9`,
+    expression:
+      `max by (resource) (${ours('insi_entity_quota_usage_ratio_max', 'resource!="memory"')}` +
+      ` or (${ours('insi_entity_quota_usage_ratio_max')} unless on (pod) ${ours('insi_cache_evicts')} == 1)) >= 0.9`,
     summary: 'A tenant uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.',
     advice:
       'At 100%, its writes are rejected. Other tenants are not affected. `insic --root top` shows which tenant it is.',
@@ -266,6 +268,24 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 10,
         atMinute: 20,
         fires: [{ labels: { resource: 'disk' }, summary: 'A tenant uses 95% of its limit for disk.' }],
+      },
+      {
+        when: 'a tenant has filled a cache that evicts',
+        series: [
+          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.99x40'], 'resource="memory"'),
+          ...onNodes('insi_cache_evicts', ['1x40']),
+        ],
+        atMinute: 20,
+        fires: [],
+      },
+      {
+        when: 'a tenant has filled a cache that rejects writes',
+        series: [
+          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.99x40'], 'resource="memory"'),
+          ...onNodes('insi_cache_evicts', ['0x40']),
+        ],
+        atMinute: 20,
+        fires: [{ labels: { resource: 'memory' }, summary: 'A tenant uses 99% of its limit for memory.' }],
       },
       {
         when: 'a tenant was near its event limit for ten minutes',

@@ -162,10 +162,16 @@ export class CacheGroup {
 
   /** For the metrics, whose catalog explains them. */
   get figures() {
-    const { replicator, sizeBytesMax, storedCache, stores } = this.#deps
+    const { evicts, replicator, sizeBytesMax, storedCache, stores } = this.#deps
     const { memberCount } = replicator.channel
     const outOfSyncCount = Math.max(0, memberCount - (storedCache.inSyncIds?.length ?? memberCount))
-    return { sizeBytes: stores.sizeBytes, sizeBytesMax, outOfSyncCount, emptiedAtMs: this.#succession.emptiedAtMs }
+    return {
+      sizeBytes: stores.sizeBytes,
+      sizeBytesMax,
+      evicts,
+      outOfSyncCount,
+      emptiedAtMs: this.#succession.emptiedAtMs,
+    }
   }
 
   get isLeading(): boolean {

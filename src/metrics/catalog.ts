@@ -248,7 +248,7 @@ export const TENANT_SERIES = seriesTable({
   insi_key_reads_total: {
     unit: 'requests',
     labels: ['space', 'result'],
-    help: 'Reads of single keys by this node, from the `value` store or the `cache`, by result (`hit` or `miss`). Includes Redis commands, batches and transactions, but not what runs in or together with a script.',
+    help: 'Reads of single keys by this node, from the `value` store or the `cache`, by result (`hit` or `miss`). Includes Redis commands, batches, transactions and scripts. What runs on the leader is counted there.',
   },
   insi_cache_leader_waiting: {
     unit: 'none',
@@ -258,6 +258,10 @@ export const TENANT_SERIES = seriesTable({
     help: "Memory that this node's copy of the cache uses, including the overhead of each entry.",
   },
   insi_cache_limit_bytes: { help: 'The limit of that memory for all entities together.' },
+  insi_cache_evicts: {
+    unit: 'none',
+    help: '1 if a full cache evicts entries, 0 if it rejects writes (`cache.eviction`).',
+  },
   insi_cache_copies_out_of_sync: {
     unit: 'count',
     help: 'Members that writes to the cache do not wait for, because they are down, too slow, or still receiving their copy.',

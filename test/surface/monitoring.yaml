@@ -351,6 +351,9 @@ metrics:
   insi_cache_limit_bytes:
     type: gauge
     unit: bytes
+  insi_cache_evicts:
+    type: gauge
+    unit: none
   insi_cache_copies_out_of_sync:
     type: gauge
     unit: count
