@@ -38,11 +38,8 @@ export class BriefReads {
     this.#leftBytes = bytesMax
   }
 
-  callTo(out: ReplyWriter): CollectionCall {
+  callTo(out: ReplyWriter, overlay = this.#newOverlay()): CollectionCall {
     const { context, deps } = this.#connection
-    const batch = { nowMs: context.nowMs(), cacheTtlMs: 0, replyBytesMax: 0, idStart: Buffer.alloc(0), records: [] }
-    const overlay = new Overlay(batch, (question) => this.#answer(question, batch.nowMs))
-    overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
     const seed = deps.random.int(SEED_COUNT)
     return new CollectionCall({
       overlay,
@@ -61,7 +58,12 @@ export class BriefReads {
     try {
       this.#spend(args.length * ARGUMENT_BYTES)
       const command = COLLECTION_COMMANDS.get(word(args[0]))
-      if (command !== undefined) this.callTo(out).run(command, textsOf(args))
+      const overlay = this.#newOverlay()
+      if (command !== undefined) this.callTo(out, overlay).run(command, textsOf(args))
+      const { database, deps, tenant } = this.#connection
+      deps.services.keyReads.add(this.#caller.entityId, overlay.tally)
+      tenant.hitCount += overlay.tally[database.space].hit
+      tenant.missCount += overlay.tally[database.space].miss
       this.#leftBytes -= out.sizeBytes
       return out.take()
     } catch (error) {
@@ -69,18 +71,22 @@ export class BriefReads {
     }
   }
 
+  #newOverlay(): Overlay {
+    const nowMs = this.#connection.context.nowMs()
+    const batch = { nowMs, cacheTtlMs: 0, replyBytesMax: 0, idStart: Buffer.alloc(0), records: [] }
+    const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
+    overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
+    return overlay
+  }
+
   #answer(question: Question, nowMs: number): Answer {
-    const { deps, tenant } = this.#connection
+    const { deps } = this.#connection
     const { entityId } = this.#caller
     const place = question.type === 'records' ? question.places[0] : undefined
     // The primary of the cache only sends the keys that a command names.
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     const found = foundAt(this.#entries, entityId, place, nowMs)
     this.#spend(RECORD_BYTES + (found.value?.length ?? 0))
-    if (!isPageKey(place.key)) {
-      tenant[found.value === null ? 'missCount' : 'hitCount'] += 1
-      deps.services.keyReads.count(entityId, place.space, found.value !== null)
-    }
     return { type: 'records', records: [found] }
   }
 

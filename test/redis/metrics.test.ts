@@ -32,7 +32,9 @@ test('reads are counted once, whichever way they arrive', async () => {
   const post = (path: string, body: object) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
   const gets = ['a', 'missing'].map((key) => ({ op: 'get', key }))
   const set = { op: 'set', key: 'b', value: '1' }
-  await client.line('SET a 1')
+  await sendLines('SET a 1', 'HSET hash f 1')
+  // A read of this list begins on the node, and starts again in a thread.
+  for (let count = 0; count < 3; count += 1) await client.send('RPUSH', 'long', 'x'.repeat(900_000))
   const ways = [
     () => Promise.all(gets.map(({ key }) => node.http.call('public', `/db/api/v1/get?key=${key}`, { token }))),
     () => post('batch', { operations: gets }),
@@ -42,6 +44,10 @@ test('reads are counted once, whichever way they arrive', async () => {
     () => sendLines('MGET a missing'),
     () => sendLines('MULTI', 'GET a', 'GET missing', 'EXEC'),
     () => sendLines('MULTI', 'SET b 1', 'GET a', 'GET missing', 'EXEC'),
+    () => sendLines('HGET hash f', 'HGET missing f'),
+    () => sendLines('MULTI', 'HSET hash g 1', 'HGET hash f', 'GET missing', 'EXEC'),
+    () => client.send('EVAL', 'redis.call("INCR", "n") redis.call("GET", "a") redis.call("LLEN", "missing")', 0),
+    () => sendLines('LRANGE long 0 -1', 'GET missing'),
   ]
   for (const [at, read] of ways.entries()) {
     await read()

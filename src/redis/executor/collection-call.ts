@@ -1,6 +1,7 @@
 // Runs a command for collections against an overlay. It checks each key that the command uses, and stores its changes at the end.
 import { expiryOf } from '../../base/expiry.ts'
 import { mix } from '../../base/hash-mix.ts'
+import { latin1Of } from '../../base/latin1.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
@@ -41,6 +42,8 @@ export class CollectionCall implements Call {
   readonly valueBytesMax: number
   readonly #parts: CallParts
   readonly #opened = new Map<string, Opened>()
+  /** The keys that have been counted as reads. Null for a command that writes. */
+  #counted: Set<string> | null = null
   #randomState: number
   #replyBytes = 0
 
@@ -56,6 +59,7 @@ export class CollectionCall implements Call {
   run({ keys, route, run }: CollectionCommand, texts: readonly string[]): void {
     const { context, overlay } = this.#parts
     this.require(route)
+    if (route === 'get') this.#counted = new Set()
     if (texts.some(({ length }) => length > this.valueBytesMax)) throw insiError('VALUE_TOO_LARGE')
     // Otherwise, a wrong key would only be noticed when the others have members.
     if (this.#parts.grants.length > 0) for (const name of keys?.(texts) ?? []) this.#keyOf(name)
@@ -165,8 +169,13 @@ export class CollectionCall implements Call {
   }
 
   #contentOf(key: Buffer): Content | undefined {
-    const content = this.#parts.overlay.contentOf(this.#parts.context.space, key)
+    const { context, overlay } = this.#parts
+    const content = overlay.contentOf(context.space, key)
     if (content === 'lost') throw insiError('VALUE_LOST')
+    if (this.#counted?.has(latin1Of(key)) === false) {
+      this.#counted.add(latin1Of(key))
+      overlay.noteRead(context.space, content !== undefined)
+    }
     return content
   }
 }

@@ -182,6 +182,7 @@ export class Executor {
       const receiptsOf = (isOnlyCache: boolean): StoreOperation[] =>
         claim === null ? [] : this.#receiptsOf(ran, isOnlyCache)
       if (await attempt.commit(effects, receiptsOf)) {
+        this.#deps.services.keyReads.add(request.entityId, effects.tally)
         for (const { one, outcomes } of ran) answer(one, outcomes)
         return
       }

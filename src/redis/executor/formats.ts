@@ -183,6 +183,8 @@ export const batchFormat = payloadOf(
 )
 export type Batch = ReturnType<typeof batchFormat.decode>
 
+const readCounts = struct({ hit: uint, miss: uint })
+
 export const effectsFormat = payloadOf(
   'what a batch has done',
   struct({
@@ -204,6 +206,7 @@ export const effectsFormat = payloadOf(
     /** Those in which the changes together need no more room. */
     freeSpaces: list(space),
     events: list(struct({ topic: string, data: buffer })),
+    tally: struct({ value: readCounts, cache: readCounts }),
   }),
 )
 export type Effects = ReturnType<typeof effectsFormat.decode>

@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { placeId } from '../../cache/claims.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { emptyTally } from '../../services/observe/key-reads.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import { bumped, needsString, updated } from '../../state/apply/updated.ts'
 import { COLLECTION_ID_BYTES } from '../../state/collection-records.ts'
@@ -11,6 +12,7 @@ import type { CommandResult, Space } from '../../state/commands/commands.ts'
 import { decodeState } from '../collections/collection.ts'
 import type { PageStore } from '../collections/collection.ts'
 import { RedisError } from '../errors.ts'
+import { isRead } from '../plan.ts'
 import type { PlannedOperation } from '../plan.ts'
 import { MIB } from '../scripts/lua-stack.ts'
 import { recordsOf } from './effects.ts'
@@ -57,6 +59,8 @@ export class Overlay {
   #readBytes = 0
   #commitBytes = 0
   #visitCount = 0
+  /** What the commands that only read have found. */
+  tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
 
@@ -87,6 +91,7 @@ export class Overlay {
   mark(kind: 'job' | 'script'): () => void {
     const [eventCount, readCount] = [this.#events.length, this.#reads.size]
     const [readBytes, commitBytes] = [this.#readBytes, this.#commitBytes]
+    const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
     const replaced = new Map<string, Omit<Change, 'before'> | undefined>()
     this.#replaced.splice(kind === 'job' ? 0 : 1, Number.POSITIVE_INFINITY, replaced)
     return () => {
@@ -99,6 +104,7 @@ export class Overlay {
       for (const id of [...this.#reads.keys()].slice(readCount)) this.#reads.delete(id)
       this.#readBytes = readBytes
       this.#commitBytes = commitBytes
+      this.tally = tally
     }
   }
 
@@ -130,6 +136,10 @@ export class Overlay {
 
   delete(space: Space, key: Buffer): void {
     this.store(space, key, undefined)
+  }
+
+  noteRead(space: Space, isHit: boolean): void {
+    this.tally[space][isHit ? 'hit' : 'miss'] += 1
   }
 
   /** Asks for the records of many keys at once. */
@@ -174,7 +184,12 @@ export class Overlay {
       return id
     }
     const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
-    return { reads, ...recordsOf(changes, (space) => this.pagesOf(space), newId), events: this.#events }
+    return {
+      reads,
+      ...recordsOf(changes, (space) => this.pagesOf(space), newId),
+      events: this.#events,
+      tally: this.tally,
+    }
   }
 
   #change(operation: Exclude<PlannedOperation, { readonly op: 'publish' }>): CommandResult {
@@ -184,6 +199,7 @@ export class Overlay {
     // It does not depend on the record, so other writers cannot get in its way.
     const current = operation.op === 'replace' ? undefined : this.contentOf(space, key)
     if (current === 'lost') return rejected('VALUE_LOST')
+    if (operation.op === 'update' && isRead(operation)) this.noteRead(space, current !== undefined)
     switch (operation.op) {
       case 'setnx':
       case 'replace':

@@ -5,14 +5,27 @@ import { RATE_ENTRIES_MAX } from '../rates/pools.ts'
 
 const noReads = () => ({ hit: 0, miss: 0 })
 
+/** The hits and misses of work that may still be thrown away. */
+export type ReadTally = Record<Space, ReturnType<typeof noReads>>
+
+export const emptyTally = (): ReadTally => ({ value: noReads(), cache: noReads() })
+
 export class KeyReads {
-  readonly totals = { value: noReads(), cache: noReads() }
+  readonly totals = emptyTally()
   readonly #cached = new RecentMap<EntityId, ReturnType<typeof noReads>>(RATE_ENTRIES_MAX)
 
-  count(entityId: EntityId, space: Space, isHit: boolean): void {
+  count(entityId: EntityId, space: Space, isHit: boolean, readCount = 1): void {
+    if (readCount === 0) return
     const result = isHit ? 'hit' : 'miss'
-    this.totals[space][result] += 1
-    if (space === 'cache') this.ofCache(entityId)[result] += 1
+    this.totals[space][result] += readCount
+    if (space === 'cache') this.ofCache(entityId)[result] += readCount
+  }
+
+  add(entityId: EntityId, tally: ReadTally): void {
+    for (const space of ['value', 'cache'] as const) {
+      this.count(entityId, space, true, tally[space].hit)
+      this.count(entityId, space, false, tally[space].miss)
+    }
   }
 
   /** Starts again at 0 if too many other entities have read since. */
