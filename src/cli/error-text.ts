@@ -7,8 +7,8 @@ import { FlagFailure } from './flags.ts'
 
 const CONFLICT_TEXT = 'operation failed due to a conflict (e.g., key exists for blob, setnx, or cas failed)'
 
-/** Conflicts with the cluster's state, not with another write. */
-const CLUSTER_CONFLICTS: ReadonlySet<string> = new Set([
+/** Conflicts with the cluster's state or a key's type, not with another write. */
+const OTHER_CONFLICTS: ReadonlySet<string> = new Set([
   'QUORUM_AT_RISK',
   'CHANGE_PENDING',
   'MEMBER_EXISTS',
@@ -18,6 +18,7 @@ const CLUSTER_CONFLICTS: ReadonlySet<string> = new Set([
   'ENTITY_NOT_DECLARED',
   'CHOSEN_KEY_IN_USE',
   'RESTORE_UNDER_WAY',
+  'WRONG_TYPE',
 ])
 
 const BLOB_CONFLICTS: ReadonlySet<string> = new Set(['BLOB_EXISTS', 'BLOB_JUST_DELETED'])
@@ -46,7 +47,7 @@ export function errorText(error: unknown): string {
     case 'API_KEY_NOT_FOUND':
       return 'api key not found'
   }
-  if (CLUSTER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message}`
+  if (OTHER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message}`
   if (status === 409 || status === 412 || BLOB_CONFLICTS.has(error.code)) return CONFLICT_TEXT
   // The server names the field of the request, but the user can only set the flag.
   const message = error.message.replace('Set key_encoding', 'Set --key-encoding')

@@ -5,6 +5,7 @@ import { hurried } from '../../support/fast-time.ts'
 import { TIME, run } from './run.ts'
 
 const CONFLICT_TEXT = 'operation failed due to a conflict (e.g., key exists for blob, setnx, or cas failed)'
+const WRONG_TYPE_TEXT = 'WRONG_TYPE - The key holds a hash, list, set, sorted set or stream, not a value'
 
 let server: ScriptedServer
 
@@ -39,6 +40,12 @@ const FAILURES: readonly Failure[] = [
     words: ['get', 'k'],
     answer: apiError('KEY_NOT_FOUND'),
     stderr: "Error: Key 'k' not found.\n",
+  },
+  {
+    name: 'get of a collection',
+    words: ['get', 'k'],
+    answer: apiError('WRONG_TYPE'),
+    stderr: `${logLine('Get failed', WRONG_TYPE_TEXT, 'Use a Redis client for this key, or delete it.')}Error: ${WRONG_TYPE_TEXT}\n`,
   },
   {
     name: 'cache get of a missing key',
