@@ -274,7 +274,7 @@ export const TENANT_SERIES = seriesTable({
   },
   insi_cache_evictions: {
     unit: 'entries',
-    help: 'Cache entries evicted to make room for others. Covers existing entities only.',
+    help: 'Cache entries evicted to make room for others. Covers existing entities only. Like the `insi_entities` metrics, it can be 5 seconds old.',
   },
   insi_entities: {
     unit: 'count',

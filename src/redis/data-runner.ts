@@ -311,7 +311,7 @@ export class DataRunner {
     const isError = failure !== undefined && this.noteFailure(name, failure)
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
     const trace = this.#wasSlow ? (this.#trace ?? this.#roughTrace(route, durationMs)) : null
-    const requestId = this.#wasSlow ? this.#requestId : ''
+    const requestId = this.#wasSlow ? this.#requestIdOf(name) : ''
     this.#deps.services.admission.done(
       route,
       { status: isError ? 500 : 200, requestId, durationMs, caller, trace },
@@ -326,7 +326,7 @@ export class DataRunner {
     metrics.onServerError()
     const skipped = this.#failures.take(clock.monotonicMs())
     if (skipped !== null)
-      log.warn({ requestId: this.#requestId, command: name, err: failure, skipped }, 'command failed')
+      log.warn({ requestId: this.#requestIdOf(name), command: name, err: failure, skipped }, 'command failed')
     return true
   }
 
@@ -337,8 +337,8 @@ export class DataRunner {
     this.hasWaited = false
   }
 
-  get #requestId(): string {
-    return `redis-${this.#client.id}-${this.#requestCount}`
+  #requestIdOf(name: string): string {
+    return `redis-${this.#client.id}-${this.#requestCount}-${name}`
   }
 
   #roughTrace({ kind }: Route, durationMs: number): Pick<RequestTrace, 'phasesMs'> {
