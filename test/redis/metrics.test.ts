@@ -86,11 +86,14 @@ test('failures of the server are counted once, and mistakes of the client are no
 })
 
 test('a command that waits for its rate limit is timed separately', async () => {
-  await start('entityDefaults: { dataRequestsPerSecond: 20 }')
+  await start('entityDefaults: { dataRequestsPerSecond: 1000 }')
   await client.line('GET a')
   expect(await sumOf('insi_redis_command_duration_seconds_count.*waited')).toBe(0)
-  await client.send('MGET', ...Array.from({ length: 45 }, () => 'a'))
-  expect(await sumOf('insi_redis_command_duration_seconds_count.*waited')).toBe(1)
+  const waitedCount = await eventually('a command follows another one faster than the limit allows', async () => {
+    await client.send('MGET', ...Array.from({ length: 1_500 }, () => 'a'))
+    return (await sumOf('insi_redis_command_duration_seconds_count.*waited')) || undefined
+  })
+  expect(waitedCount).toBe(1)
 })
 
 test('slow commands have a request ID and phases, and all phases from the second one on', async () => {

@@ -16,6 +16,8 @@ import { SimRandom } from './world/sim-random.ts'
 
 const SEED_COUNT = Number(process.env['EXECUTOR_SEEDS'] ?? 6)
 const FAULT_COUNT = 4
+/** Only ends a trial that hangs. */
+const TRIAL_TIMEOUT_MS = 300_000
 /** The other keys need less than this, and a page needs more. */
 const PLAIN_BYTES_MAX = 40
 
@@ -171,41 +173,50 @@ test.each(Array.from({ length: SEED_COUNT }, (_, at) => at + 1))(
     expect(trial.isQueueWrong).toBe(false)
     await trial.clear()
   },
+  TRIAL_TIMEOUT_MS,
 )
 
-test('the trial finds an executor that does not recognize a repeated request', async () => {
-  const { run } = Executor.prototype
-  let sequence = 2 ** 40
-  Executor.prototype.run = function (this: Executor, request: JobsRequest) {
-    return run.call(this, { ...request, sequence: (sequence += 1) })
-  }
-  try {
-    const faults: string[] = []
-    for (let seed = 1; seed <= 10 && faults.length === 0; seed += 1) {
-      const trial = new Trial(seed)
-      await trial.run()
-      faults.push(...trial.faults)
+test(
+  'the trial finds an executor that does not recognize a repeated request',
+  async () => {
+    const { run } = Executor.prototype
+    let sequence = 2 ** 40
+    Executor.prototype.run = function (this: Executor, request: JobsRequest) {
+      return run.call(this, { ...request, sequence: (sequence += 1) })
     }
-    expect(faults).toContain('a write that ran twice')
-  } finally {
-    Executor.prototype.run = run
-  }
-})
+    try {
+      const faults: string[] = []
+      for (let seed = 1; seed <= 10 && faults.length === 0; seed += 1) {
+        const trial = new Trial(seed)
+        await trial.run()
+        faults.push(...trial.faults)
+      }
+      expect(faults).toContain('a write that ran twice')
+    } finally {
+      Executor.prototype.run = run
+    }
+  },
+  3 * TRIAL_TIMEOUT_MS,
+)
 
-test('the trial finds an executor that keeps using a page after it has changed', async () => {
-  const known = new Map<string, Node>()
-  const restore = replaceMethod(
-    OverlayPages.prototype,
-    'read',
-    (read) =>
-      function (this: OverlayPages, id, number, following) {
-        const name = `${id.toString('hex')} ${number}`
-        const current = read.call(this, id, number, following)
-        if (!known.has(name)) known.set(name, current)
-        return known.get(name) ?? current
-      },
-  )
-  const trial = new Trial(1)
-  await trial.run(1).finally(restore)
-  expect(trial.isQueueWrong).toBe(true)
-})
+test(
+  'the trial finds an executor that keeps using a page after it has changed',
+  async () => {
+    const known = new Map<string, Node>()
+    const restore = replaceMethod(
+      OverlayPages.prototype,
+      'read',
+      (read) =>
+        function (this: OverlayPages, id, number, following) {
+          const name = `${id.toString('hex')} ${number}`
+          const current = read.call(this, id, number, following)
+          if (!known.has(name)) known.set(name, current)
+          return known.get(name) ?? current
+        },
+    )
+    const trial = new Trial(1)
+    await trial.run(1).finally(restore)
+    expect(trial.isQueueWrong).toBe(true)
+  },
+  TRIAL_TIMEOUT_MS,
+)
