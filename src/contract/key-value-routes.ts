@@ -1,5 +1,5 @@
 // The routes of the value store and the cache, included in the table in routes.ts. Most exist for both.
-import { COLLECTION_TYPES } from './collection-types.ts'
+import type { CollectionType } from './collection-types.ts'
 import type { ErrorCode } from './errors.ts'
 import type { Permission, GrantSpace } from './grant.ts'
 import { COUNT, OFFSET, REVISION_HEADER, STREAM_ANSWER, optionalField, requiredField, route } from './route.ts'
@@ -17,6 +17,7 @@ import {
   string,
   time,
 } from './shape.ts'
+import type { Shape } from './shape.ts'
 
 export const KEY = requiredField('key', 'key', 'The key, 1 byte to 32 KiB.')
 export const VALUE = requiredField('value', 'value', 'The value. Can be empty.')
@@ -83,8 +84,8 @@ const ENTRY = {
 } as const
 /** Present if the value next to it is not UTF-8. The value is base64 in this case. */
 export const VALUE_ENCODING = optional(choice('base64'))
-/** Present if the key holds a collection. Its value is empty in this case. */
-const KEY_TYPE = optional(choice(...COLLECTION_TYPES))
+/** Present if the key holds a collection. Its value is empty in this case. Not an enum, because generated clients would reject a new type. */
+const KEY_TYPE = optional(string('hash') as Shape<CollectionType>)
 const KEY_LIST = nullableList(string('<key>'))
 /** The value store returns its list of keys in `data`, and the cache returns a bare array. */
 const KEY_LISTS: Readonly<Record<Noun, typeof KEY_LIST>> = { value: memberOf('data', KEY_LIST), cache: KEY_LIST }

@@ -57,7 +57,7 @@ async function linesOf(code: string, count = 1): Promise<Printed> {
   }
 }
 
-test('the package adds nothing else to an application, and makes up less than 19 KiB of a compressed page', async () => {
+test('the package adds nothing else to an application, and makes up less than 19.5 KiB of a compressed page', async () => {
   const modules = path.join(application, 'node_modules')
   expect((await readdir(modules)).filter((name) => !name.startsWith('.'))).toEqual(['insi-client'])
   const program = await readFile(path.join(modules, 'insi-client/index.js'))
