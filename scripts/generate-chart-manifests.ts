@@ -20,7 +20,9 @@ const HEAD = `# Three Insi nodes in the namespace insi, without Helm. Generated 
 
 export function renderChart(words: readonly string[], chart = CHART): string {
   const place = ['--namespace', 'insi', '--kube-version', '1.34.0']
-  return execFileSync('helm', ['template', 'insi', chart, ...place, ...words], { encoding: 'utf8' })
+  const text = execFileSync('helm', ['template', 'insi', chart, ...place, ...words], { encoding: 'utf8' })
+  // Helm 4 keeps empty lines at the end of an object, and Helm 3 does not.
+  return text.replace(/\n+(?=\n---\n)/g, '')
 }
 
 export function renderManifests(): string {

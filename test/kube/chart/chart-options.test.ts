@@ -135,8 +135,7 @@ describe('alerts', () => {
     const own =
       /^\{namespace="insi",(pod=~"insi-(\[0-9\]\+|reconciler-\.\*)"|release="insi"|statefulset="insi"|cronjob="insi-backup")/
     expect(selectors.length).toBeGreaterThan(rules.length)
-    // Prometheus may have added these labels to alerts.
-    const ownAlerts = /^\{alertname="\w+",alertstate="firing",namespace=~"insi\|",release=~"insi\|"\}$/
+    const ownAlerts = /^\{alertname="\w+",alertstate="firing",namespace="insi",release="insi"\}$/
     expect(selectors.filter((selector) => !own.test(selector) && !ownAlerts.test(selector))).toEqual([])
     const records = rules.filter(({ record }) => record !== undefined)
     expect(records.map(({ labels }) => labels?.['release'])).toEqual(records.map(() => 'insi'))

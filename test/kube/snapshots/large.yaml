@@ -306,7 +306,6 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: 'insi-more'
-
 ---
 # Source: insi/templates/reconciler.yaml
 # For `kubectl wait configmap/insi-status --for=jsonpath='{.data.Available}'=True`. The reconciler writes its content.
