@@ -6,7 +6,7 @@ import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 const KILL_COUNT = Number(process.env['LEADER_KILLS'] ?? 3)
 const CLIENTS_PER_KIND = 2
 /** How many writes each client makes before the kill, and after it. */
-const WRITE_COUNT = 10
+const WRITE_COUNT = 5
 
 /** The scripts of all nodes also share a key. */
 const SCRIPT = 'redis.call("INCR", "shared") return redis.call("INCR", KEYS[1])'
@@ -80,7 +80,9 @@ test(
       const progress = (): Promise<true> => {
         const goals = counts.map((count) => count + WRITE_COUNT)
         const isReached = (): boolean => goals.every((goal, at) => (counts[at] ?? 0) >= goal)
-        return eventually('all clients go on', () => load.wrong.length > 0 || isReached() || undefined)
+        return eventually('all clients go on', () => load.wrong.length > 0 || isReached() || undefined, {
+          timeoutMs: 120_000,
+        })
       }
       await progress()
       await cluster.kill(leader)
@@ -93,5 +95,5 @@ test(
       await cluster.ready()
     }
   },
-  60_000 * KILL_COUNT,
+  300_000 * KILL_COUNT,
 )

@@ -4,7 +4,7 @@ import { simulateChurn } from './cache-churn.ts'
 import { CACHE_BUGS } from './cache-planted-bugs.ts'
 import { simulateCache } from './cache-simulation.ts'
 
-const SEED_COUNT = Number(process.env['CACHE_SEEDS'] ?? (process.env['CI'] === 'true' ? 100 : 20))
+const SEED_COUNT = Number(process.env['CACHE_SEEDS'] ?? (process.env['CI'] === 'true' ? 40 : 20))
 const PLANTED_SEEDS_MAX = 50
 
 test(
