@@ -2,12 +2,14 @@
 import { BLOBS } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
 import { SIGNED_TOKEN } from '../contract/key-shapes.ts'
+import type { OutputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { ClientError } from './errors.ts'
 import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
-import { orMissing, requireKey } from './key-values.ts'
-import { Keys } from './keys.ts'
+import { addUpGroups, orMissing, requireKey } from './key-values.ts'
+import type { KeyGroup } from './key-values.ts'
+import { tokenOf } from './keys.ts'
 import type { TokenOptions } from './keys.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -25,9 +27,11 @@ export interface UploadOptions extends CallOptions {
   readonly size?: number
   /** Identifies a large upload, so that a later call can continue it within 15 minutes. Default: a new one. */
   readonly upload?: string
+  /** Called with the number of bytes that have arrived, while a `File`, `Blob` or bytes of 1 MiB or more are being uploaded. */
+  readonly onProgress?: (receivedBytes: number) => void
 }
 
-export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload'] as const
+export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload', 'onProgress'] as const
 
 /** A file from a browser or a server. Streams can have any size. */
 export type FileContent =
@@ -43,6 +47,9 @@ export type FileContent =
 /** Smaller files are sent in one request, which must arrive within two minutes, even on a slow connection. */
 const RESUMABLE_BYTES_MIN = 1024 * 1024
 const ATTEMPTS_MAX = 100
+/** fetch does not report progress, so a file is sent in parts if that is needed. */
+const PROGRESS_STEPS = 20
+const PART_BYTES_MIN = 256 * 1024
 /** A token that expires sooner is replaced before it is put in a link. */
 const LINK_MS_MIN = 60_000
 
@@ -55,7 +62,8 @@ export class Blobs extends Resource {
   }
 
   /**
-   * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds: an hour by default, and at most a day. If this
+   * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds: an hour by default, and at most a day. So
+   * that browsers can use their cache, it stays the same for a quarter of that time, and can work that much longer. If this
    * client has a token instead of an API key, the link contains that token, which must not allow more than `read`. A token that is about
    * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one.
    */
@@ -68,7 +76,7 @@ export class Blobs extends Resource {
     if (!SIGNED_TOKEN.test(token)) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
-      return http.linkTo(BLOBS.get, { key }, await new Keys(http).createToken({ ...rights, ttlMs }))
+      return http.linkTo(BLOBS.get, { key }, await tokenOf(http, { ...rights, ttlMs }, true))
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
     const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()
@@ -90,7 +98,14 @@ export class Blobs extends Resource {
    * the connection is lost, a large upload resumes where it was interrupted, on any node.
    */
   async set(key: string, content: FileContent, uploadOptions: UploadOptions = {}): Promise<number> {
-    const { contentType, overwrite = true, size, upload, ...options } = checked(uploadOptions, ...UPLOAD_OPTIONS)
+    const {
+      contentType,
+      onProgress,
+      overwrite = true,
+      size,
+      upload,
+      ...options
+    } = checked(uploadOptions, ...UPLOAD_OPTIONS)
     requireKey(key)
     const isFile = typeof content === 'string' || FILE_PROPERTIES.some((name) => name in (Object(content) as object))
     requireArgument(isFile, 'the content must be text, bytes, a file or a stream')
@@ -102,15 +117,25 @@ export class Blobs extends Resource {
     }
     const target = { key, overwrite, upload: upload ?? newIdempotencyKey(this.http.clock.nowMs()) }
     const whole = { ...target, size: file.size }
-    for (let attempt = 1; ; attempt++) {
-      const { receivedBytes: offset } = await this.http.ask(BLOBS.received, whole, options)
-      if (offset === file.size) break
-      const part = { ...whole, offset }
-      await this.http.ask(BLOBS.append, part, { ...sent, content: file.slice(offset) }).catch((error: unknown) => {
-        if ((error as ClientError).code !== 'OUTCOME_UNKNOWN' || attempt === ATTEMPTS_MAX) throw error
-      })
+    const partBytes = onProgress ? Math.max(PART_BYTES_MIN, Math.ceil(file.size / PROGRESS_STEPS)) : file.size
+    try {
+      for (let attempt = 1; ; attempt++) {
+        const { receivedBytes: offset } = await this.http.ask(BLOBS.received, whole, options)
+        onProgress?.(offset)
+        if (offset === file.size) break
+        const part = { ...whole, offset }
+        await this.http
+          .ask(BLOBS.append, part, { ...sent, content: file.slice(offset, offset + partBytes) })
+          .catch((error: unknown) => {
+            if ((error as ClientError).code !== 'OUTCOME_UNKNOWN' || attempt >= ATTEMPTS_MAX) throw error
+          })
+      }
+      return (await this.http.ask(BLOBS.commit, target, options)).revision
+    } catch (error) {
+      // An upload with the caller's own ID can be continued later.
+      if (options.signal?.aborted === true && upload === undefined) this.http.ask(BLOBS.cancel, target).catch(() => {})
+      throw error
     }
-    return (await this.http.ask(BLOBS.commit, target, options)).revision
   }
 
   /** Returns the revision of the deletion. KEY_NOT_FOUND. */
@@ -125,6 +150,17 @@ export class Blobs extends Resource {
       ({ after, limit, offset, ...options }) => this.http.ask(BLOBS.iterate, { prefix, after, offset, limit }, options),
       page,
     )
+  }
+
+  /** Lists up to `limit` files (100 by default) with their size, media type and upload time. For the next page, set `after` to `next`. */
+  async entries(prefix: string, page: Omit<KeysPage, 'offset'> = {}): Promise<OutputOf<typeof BLOBS.entries>> {
+    const { after, limit, ...options } = checked(page, 'after', 'limit')
+    return this.http.ask(BLOBS.entries, { prefix, after, limit }, options)
+  }
+
+  /** Shows which files use the space, like the `groups` of values. */
+  groups(prefix: string, options: ReadOptions = {}): AsyncGenerator<readonly KeyGroup[], void> {
+    return addUpGroups((after) => this.http.ask(BLOBS.groups, { prefix, after }, options))
   }
 }
 

@@ -159,17 +159,7 @@ export class KeyValueStore extends Resource {
    * counted. A group is the part of a key up to the first `:` or `/` after the prefix, or empty for the other keys.
    */
   async *groups(prefix: string, options: ReadOptions = {}): AsyncGenerator<readonly KeyGroup[], void> {
-    const groups = new Map<string, KeyGroup>()
-    let after: string | undefined
-    do {
-      const page = await this.http.ask(this.#routes.groups, { ...this.scope, prefix, after }, options)
-      for (const { bytes, group, keys } of page.groups) {
-        const before = groups.get(group) ?? { keys: 0, bytes: 0 }
-        groups.set(group, { group, keys: before.keys + keys, bytes: before.bytes + bytes })
-      }
-      after = page.next ?? undefined
-      yield [...groups.values()].toSorted((one, other) => other.bytes - one.bytes)
-    } while (after !== undefined)
+    yield* addUpGroups((after) => this.http.ask(this.#routes.groups, { ...this.scope, prefix, after }, options))
   }
 
   /**
@@ -262,4 +252,21 @@ export async function orMissing<Output>(answer: Promise<Output>): Promise<Output
 /** Throws INVALID_ARGUMENT for an empty key. */
 export function requireKey(key: string): void {
   requireArgument(key !== '', 'key cannot be empty')
+}
+
+/** Yields the sums after each page. */
+export async function* addUpGroups(
+  read: (after: string | undefined) => Promise<OutputOf<StoreRoutes['groups']>>,
+): AsyncGenerator<readonly KeyGroup[], void> {
+  const groups = new Map<string, KeyGroup>()
+  let after: string | undefined
+  do {
+    const page = await read(after)
+    for (const { bytes, group, keys } of page.groups) {
+      const before = groups.get(group) ?? { keys: 0, bytes: 0 }
+      groups.set(group, { group, keys: before.keys + keys, bytes: before.bytes + bytes })
+    }
+    after = page.next ?? undefined
+    yield [...groups.values()].toSorted((one, other) => other.bytes - one.bytes)
+  } while (after !== undefined)
 }

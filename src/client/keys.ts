@@ -8,6 +8,7 @@ import { requireArgument, requireKnown } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
+import type { HttpClient } from './transport/http.ts'
 
 /** What a new key may do, and for how long. */
 export type KeyOptions = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>
@@ -38,24 +39,7 @@ export class Keys extends Resource {
    * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. Chosen keys and the root key cannot sign tokens.
    */
   async createToken(options: TokenOptions): Promise<string> {
-    requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
-    const { ttlMs, ...restrictions } = options
-    const { keyPrefixes, permissions, spaces, topics } = restrictions
-    const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
-    const { apiKey, clock } = this.http
-    // A token contains the beginning of the key. Only in a generated key of an entity is that a public ID.
-    requireArgument(
-      typeof apiKey === 'string' && GENERATED_KEY.test(apiKey),
-      'tokens need a generated API key of an entity, such as one from keys.create, not the root key, a chosen key or a token',
-    )
-    requireArgument(permissions !== undefined, 'permissions are missing')
-    requireSet(restrictions)
-    requireArgument(
-      lifetimeMs > 0 && lifetimeMs <= SIGNED_TOKEN_LIFETIME_MS_MAX,
-      `ttlMs must be between 1 and ${SIGNED_TOKEN_LIFETIME_MS_MAX}`,
-    )
-    const exp = (clock.nowMs() + lifetimeMs) / 1000
-    return signToken(apiKey, { permissions, spaces, key_prefixes: keyPrefixes, topics, exp })
+    return tokenOf(this.http, options)
   }
 
   /** What this client's API key may do. */
@@ -96,4 +80,29 @@ async function signToken(apiKey: string, claims: object): Promise<string> {
 
 function base64UrlOf(value: string | Uint8Array): string {
   return base64Of(value).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
+}
+
+/** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer, up to the limit. */
+export async function tokenOf(http: HttpClient, options: TokenOptions, isStable = false): Promise<string> {
+  requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
+  const { ttlMs, ...restrictions } = options
+  const { keyPrefixes, permissions, spaces, topics } = restrictions
+  const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
+  const { apiKey, clock } = http
+  // A token contains the beginning of the key. Only in a generated key of an entity is that a public ID.
+  requireArgument(
+    typeof apiKey === 'string' && GENERATED_KEY.test(apiKey),
+    'tokens need a generated API key of an entity, such as one from keys.create, not the root key, a chosen key or a token',
+  )
+  requireArgument(permissions !== undefined, 'permissions are missing')
+  requireSet(restrictions)
+  requireArgument(
+    lifetimeMs > 0 && lifetimeMs <= SIGNED_TOKEN_LIFETIME_MS_MAX,
+    `ttlMs must be between 1 and ${SIGNED_TOKEN_LIFETIME_MS_MAX}`,
+  )
+  const stepMs = lifetimeMs / 4
+  const stableMs = Math.min(lifetimeMs + stepMs, SIGNED_TOKEN_LIFETIME_MS_MAX)
+  const nowMs = clock.nowMs()
+  const exp = (isStable ? Math.floor((nowMs + stableMs) / stepMs) * stepMs : nowMs + lifetimeMs) / 1000
+  return signToken(apiKey, { permissions, spaces, key_prefixes: keyPrefixes, topics, exp })
 }

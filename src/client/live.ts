@@ -33,7 +33,11 @@ export async function* liveView(
   prefix: string,
   options: ResumingOptions = {},
 ): AsyncGenerator<LiveView, void> {
-  const { reconnectForMs = Infinity, ...reading }: ResumingOptions & ReadOptions = checked(options, 'reconnectForMs')
+  const {
+    onConnection = () => {},
+    reconnectForMs = Infinity,
+    ...reading
+  }: ResumingOptions & ReadOptions = checked(options, 'reconnectForMs', 'onConnection')
   const { consistency: _consistency, timeoutMs: _timeoutMs, ...watching } = reading
   const entries = new Map<string, StoredEntry>()
   let watch: Watch | undefined
@@ -41,7 +45,7 @@ export async function* liveView(
     let list = await listAll(store, prefix, reading)
     while (watch === undefined) {
       try {
-        watch = await store.watch(prefix, { ...watching, reconnectForMs, since: list.asOf })
+        watch = await store.watch(prefix, { ...watching, onConnection, reconnectForMs, since: list.asOf })
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'WATCH_TOO_OLD') throw error
         // The node has restarted since then, or there were too many changes.

@@ -45,6 +45,9 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
           ))}
         </dl>
       )}
+      {mayList(identity, 'blob') ? (
+        <Groups page="files" db="" title="Files" start={identity.keyPrefixes?.[0] ?? ''} />
+      ) : null}
       {STORES.map(([page, space, title]) =>
         mayList(identity, space) ? (
           <Databases key={page} page={page} title={title} start={identity.keyPrefixes?.[0] ?? ''} />
@@ -72,13 +75,19 @@ function Databases({ page, start, title }: GroupsProps) {
   ))
 }
 
-/** The groups of keys in a database, largest first. */
-function Groups({ db, page, start, title }: GroupsProps & Place) {
+/** The groups of keys in a database, or of files, largest first. */
+function Groups({
+  db,
+  page,
+  start,
+  title,
+}: Omit<GroupsProps, 'page'> & Pick<Place, 'db'> & { readonly page: StoreName | 'files' }) {
   const { [page + db]: prefix = start } = useView()
   const { error, value } = useLoaded(
     async (signal, show: (groups: readonly KeyGroup[]) => void) => {
       let found: readonly KeyGroup[] = []
-      for await (found of storeOf({ page, db }).groups(prefix, { signal })) show(found)
+      const store = page === 'files' ? insi.blobs : storeOf({ page, db })
+      for await (found of store.groups(prefix, { signal })) show(found)
       return found
     },
     [prefix],

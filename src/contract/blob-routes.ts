@@ -1,7 +1,7 @@
 // The routes for blobs, included in the table in routes.ts.
-import { AFTER_KEY, KEY, PREFIX, group } from './key-value-routes.ts'
+import { AFTER_KEY, KEY, PREFIX, VALUES, group } from './key-value-routes.ts'
 import { BINARY_CONTENT_TYPE, COUNT, OFFSET, REVISION_HEADER, optionalField, requiredField, route } from './route.ts'
-import { count, listOf, memberOf, object, string } from './shape.ts'
+import { count, listOf, memberOf, nullable, object, string, time } from './shape.ts'
 
 const OVERWRITE = optionalField('overwrite', 'boolean', 'If true, replace an existing blob.')
 const UPLOAD = requiredField(
@@ -132,5 +132,23 @@ export const BLOBS = {
     fields: [PREFIX, AFTER_KEY, OFFSET, COUNT],
     output: memberOf('data', listOf(string('<key>'))),
     meaning: 'Lists blob keys in byte order. A page ends early at 4 MiB, as for values.',
+  }),
+  entries: route('read', group('blob', 'read'), {
+    name: 'blob.entries',
+    path: '/blob/iterate/entries',
+    fields: [PREFIX, AFTER_KEY, COUNT],
+    output: object({
+      blobs: listOf(object({ key: string('<key>'), size: count(2048), type: string('image/png'), uploadedAt: time })),
+      next: nullable(string('<key>')),
+    }),
+    meaning:
+      'Lists files with their size, media type and upload time, in byte order. A page ends early at 4 MiB of keys. `next` is null on the last page.',
+  }),
+  groups: route('read', group('blob', 'read'), {
+    name: 'blob.groups',
+    path: '/blob/iterate/groups',
+    fields: [PREFIX, AFTER_KEY],
+    output: VALUES.groups.output,
+    meaning: 'Shows which files use the space, as for values. `bytes` covers only their content.',
   }),
 } as const

@@ -225,6 +225,8 @@ const RESPONSES: Readonly<Record<string, string>> = {
   'blob.append': 'UploadProgress',
   'blob.received': 'UploadProgress',
   'blob.iterate': 'BlobPage',
+  'blob.entries': 'FilePage',
+  'blob.groups': 'ValueGroups',
   'alias.set': 'Alias',
   'alias.delete': 'Done',
   'key.delete': 'Done',

@@ -29,6 +29,11 @@ const GROUPS_PAGE_KEYS_MAX = 100_000
 const GROUPS_PAGE_BYTES_MAX = 32 * 1024 * 1024
 /** It also ends when its groups need this much memory. */
 const GROUPS_BYTES_MAX = 2 * 1024 * 1024
+export const GROUP_BOUNDS = {
+  keysMax: GROUPS_PAGE_KEYS_MAX,
+  sizeBytesMax: GROUPS_PAGE_BYTES_MAX,
+  groupsBytesMax: GROUPS_BYTES_MAX,
+}
 
 type KeyValueDeps = Parts<'clock' | 'commandOf' | 'readGate' | 'proposer'>
 
@@ -160,12 +165,9 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
       consistency: Consistency,
     ): Promise<GroupsPage> {
       const owner = { space, entityId: caller.entityId }
-      const bounds = {
-        keysMax: GROUPS_PAGE_KEYS_MAX,
-        sizeBytesMax: GROUPS_PAGE_BYTES_MAX,
-        groupsBytesMax: GROUPS_BYTES_MAX,
-      }
-      return inTurn(caller, consistency, (lists, nowMs) => lists.groups({ ...owner, ...bounds, ...request }, nowMs))
+      return inTurn(caller, consistency, (lists, nowMs) =>
+        lists.groups({ ...owner, ...GROUP_BOUNDS, ...request }, nowMs),
+      )
     },
 
     /** Remaining TTL of a record in milliseconds. Null if it never expires. */

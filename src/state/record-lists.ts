@@ -8,6 +8,7 @@ import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
 import { summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
+import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -144,7 +145,7 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
   }
 }
 
-/** Adds up the sizes of keys and values by group. */
+/** Adds up the sizes of keys and values, or of the content of blobs, by group. */
 export async function readGroups(state: LoadedState, options: GroupOptions, nowMs: number): Promise<GroupsPage> {
   const atMs = Math.max(nowMs, state.applied.timeMs)
   const groups = new Map<string, KeyGroup>()
@@ -159,7 +160,10 @@ export async function readGroups(state: LoadedState, options: GroupOptions, nowM
       const group = groupOf(key, options.prefix.length)
       const { bytes, keys } = groups.get(group) ?? { keys: 0, bytes: 0 }
       if (keys === 0) groupsBytes += GROUP_BYTES + group.length
-      const sizeBytes = key.length + (isCollection ? summaryOf(payload).sizeBytes : payload.length)
+      const sizeBytes =
+        options.space === 'blob'
+          ? blobPayload.decode(payload).sizeBytes
+          : key.length + (isCollection ? summaryOf(payload).sizeBytes : payload.length)
       groups.set(group, { group, keys: keys + 1, bytes: bytes + sizeBytes })
     }
     readCount += entries.length

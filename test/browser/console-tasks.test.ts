@@ -128,3 +128,12 @@ test('find out why a node is unhealthy', async () => {
   await press(page, 'What to do')
   await shows(page, 'Diagnose')
 })
+
+test('see that files fill the disk of a tenant', async () => {
+  const { key } = await root.entities.create('board')
+  for (const name of ['a', 'b']) await root.withKey(key).blobs.set(`photos/${name}.jpg`, new Uint8Array(1536 * 1024))
+  const page = await signedIn(key)
+  await click(page, 'Usage')
+  await shows(page, 'photos/')
+  expect(await page.run("return document.querySelector('tbody tr').textContent")).toContain('3.0 MiB')
+})

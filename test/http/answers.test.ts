@@ -50,7 +50,7 @@ test('every route that returns JSON declares its schema and responds accordingly
     tried.add(`${noun}.getdel`)
     await call(`${noun}.deleteRange`, { prefix: 't' }, key)
   }
-  await call('blob.iterate', {}, key)
+  for (const list of ['iterate', 'entries', 'groups']) await call(`blob.${list}`, {}, key)
   await call('blob.received', { upload: 'u', key: 'k' }, key)
   await call('blob.uploads', {}, key)
   await call('value.bump', { key: 'n', value: '-5', min: null }, key)

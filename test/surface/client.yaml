@@ -1234,11 +1234,41 @@ insi-client:
       argument 1: string
       argument 2: as KeysPage
       returns: Promise<readonly string[]>
+    entries:
+      required arguments: '1'
+      argument 1: string
+      argument 2:
+        signal?: AbortSignal
+        timeoutMs?: number
+        waitForReady?: boolean
+        consistency?:
+          - linearizable
+          - local
+        limit?: number
+        after?: string
+      returns:
+        Promise of:
+          blobs:
+            ReadonlyArray of:
+              key: string
+              size: number
+              type: string
+              uploadedAt: string
+          next: string | null
+    groups:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as ReadOptions
+      returns: 'AsyncGenerator<readonly ObjectOf<{ readonly group: Shape<string>; readonly keys: Shape<number>; readonly bytes: Shape<number>; }>[], void, any>'
   UploadOptions:
     overwrite?: boolean
     contentType?: string
     size?: number
     upload?: string
+    onProgress?:
+      required arguments: '1'
+      argument 1: number
+      returns: void
     signal?: AbortSignal
     timeoutMs?: number
   StoredFile:
@@ -1259,6 +1289,7 @@ insi-client:
     slice:
       required arguments: '1'
       argument 1: number
+      argument 2: number
       returns: FileBody
     isRepeatable?: boolean
     stream:
@@ -1468,16 +1499,24 @@ insi-client:
     signal?: AbortSignal
     reconnectForMs?: number
     waitForReady?: boolean
+    onConnection?:
+      required arguments: '1'
+      argument 1: boolean
+      returns: void
   Watch:
-    revision: number
     ended:
       Promise of: as SubscriptionEnd
+    revision: number
     open:
       required arguments: '1'
       argument 1:
         signal?: AbortSignal
         reconnectForMs?: number
         waitForReady?: boolean
+        onConnection?:
+          required arguments: '1'
+          argument 1: boolean
+          returns: void
         since?: number
       returns: Promise<Watch>
     close:
@@ -1488,6 +1527,10 @@ insi-client:
     signal?: AbortSignal
     reconnectForMs?: number
     waitForReady?: boolean
+    onConnection?:
+      required arguments: '1'
+      argument 1: boolean
+      returns: void
   Events:
     publish:
       required arguments: '2'
@@ -1526,6 +1569,10 @@ insi-client:
     signal?: AbortSignal
     reconnectForMs?: number
     waitForReady?: boolean
+    onConnection?:
+      required arguments: '1'
+      argument 1: boolean
+      returns: void
   Subscription:
     close:
       required arguments: '0'
@@ -1539,6 +1586,10 @@ insi-client:
         signal?: AbortSignal
         reconnectForMs?: number
         waitForReady?: boolean
+        onConnection?:
+          required arguments: '1'
+          argument 1: boolean
+          returns: void
         since?: number
       returns: Promise<Subscription<Data>>
   SubscriptionEnd:

@@ -884,6 +884,50 @@ routes:
     status: '200'
     response:
       data: array of string
+  blob.entries:
+    path: /db/api/v1/blob/iterate/entries
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      after: string
+      limit: integer
+    defaults:
+      limit: '100'
+    status: '200'
+    response:
+      blobs:
+        array of:
+          key: string
+          size: integer
+          type: string
+          uploaded_at: string
+      next: string or null
+  blob.groups:
+    path: /db/api/v1/blob/iterate/groups
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      after: string
+    status: '200'
+    response:
+      groups:
+        array of:
+          group: string
+          keys: integer
+          bytes: integer
+      next: string or null
   batch:
     path: /db/api/v1/batch
     methods:

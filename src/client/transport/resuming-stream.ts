@@ -15,9 +15,11 @@ export interface ResumingOptions {
   readonly reconnectForMs?: number
   /** Whether to wait at the start until a node is ready, instead of giving up after a while. Default false. */
   readonly waitForReady?: boolean
+  /** Called with true when the stream has connected, and with false when it starts to reconnect. */
+  readonly onConnection?: (isOnline: boolean) => void
 }
 
-export const STREAM_OPTIONS = ['since', 'signal', 'reconnectForMs', 'waitForReady']
+export const STREAM_OPTIONS = ['since', 'signal', 'reconnectForMs', 'waitForReady', 'onConnection']
 
 /** A stream can be read only once, and continues until `close` is called, its signal aborts, or an error occurs. */
 export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
@@ -30,14 +32,20 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   protected position = 0
   readonly #source: StreamSource<Frame>
   readonly #reconnectForMs: number
+  readonly #onConnection: ResumingOptions['onConnection']
   #connection: Connection<Frame> | undefined
   /** Failed attempts to connect since the last frame arrived. The pauses grow with them. */
   #attempts = 0
 
-  constructor(http: HttpClient, source: StreamSource<Frame>, { reconnectForMs = Infinity, signal }: ResumingOptions) {
+  constructor(
+    http: HttpClient,
+    source: StreamSource<Frame>,
+    { onConnection, reconnectForMs = Infinity, signal }: ResumingOptions,
+  ) {
     this.http = http
     this.#source = source
     this.#reconnectForMs = reconnectForMs
+    this.#onConnection = onConnection
     if (signal?.aborted === true) this.close()
     // The listener is removed with the stream, because the caller may use the same signal for many streams.
     signal?.addEventListener('abort', () => this.close(), { once: true, signal: this.closing.signal })
@@ -72,6 +80,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
       }
     }
     this.position = this.#connection.beginsAfter
+    this.#onConnection?.(true)
     return this
   }
 
@@ -99,7 +108,9 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
         if (done === true) {
           // A purge means that someone deliberately closed the entity's subscriptions.
           if (this.#reconnectForMs === 0 || value.code === PURGED_CODE) return this.#ending.resolve(value)
+          if (!this.closing.signal.aborted) this.#onConnection?.(false)
           frame = await this.#reconnect(value)
+          this.#onConnection?.(true)
         } else {
           this.#attempts = 0
           this.position = value.position ?? this.position

@@ -12,8 +12,8 @@ export interface StreamBody {
 /** A file to send. Every Blob qualifies. */
 export interface FileBody extends StreamBody {
   readonly size: number
-  /** The content from `startBytes` on. */
-  slice(startBytes: number): FileBody
+  /** The content from `startBytes` on. It can ignore `endBytes`. */
+  slice(startBytes: number, endBytes?: number): FileBody
 }
 
 /** Works in every browser, unlike ReadableStream.from. */

@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream/promises'
 import { InsiError } from '../../base/errors.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
 import { insiError } from '../../contract/errors.ts'
+import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
 import { requireKeys, requirePermission } from '../../services/authorization/grants.ts'
 import type { BlobService } from '../../services/blobs/blobs.ts'
@@ -29,7 +30,7 @@ import {
 import type { Fields } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 import { readForm } from '../upload-form.ts'
-import { keysHandler } from './key-lists.ts'
+import { checkCursor, keysHandler } from './key-lists.ts'
 
 const OK = 200
 const ACCEPTED = 202
@@ -77,6 +78,20 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       sendEmpty(ctx, ACCEPTED, [REVISION_HEADER.name, String(revision)])
     },
     ...keysHandler(BLOBS.iterate, blobs),
+    ...routeHandler(BLOBS.entries, async ({ after, limit, prefix }, { caller, consistency, signal }) => {
+      checkCursor(after, prefix)
+      const request = { prefix, after, offset: 0, limit: limit ?? ITERATE_LIMIT_DEFAULT, signal }
+      const page = await blobs.entries(caller, request, consistency)
+      const listed = page.blobs.map(({ contentType: type, key, sizeBytes: size, uploadedAtMs }) => {
+        return { key: String(key), size, type, uploadedAt: new Date(uploadedAtMs).toISOString() }
+      })
+      return { blobs: listed, next: page.next?.toString() ?? null }
+    }),
+    ...routeHandler(BLOBS.groups, async ({ after, prefix }, { caller, consistency, signal }) => {
+      checkCursor(after, prefix)
+      const { groups, next } = await blobs.groups(caller, { prefix, after, signal }, consistency)
+      return { groups, next: next?.toString() ?? null }
+    }),
   }
 }
 

@@ -127,7 +127,7 @@ function rangesOf(scope: KeyScope, prefix: Buffer, after: Buffer | null) {
   })
 }
 
-function checkCursor(after: Buffer | null, prefix: Buffer): void {
+export function checkCursor(after: Buffer | null, prefix: Buffer): void {
   if (after === null || nameOf(after).subarray(0, prefix.length).equals(prefix)) return
   throw insiError('INVALID_PARAMETER', 'Invalid after parameter: must begin with the prefix')
 }

@@ -15,10 +15,10 @@ import type { Change } from '../../state/changes.ts'
 import type { BlobExpectation } from '../../state/commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { StoredBlob } from '../../state/state-reader.ts'
+import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
 import type { Caller } from '../caller.ts'
 import { Turns } from '../fairness/turns.ts'
-import { readKeyPage } from '../key-values.ts'
+import { GROUP_BOUNDS, readKeyPage } from '../key-values.ts'
 import type { KeyPage, ListRequest } from '../key-values.ts'
 import { isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
@@ -231,12 +231,48 @@ export class BlobService {
     return (await proposer.applyFor(caller, command)).revision
   }
 
-  async list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
+  list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
+    const { clock, reader } = this.#deps
+    return this.#inTurn(caller, consistency, (owner) => readKeyPage(reader, owner, request, clock.nowMs()))
+  }
+
+  /** `next` is the last key, if there may be more. */
+  entries(
+    caller: Caller,
+    request: ListRequest,
+    consistency: Consistency,
+  ): Promise<{ blobs: StoredBlob[]; next: Buffer | null }> {
+    const { clock, reader } = this.#deps
+    return this.#inTurn(caller, consistency, async (owner) => {
+      const { keys, nextOffset } = await readKeyPage(reader, owner, request, clock.nowMs())
+      const hasMore = nextOffset !== null || keys.length === request.limit
+      // A blob can be deleted while the keys are being listed.
+      const blobs = keys.flatMap((key) => reader.blob(owner.entityId, key) ?? [])
+      return { blobs, next: hasMore ? (keys.at(-1) ?? null) : null }
+    })
+  }
+
+  groups(
+    caller: Caller,
+    request: Pick<ListRequest, 'after' | 'prefix' | 'signal'>,
+    consistency: Consistency,
+  ): Promise<GroupsPage> {
+    const { clock, reader } = this.#deps
+    return this.#inTurn(caller, consistency, (owner) =>
+      reader.groups({ ...owner, ...GROUP_BOUNDS, ...request }, clock.nowMs()),
+    )
+  }
+
+  async #inTurn<Page>(
+    caller: Caller,
+    consistency: Consistency,
+    read: (owner: { space: 'blob'; entityId: EntityId }) => Promise<Page>,
+  ): Promise<Page> {
     const { entityId } = caller
     return this.#pages.run(entityId, async () => {
       // Only now, because the entity's data could be replaced while the request waits for its turn.
       await this.#deps.readGate.enter(caller, consistency)
-      return readKeyPage(this.#deps.reader, { space: 'blob', entityId }, request, this.#deps.clock.nowMs())
+      return read({ space: 'blob', entityId })
     })
   }
 }

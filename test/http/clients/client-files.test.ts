@@ -7,6 +7,7 @@ import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 
 let node: HttpNode
@@ -157,4 +158,34 @@ describe('a link to a file', () => {
     await expect(root.keys.createToken(rights)).rejects.toMatchObject(refusal)
     await expect(clientAt(0, await tokenLeft(HOUR_MS)).keys.createToken(rights)).rejects.toMatchObject(refusal)
   })
+})
+
+test('an upload reports its progress, is removed if it is aborted, and is listed with its size', async () => {
+  const client = connect(url(), await node.createKey())
+  const file = new Blob([new Uint8Array(1024 * 1024)], { type: 'image/png' })
+  const steps: number[] = []
+  await client.blobs.set('p/1', file, { onProgress: (bytes) => steps.push(bytes / 1024) })
+  expect(steps).toEqual([0, 256, 512, 768, 1024])
+  const controller = new AbortController()
+  const onProgress = (bytes: number): void => (bytes > 0 ? controller.abort() : undefined)
+  await expect(client.blobs.set('p/2', file, { onProgress, signal: controller.signal })).rejects.toBeDefined()
+  const token = await client.keys.createToken({ permissions: ['write'] })
+  await eventually('the upload is removed', async () =>
+    (await node.call('public', '/db/api/v1/blob/uploads', { token })).text.includes('p/2') ? undefined : true,
+  )
+  const listed = { key: 'p/1', size: file.size, type: 'image/png', uploadedAt: expect.any(String) }
+  expect(await client.blobs.entries('p/')).toEqual({ blobs: [listed], next: null })
+  expect(await client.blobs.entries('p/', { limit: 1 })).toEqual({ blobs: [listed], next: 'p/1' })
+  client.close()
+})
+
+test('a link stays the same for a quarter of its lifetime', async () => {
+  let nowMs = 0
+  const client = connect(url(), key, { clock: { ...systemClock, nowMs: () => nowMs } })
+  const link = await client.blobs.url('a')
+  nowMs = 899_999
+  expect(await client.blobs.url('a')).toBe(link)
+  nowMs += 1
+  expect(await client.blobs.url('a')).not.toBe(link)
+  client.close()
 })

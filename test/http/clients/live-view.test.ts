@@ -97,3 +97,14 @@ test('if changes were missed, it waits until a node is ready to list the entries
   await views.return()
   impatient.close()
 })
+
+test('says when it is offline, and when it is online again', async () => {
+  const states: boolean[] = []
+  const views = client.values.live('k', { onConnection: (isOnline) => states.push(isOnline) })
+  await views.next()
+  node.services.watches.onApplied([{ type: 'installed', index: node.state.appliedIndex }])
+  await client.values.set('k', '1')
+  await views.next()
+  await views.return()
+  expect(states).toEqual([true, false, true])
+})

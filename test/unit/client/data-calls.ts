@@ -26,6 +26,20 @@ export const DATA_CALLS: readonly ClientCall[] = [
     result: ['ab'],
   },
   {
+    name: 'entries of blobs',
+    call: (client) => client.blobs.entries('a', { after: 'ab' }),
+    answer: json({ blobs: [], next: null }),
+    sent: { method: 'GET', path: `${API}/blob/iterate/entries`, query: { prefix: 'a', after: 'ab' } },
+    result: { blobs: [], next: null },
+  },
+  {
+    name: 'groups of blobs',
+    call: async (client) => (await client.blobs.groups('a').next()).value,
+    answer: json({ groups: [{ group: 'a/', keys: 1, bytes: 2 }], next: null }),
+    sent: { method: 'GET', path: `${API}/blob/iterate/groups`, query: { prefix: 'a' } },
+    result: [{ group: 'a/', keys: 1, bytes: 2 }],
+  },
+  {
     name: 'set with a time to live',
     call: (client) => client.values.set('k', 'v', { ttlMs: 500 }),
     answer: written(),
