@@ -78,12 +78,7 @@ routes:
           value: string
           encoding?:
             - base64
-          type?:
-            - hash
-            - list
-            - set
-            - zset
-            - stream
+          type?: string
           revision: integer
           expires_at: string or null
       next: string or null
@@ -443,12 +438,7 @@ routes:
           value: string
           encoding?:
             - base64
-          type?:
-            - hash
-            - list
-            - set
-            - zset
-            - stream
+          type?: string
           revision: integer
           expires_at: string or null
       next: string or null
