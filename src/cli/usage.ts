@@ -157,6 +157,7 @@ const NAMES_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
   watch: ['monitor', 'tail'],
   batch: ['mset', 'pipeline'],
   txn: ['multi', 'exec', 'transaction'],
+  redis: ['hset', 'hget', 'hgetall', 'lpush', 'rpush', 'lrange', 'sadd', 'smembers', 'zadd', 'zrange', 'xadd', 'xrange', 'eval', 'type'],
   publish: ['pub', 'emit'],
   subscribe: ['sub', 'psubscribe', 'listen'],
   'cluster status': ['info', 'health'],

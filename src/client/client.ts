@@ -4,12 +4,15 @@ import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { Blobs } from './blobs.ts'
 import { Aliases, Entities, LimitsClient, SettingsClient } from './entities.ts'
+import type { ClientError } from './errors.ts'
 import { Events } from './events.ts'
 import { KeyValueStore } from './key-values.ts'
 import { Keys } from './keys.ts'
 import { acquireLock } from './lock.ts'
 import type { Lock, LockOptions } from './lock.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
+import { runRedis } from './redis.ts'
+import type { RedisCommand, RedisOptions, RedisReply } from './redis.ts'
 import { Transactions } from './transactions.ts'
 import { HttpClient } from './transport/http.ts'
 import { Values } from './values.ts'
@@ -66,6 +69,19 @@ export class InsiClient {
     const { transactions, values } = this
     const http = this.#http
     return acquireLock({ transactions, values, http, clock: http.clock }, name, options)
+  }
+
+  /**
+   * Runs a Redis command, and returns its reply. Rejects with COMMAND_FAILED and the error of Redis. With a list of commands, returns a
+   * reply or an error for each. Commands are not repeated if their outcome is unknown.
+   */
+  redis(command: RedisCommand, options?: RedisOptions): Promise<RedisReply>
+  redis(commands: readonly RedisCommand[], options?: RedisOptions): Promise<(RedisReply | ClientError)[]>
+  async redis(commands: RedisCommand | readonly RedisCommand[], options: RedisOptions = {}): Promise<unknown> {
+    if (commands.every((one) => Array.isArray(one))) return runRedis(this.#http, commands, options)
+    const [reply] = await runRedis(this.#http, [commands as RedisCommand], options)
+    if (reply instanceof Error) throw reply
+    return reply
   }
 
   /** Creates a client for another API key that uses the same connections. Closing one client closes both. */

@@ -96,6 +96,8 @@ export const OPERATIONS_BYTES_MAX = 4 * 1024 * 1024
 
 /** Largest JSON body of a batch or txn, unless a single value of maximum length needs more. */
 export const OPERATIONS_BODY_BYTES_MAX = 8 * 1024 * 1024
+/** The replies to the Redis commands of one HTTP request. */
+export const REDIS_REPLIES_BYTES_MAX = 32 * 1024 * 1024
 
 /**
  * Limit for the stored data that one request's operations can read and write. A small request can name a thousand large records, and every

@@ -14,6 +14,11 @@ const FILE_BODY: JsonObject = {
   content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
 }
 
+const COMMANDS_BODY: JsonObject = {
+  required: true,
+  content: { 'application/json': { schema: { type: 'array', items: {} } } },
+}
+
 const IDEMPOTENCY_KEY: JsonObject = {
   name: 'Idempotency-Key',
   in: 'header',
@@ -77,7 +82,8 @@ export function openApiOf(routes: readonly Route[], { version }: { readonly vers
 function operationOf(route: Route, schemas: Schemas): JsonObject {
   const method = methodOf(route)
   const hasBody = method === 'POST' && route.fields.length > 0
-  const body = route.upload === true ? FILE_BODY : hasBody ? bodyOf(route, schemas) : null
+  const other = route.upload === true ? FILE_BODY : route.commands === true ? COMMANDS_BODY : null
+  const body = other ?? (hasBody ? bodyOf(route, schemas) : null)
   return {
     [method.toLowerCase()]: {
       operationId: route.name,

@@ -90,6 +90,8 @@ export interface Route extends Input {
   readonly stream?: true
   /** The body is a file of any size, or a form with a file. The other fields are in the query or the form. */
   readonly upload?: true
+  /** The body has Redis commands instead of fields. The path has no prefix, and errors also have their message in `error`. */
+  readonly commands?: true
   /** A GET can have a signed token in its query, so that it can be used as a link. */
   readonly linkable?: true
   /** The JSON of the response. */
@@ -123,7 +125,7 @@ export function route<const Input extends RouteInput>(
     needs: null,
     ...group,
     ...input,
-    path: (group.auth === 'none' ? '' : API_PREFIX) + input.path,
+    path: (group.auth === 'none' || input.commands === true ? '' : API_PREFIX) + input.path,
   }
 }
 

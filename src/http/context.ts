@@ -3,6 +3,7 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
+import type { RedisRequest } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
@@ -22,6 +23,7 @@ export interface HttpDeps extends Pick<
   /** If null, the public and private listeners do not use TLS. */
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string
+  readonly runRedis: (request: RedisRequest) => Promise<void>
 }
 
 /** What the listeners of a node share. */

@@ -20,6 +20,7 @@ import { entityHandlers } from './routes/entities.ts'
 import { eventHandlers } from './routes/events.ts'
 import { dataHandlers } from './routes/key-values.ts'
 import { nodeHandlers } from './routes/node.ts'
+import { redisHandlers } from './routes/redis.ts'
 import { transactionHandlers } from './routes/transactions.ts'
 import { HttpServer } from './server.ts'
 
@@ -38,10 +39,12 @@ const REQUEST_ID_PREFIX_BYTES = 4
 /** Creates the listeners. They do not accept connections until their servers are started. */
 export function createHttp(deps: HttpDeps): HttpListeners {
   const node = must(deps.config.nodes[deps.nodeId], `node ${deps.nodeId} is configured`)
+  const trustedProxies = new NetworkList(deps.config.trustedProxies)
   const handlers: Handlers = {
     ...dataHandlers(deps),
     ...blobHandlers(deps),
     ...transactionHandlers(deps),
+    ...redisHandlers(deps, trustedProxies),
     ...entityHandlers(deps),
     ...clusterHandlers(deps),
     ...eventHandlers(deps),
@@ -50,7 +53,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
   }
   const appDeps: AppDeps = {
     ...deps,
-    trustedProxies: new NetworkList(deps.config.trustedProxies),
+    trustedProxies,
     logAccess: accessLog(deps.log, deps.logLevel),
     node: {
       nodeId: deps.nodeId,

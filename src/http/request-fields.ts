@@ -135,18 +135,24 @@ export function invalidField(fields: Fields, name: string, reason: string): Erro
   return insiError('INVALID_FIELD', `${fields.words.invalid}: "${name}" ${reason}`)
 }
 
-function parseObject(body: Buffer, words: FieldWords): Readonly<Record<string, unknown>> {
+/** `source` is the JSON of a value that is not an object or an array. */
+type Reviver = (key: string, value: unknown, context?: { readonly source?: string }) => unknown
+
+export function parseJson(body: Buffer, words: FieldWords, reviver?: Reviver): unknown {
   // If invalid bytes were silently replaced, the stored data would differ from what was sent.
   if (!isUtf8(body)) throw insiError('INVALID_JSON', `${words.invalid}: the body is not UTF-8`)
   if (hasMoreValues(body, JSON_VALUES_MAX)) {
     throw insiError('INVALID_JSON', `${words.invalid}: the body has more than ${JSON_VALUES_MAX} values`)
   }
-  let parsed: unknown
   try {
-    parsed = JSON.parse(body.toString('utf8'))
+    return JSON.parse(body.toString('utf8'), reviver)
   } catch (error) {
     throw insiError('INVALID_JSON', `${words.invalid}: ${messageOf(error)}`)
   }
+}
+
+function parseObject(body: Buffer, words: FieldWords): Readonly<Record<string, unknown>> {
+  const parsed = parseJson(body, words)
   if (isObject(parsed)) return parsed
   throw insiError('INVALID_JSON', `${words.invalid}: expected a JSON object`)
 }

@@ -71,12 +71,17 @@ class Call {
 
   /** Aborts when the client has disconnected. Created only if it is used. */
   get signal(): AbortSignal {
-    const controller = new AbortController()
-    const abort = (): void => controller.abort(new RequestAborted())
-    if (this.#response.destroyed) abort()
-    else this.#response.once('close', abort)
-    return controller.signal
+    return abortSignalOf(this.#response)
   }
+}
+
+/** Aborts when the client has disconnected. */
+export function abortSignalOf(response: RequestContext['res']): AbortSignal {
+  const controller = new AbortController()
+  const abort = (): void => controller.abort(new RequestAborted())
+  if (response.destroyed) abort()
+  else response.once('close', abort)
+  return controller.signal
 }
 
 /** A UUID version 7 (RFC 9562), with or without the double quotes of a structured field. */

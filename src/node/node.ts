@@ -22,7 +22,8 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { freeSpace, openData } from '../recovery/recovery.ts'
-import { createRedisService } from '../redis/redis-service.ts'
+import { runRequest } from '../redis/http-requests.ts'
+import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
 import { FIXED_OPTIONS } from '../replication/replica-options.ts'
@@ -191,8 +192,13 @@ async function start(context: StartContext): Promise<RunningNode> {
     services,
     version,
   }
+  const redisService = createRedisService(shared)
+  parts.add('scripts', async () => redisService.close())
+  const redisLog = log.child({ part: 'redis' })
+  const redisDeps = connectionDepsOf({ ...shared, log: redisLog, metrics: metrics.redis }, redisService)
   const http = createHttp({
     ...shared,
+    runRedis: (request) => runRequest(redisDeps, request),
     log: log.child({ part: 'http' }),
     logLevel: context.logLevel,
     metrics,
@@ -200,9 +206,6 @@ async function start(context: StartContext): Promise<RunningNode> {
     runtimeVersion: process.version,
   })
   const { redisBinding } = node
-  const redisService = createRedisService(shared)
-  parts.add('scripts', async () => redisService.close())
-  const redisDeps = { ...shared, ...redisService, log: log.child({ part: 'redis' }), metrics: metrics.redis }
   const redis = redisBinding === null ? null : new RedisServer(redisDeps, redisBinding, tls)
   if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))

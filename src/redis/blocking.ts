@@ -44,7 +44,7 @@ export async function runBlocking(
 }
 
 /** Null also if the arguments are wrong. The command itself then says why. */
-function waitOf({ wait }: CollectionCommand, texts: readonly string[]): Wait | null {
+export function waitOf({ wait }: CollectionCommand, texts: readonly string[]): Wait | null {
   try {
     return wait?.(texts) ?? null
   } catch {

@@ -93,8 +93,9 @@ export interface ConnectionDeps extends RedisDeps {
   readonly jobs: JobSender
   readonly sessionCommands: Readonly<Record<string, SessionCommand>>
   readonly tenants: Tenants<RedisConnection>
-  /** When the listener was created, in monotonic time. */
+  /** When the node has started, in monotonic time. */
   readonly startedMs: number
+  readonly nextId: () => number
 }
 
 /** Counts what clients do before their login. It is never shown. */

@@ -2,6 +2,7 @@
 import { InsiError, messageOf } from '../base/errors.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
+import { UNKNOWN_OUTCOME_REPLY } from '../contract/redis-routes.ts'
 
 /** An error whose message is sent as it is. The client is to blame for it, unless its `cause` is a server error. */
 export class RedisError extends Error {
@@ -28,7 +29,7 @@ const TEXTS: Readonly<Record<string, string>> = {
   NOT_AN_INTEGER,
   WRONG_TYPE,
   INTEGER_OVERFLOW: 'ERR increment or decrement would overflow',
-  OUTCOME_UNKNOWN: 'ERR The outcome is unknown: the command may or may not have taken effect',
+  OUTCOME_UNKNOWN: UNKNOWN_OUTCOME_REPLY,
 }
 const BEGINNINGS: Readonly<Record<string, string>> = {
   PERMISSION_DENIED: 'NOPERM',

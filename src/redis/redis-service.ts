@@ -1,9 +1,12 @@
 // The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
 import { ClusterQuestions } from './cluster-questions.ts'
+import type { ConnectionDeps } from './connection.ts'
 import type { RedisDeps } from './deps.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { Threads } from './executor/threads.ts'
+import { SESSION_COMMANDS } from './session-commands.ts'
+import { Tenants } from './tenants.ts'
 
 export interface RedisService {
   readonly questions: ClusterQuestions
@@ -17,4 +20,18 @@ export function createRedisService(
 ): RedisService {
   const questions = new ClusterQuestions(deps)
   return { questions, jobs: new JobSender({ ...deps, engine, questions }), close: () => engine.close() }
+}
+
+/** For the connections of the listener, and for those of HTTP requests. */
+export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisService): ConnectionDeps {
+  let lastId = 0
+  return {
+    ...deps,
+    jobs,
+    questions,
+    sessionCommands: SESSION_COMMANDS,
+    tenants: new Tenants(),
+    startedMs: deps.clock.monotonicMs(),
+    nextId: () => (lastId += 1),
+  }
 }

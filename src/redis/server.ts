@@ -13,11 +13,7 @@ import type { TlsMaterial } from '../tls/tls-material.ts'
 import type { ChannelCounts } from './cluster-questions.ts'
 import { RedisConnection } from './connection.ts'
 import type { ConnectionDeps } from './connection.ts'
-import type { RedisDeps } from './deps.ts'
 import { TOO_MANY_CLIENTS } from './errors.ts'
-import type { RedisService } from './redis-service.ts'
-import { SESSION_COMMANDS } from './session-commands.ts'
-import { Tenants } from './tenants.ts'
 
 const KEEP_ALIVE_MS = 60_000
 
@@ -27,22 +23,12 @@ export class RedisServer {
   readonly #server: Server
   readonly #permitted: NetworkList
   readonly #connections = new Set<RedisConnection>()
-  #lastId = 0
   #checks: Timer | undefined
 
   /** Uses TLS if there is a certificate. */
-  constructor(
-    deps: RedisDeps & Pick<RedisService, 'jobs' | 'questions'>,
-    address: Address,
-    certificate: TlsMaterial | null,
-  ) {
+  constructor(deps: ConnectionDeps, address: Address, certificate: TlsMaterial | null) {
     deps.questions.countsOf = (entityId) => this.#channelsOf(entityId)
-    this.#deps = {
-      ...deps,
-      sessionCommands: SESSION_COMMANDS,
-      tenants: new Tenants(),
-      startedMs: deps.clock.monotonicMs(),
-    }
+    this.#deps = deps
     this.#address = address
     this.#permitted = new NetworkList(deps.config.permittedIps)
     const accept = (socket: Socket): void => this.#accept(socket)
@@ -100,8 +86,7 @@ export class RedisServer {
       socket.resume().destroySoon()
       return
     }
-    this.#lastId += 1
-    const connection = new RedisConnection(socket, this.#lastId, this.#deps)
+    const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
   }

@@ -83,8 +83,9 @@ function operationKindOf({ name, addressLimiter }: Route): OperationKind | null 
 }
 
 /** Null for streams, and for requests from operators and probes, which would hide those from applications. */
-function loadKindOf({ kind, linkable, listener, stream, upload }: Route): LoadKind | null {
-  if (listener !== 'public' || stream === true) return null
+function loadKindOf({ commands, kind, linkable, listener, stream, upload }: Route): LoadKind | null {
+  // Redis commands are counted one by one.
+  if (listener !== 'public' || stream === true || commands === true) return null
   // The duration of uploads and downloads depends on the size of the file and on the client.
   if (kind === 'node' || upload === true || linkable === true) return 'other'
   return kind === 'read' ? 'reads' : 'writes'

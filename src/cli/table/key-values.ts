@@ -217,14 +217,16 @@ const VALUES = {
   import: {
     summary: 'Import keys and values from an export or another database.',
     details:
-      'The file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
       }),
       parameter('[prefix...]', 'Import only keys with these prefixes. Only for Redis.'),
     ],
-    flags: [flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' })],
+    flags: [flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
+flag('--key-column <name>', 'For CSV: the column with the keys. Only it and that of the values are imported.'),
+flag('--value-column <name>', 'For CSV: the column with the values.')],
     scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],
     isPatient: true,
     examples: {
@@ -332,6 +334,25 @@ export const TRANSACTION_COMMANDS = commandsOf('key', {
         'acquires a lock',
     },
     load: async () => (await import('../actions/transactions.ts')).txn,
+  },
+})
+
+export const REDIS_COMMANDS = commandsOf('key', {
+  redis: {
+    summary: 'Run a Redis command, for example on a hash or a list.',
+    details:
+      'Prints the reply, with a line for each item. Exits with 1 if the reply is an error. Commands that wait or subscribe need a Redis client.',
+    args: [
+      parameter('<command>', 'The name of the command.'),
+      parameter('[argument...]', 'Its arguments.', { content: 'private' }),
+    ],
+    flagsAround: 'before',
+    flags: [flag('--db <n>', 'The database, from 0 to 15.', { type: 'integer', defaultText: '0' })],
+    examples: {
+      'insic redis HSET profile:1 name Alice': 'prints the number of new fields',
+      'insic redis --db 2 LRANGE jobs 0 -1': 'prints one element per line',
+    },
+    load: async () => (await import('../actions/redis.ts')).redis,
   },
 })
 

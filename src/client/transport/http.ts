@@ -92,7 +92,7 @@ export class HttpClient {
     options: SendOptions = {},
     isConclusive?: (output: OutputOf<Of>) => boolean,
   ): Promise<OutputOf<Of>> {
-    if (route.upload !== true) checked(options)
+    if (route.upload !== true && route.commands !== true) checked(options)
     const fields = fieldsOf(route, input)
     const { batching = true, consistency } = this.#options
     // Local reads can be stale, but also work while writes have to wait for a leader.
@@ -286,7 +286,7 @@ export class HttpClient {
     let url = request.url
     for (let count = 1; ; count++) {
       const asked: AskedFor = { method: request.method, url, isRead: route.kind !== 'write' }
-      const answer = await this.#exchange(asked, options.content ?? request.body, options)
+      const answer = await this.#exchange(asked, options.content ?? options.body ?? request.body, options)
       if (answer.status >= 200 && answer.status < 300) return { answer, asked }
       // A redirect has status 0 in browsers.
       if (answer.status >= 400) {
@@ -358,6 +358,8 @@ interface SendOptions extends ReadOptions {
   /** The body of an upload. */
   readonly content?: string | StreamBody
   readonly contentType?: string
+  /** JSON that is sent in place of fields. */
+  readonly body?: string
 }
 
 interface StreamOptions extends SendOptions {

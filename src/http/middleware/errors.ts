@@ -46,7 +46,8 @@ export function errors({ clock, log }: HttpDeps): Middleware {
         log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
       }
       if (refuseStream(ctx, code, message)) return
-      sendError(ctx, status, errorBody(code, message, ctx.state.requestId), headers)
+      const more = ctx.state.endpoint?.route.commands === true ? { error: message } : {}
+      sendError(ctx, status, errorBody(code, message, ctx.state.requestId, more), headers)
     }
   }
 }
@@ -65,8 +66,8 @@ function errorAnswer(error: unknown) {
 }
 
 /** The body of an error response. `requestId` is empty if the request did not reach the application. */
-export function errorBody(code: ErrorCode, message: string, requestId = ''): string {
-  return `${JSON.stringify({ error_type: code, message, hint: ERRORS[code].hint, request_id: requestId })}\n`
+export function errorBody(code: ErrorCode, message: string, requestId = '', more: object = {}): string {
+  return `${JSON.stringify({ error_type: code, message, hint: ERRORS[code].hint, request_id: requestId, ...more })}\n`
 }
 
 function detailHeaders(code: ErrorCode, details: ErrorDetails): string[] {

@@ -13,6 +13,11 @@ import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
 import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
+import type { ConnectionDeps } from '../../../src/redis/connection.ts'
+import type { Engine } from '../../../src/redis/executor/formats.ts'
+import { runRequest } from '../../../src/redis/http-requests.ts'
+import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
+import type { RedisService } from '../../../src/redis/redis-service.ts'
 import type { ClusterAdmin } from '../../../src/services/cluster.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
 import type { CacheState } from '../../../src/cache/cache-state.ts'
@@ -36,6 +41,7 @@ export type { Answer } from '../connections/http-call.ts'
 export const ROOT_KEY = rootKeyOf(SECRET)
 
 export interface HttpNodeOptions {
+  readonly engineOf?: (clock: Clock) => Engine
   /** Additional lines for cluster.yaml. */
   readonly config?: string
   readonly clock?: Clock
@@ -72,6 +78,8 @@ export class HttpNode {
   readonly replicator: SingleNodeReplicator
   readonly state: StateMachine
   readonly listeners: HttpListeners
+  readonly redis: RedisService
+  readonly connectionDeps: ConnectionDeps
   /** What the services and listeners have in common. */
   readonly parts: Pick<Parameters<typeof createHttp>[0], 'config' | 'clock' | 'random' | 'log' | 'reader'>
   /** The directory with the blob files. */
@@ -107,8 +115,12 @@ export class HttpNode {
     this.services = createServices(this.servicesDeps)
     state.setChangeListener(this.services.changes)
     this.services.subscriptions.start()
+    const redisDeps = { ...deps, nodeId: 'node0', services: this.services, metrics: this.metrics.redis, version: '1.2.3' }
+    this.redis = createRedisService(redisDeps, options.engineOf?.(deps.clock))
+    this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({
       ...deps,
+      runRedis: (request) => runRequest(this.connectionDeps, request),
       nodeId: 'node0',
       services: this.services,
       metrics: this.metrics,
@@ -167,6 +179,7 @@ export class HttpNode {
     await this.services.upkeep.stop()
     const { public: publicListener, private: privateListener, ops } = this.listeners
     await Promise.all([publicListener.stop(), privateListener.stop(), ops?.stop()])
+    this.redis.close()
     await this.services.blobs.staged.keep()
     await this.state.close()
     await rm(this.directory, { recursive: true })

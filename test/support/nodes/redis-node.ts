@@ -1,7 +1,4 @@
 // An HTTP node that Redis clients can connect to as well.
-import type { Clock } from '../../../src/base/clock.ts'
-import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import { HttpNode } from './http-node.ts'
@@ -22,15 +19,10 @@ export class RedisNode {
     this.port = port
   }
 
-  static async start(
-    options: HttpNodeOptions & { readonly engineOf?: (clock: Clock) => Engine } = {},
-  ): Promise<RedisNode> {
+  static async start(options: HttpNodeOptions = {}): Promise<RedisNode> {
     const http = await HttpNode.start(options)
-    const { metrics, parts, replicator, services } = http
-    const deps = { ...parts, nodeId: 'node0', replicator, services, metrics: metrics.redis, version: '1.2.3' }
-    const service = createRedisService(deps, options.engineOf?.(parts.clock))
-    const server = new RedisServer({ ...deps, ...service }, { host: '127.0.0.1', port: 0 }, options.tls ?? null)
-    return new RedisNode(http, server, service, await server.start())
+    const server = new RedisServer(http.connectionDeps, { host: '127.0.0.1', port: 0 }, options.tls ?? null)
+    return new RedisNode(http, server, http.redis, await server.start())
   }
 
   /** Connects a client. Without `key`, it belongs to a new entity. With null, it does not log in. */
@@ -43,7 +35,6 @@ export class RedisNode {
   async stop(): Promise<void> {
     for (const client of this.#clients) client.close()
     await this.server.stop()
-    this.service.close()
     await this.http.stop()
   }
 }

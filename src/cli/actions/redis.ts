@@ -1,0 +1,30 @@
+// redis: runs a Redis command, and prints its reply.
+import { escapeBytes } from '../../base/escaped-bytes.ts'
+import { InsiClient } from '../../client/client.ts'
+import type { RedisReply } from '../../client/redis.ts'
+import { integerFlag } from '../arguments.ts'
+import type { CommandContext } from '../command.ts'
+
+export async function redis(context: CommandContext): Promise<void> {
+  const reply = await new InsiClient(context.http()).redis(context.args, { db: integerFlag(context, 'db') })
+  context.result(linesOf(reply, context.output.isTerminal), { result: jsonOf(reply) })
+}
+
+/** People get numbered items, and scripts one line for each. */
+function linesOf(reply: RedisReply | Error, isForPeople: boolean): string[] {
+  if (reply instanceof Uint8Array) return [escapeBytes(Buffer.from(reply))]
+  if (reply instanceof Error) return [`(error) ${reply.message}`]
+  if (!Array.isArray(reply)) return [String(reply ?? (isForPeople ? '(nil)' : ''))]
+  if (!isForPeople) return reply.flatMap((item) => linesOf(item, false))
+  if (reply.length === 0) return ['(empty array)']
+  return reply.flatMap((item, at) => {
+    const label = `${at + 1}) `
+    return linesOf(item, true).map((line, index) => (index === 0 ? label : ' '.repeat(label.length)) + line)
+  })
+}
+
+function jsonOf(reply: RedisReply | Error): unknown {
+  if (reply instanceof Uint8Array) return { base64: Buffer.from(reply).toString('base64') }
+  if (reply instanceof Error) return { error: reply.message }
+  return Array.isArray(reply) ? reply.map(jsonOf) : reply
+}

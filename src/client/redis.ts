@@ -1,0 +1,49 @@
+// Runs Redis commands over HTTP.
+import { REDIS } from '../contract/redis-routes.ts'
+import { base64Of, bytesOf } from './bytes.ts'
+import { ClientError, requireFinite } from './errors.ts'
+import { checked } from './options.ts'
+import type { CallOptions } from './options.ts'
+import type { HttpClient } from './transport/http.ts'
+
+/** The name of a command, and its arguments. */
+export type RedisCommand = readonly (string | number | Uint8Array)[]
+
+/** A reply as in version 2 of the protocol. Strings that are not text are bytes, and integers beyond 2^53 are strings. */
+export type RedisReply = null | number | string | Uint8Array | RedisReply[]
+
+export interface RedisOptions extends CallOptions {
+  /** The database. Default 0. */
+  readonly db?: number | undefined
+  /** Runs the commands as a transaction. */
+  readonly atomic?: boolean | undefined
+  /** Returns all strings as bytes. */
+  readonly as?: 'bytes' | undefined
+}
+
+/** Returns a reply or an error for each command. */
+export async function runRedis(
+  http: HttpClient,
+  commands: readonly RedisCommand[],
+  options: RedisOptions,
+): Promise<(RedisReply | ClientError)[]> {
+  const { as, atomic, db, ...others } = checked(options, 'as', 'atomic', 'db')
+  if (commands.length === 0) return []
+  const all = db === undefined ? commands : [['SELECT', db], ...commands]
+  const words = all.map((args) =>
+    args.map((one) => (one instanceof Uint8Array ? { base64: base64Of(one) } : requireFinite('an argument', one))),
+  )
+  const route = atomic === true ? REDIS.transaction : REDIS.pipeline
+  const replyOf = (json: unknown): RedisReply | ClientError => {
+    if (Array.isArray(json)) return json.map(replyOf) as RedisReply
+    if (typeof json === 'string' && as === 'bytes') return bytesOf({ value: json })
+    if (typeof json !== 'object' || json === null) return json as RedisReply
+    const { base64, error, error_type: code = 'COMMAND_FAILED', result } = json as Readonly<Record<string, string>>
+    if (base64 !== undefined) return bytesOf({ value: base64, encoding: 'base64' })
+    return error === undefined ? replyOf(result) : new ClientError(code as 'COMMAND_FAILED', error)
+  }
+  const replies = replyOf(await http.ask(route, {}, { ...others, body: JSON.stringify(words) })) as RedisReply[]
+  const selected = db === undefined ? null : replies.shift()
+  if (selected instanceof Error) throw selected
+  return replies
+}

@@ -1,0 +1,47 @@
+// The routes that run Redis commands. They have the paths and the format of Upstash's REST API, so that its libraries work.
+import { route } from './route.ts'
+import { anything } from './shape.ts'
+
+/** Each command has its own permissions and rate limits. */
+const GROUP = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'none', needs: [] } as const
+const COMMANDS = {
+  commands: true,
+  unreplicated: true,
+  unaudited: 'Commands are recorded like those of Redis clients.',
+  output: anything,
+  errors: ['INVALID_JSON', 'INVALID_FIELD', 'BODY_TOO_LARGE', 'COMMAND_FAILED'],
+} as const
+
+export const REDIS = {
+  command: route('write', GROUP, {
+    ...COMMANDS,
+    name: 'redis.command',
+    path: '/',
+    meaning: 'Runs a Redis command. The body is an array, such as `["HSET","user:1","name","Alice"]`.',
+  }),
+  pipeline: route('write', GROUP, {
+    ...COMMANDS,
+    name: 'redis.pipeline',
+    path: '/pipeline',
+    meaning: 'Runs an array of Redis commands in order. If one fails, the others still run.',
+  }),
+  transaction: route('write', GROUP, {
+    ...COMMANDS,
+    name: 'redis.transaction',
+    path: '/multi-exec',
+    meaning: 'Runs an array of Redis commands between MULTI and EXEC.',
+  }),
+}
+
+export const UNKNOWN_OUTCOME_REPLY = 'ERR The outcome is unknown: the command may or may not have taken effect'
+
+/** Runs commands for one HTTP request, like a Redis client that connects, sends them and leaves. */
+export interface RedisRequest {
+  readonly token: string
+  readonly address: string
+  readonly commands: readonly (readonly Uint8Array[])[]
+  readonly isTransaction: boolean
+  readonly signal: AbortSignal
+  /** Called for each part of the replies. If it throws, no further commands run. */
+  readonly receive: (bytes: Uint8Array) => void
+}

@@ -1,0 +1,80 @@
+// Runs the commands of an HTTP request on a connection in memory, so that they have the permissions, limits and metrics of all others.
+import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+import { asError } from '../base/errors.ts'
+import { insiError } from '../contract/errors.ts'
+import type { RedisRequest } from '../contract/redis-routes.ts'
+import { textsOf, word } from './arguments.ts'
+import { waitOf } from './blocking.ts'
+import { COLLECTION_COMMANDS } from './collections/commands.ts'
+import { RedisConnection } from './connection.ts'
+import type { ConnectionDeps } from './connection.ts'
+import { RedisError, WRONG_PASS } from './errors.ts'
+import { ReplyWriter } from './reply-writer.ts'
+
+/** They change the connection, or only make sense on one that stays open. */
+const CONNECTION_COMMANDS = /^(AUTH|HELLO|QUIT|RESET|MULTI|EXEC|DISCARD|WATCH|P?(UN)?SUBSCRIBE|POST|HOST:)$/
+
+/** Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. */
+export async function runRequest(deps: ConnectionDeps, request: RedisRequest): Promise<void> {
+  const { address, isTransaction, receive, signal, token } = request
+  const commands = request.commands as readonly (readonly Buffer[])[]
+  const out = new ReplyWriter()
+  if (isTransaction) out.list(['MULTI'])
+  for (const args of commands) {
+    requireBrief(args, isTransaction)
+    out.list(args)
+  }
+  if (isTransaction) out.list(['EXEC'])
+  const socket = new MemorySocket(address, receive, signal)
+  const closed = new Promise((resolve) => socket.once('close', resolve))
+  try {
+    await new RedisConnection(socket as unknown as Socket, deps.nextId(), deps).logIn(token)
+  } catch (error) {
+    socket.destroy()
+    if (!(error instanceof RedisError)) throw error
+    throw error.message.startsWith(WRONG_PASS) ? insiError('AUTHENTICATION_FAILED') : insiError('OVERLOADED', error.message)
+  }
+  socket.push(out.take())
+  socket.push(null)
+  await closed
+  signal.throwIfAborted()
+  if (socket.errored !== null) throw socket.errored
+}
+
+function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
+  const name = word(args[0])
+  if (CONNECTION_COMMANDS.test(name)) {
+    throw insiError('COMMAND_FAILED', `ERR ${name} does not work over HTTP. Use a Redis client, or /multi-exec for a transaction`)
+  }
+  const command = COLLECTION_COMMANDS.get(name)
+  // If its request timed out, the element that it has taken would be lost. In a transaction, nothing waits.
+  if (!isTransaction && command?.wait !== undefined && waitOf(command, textsOf(args)) !== null) {
+    throw insiError('COMMAND_FAILED', `ERR ${name} cannot wait over HTTP. Use a command that does not block`)
+  }
+}
+
+/** Has what a connection needs from a socket. Its other side reads everything at once. */
+class MemorySocket extends Duplex {
+  readonly remoteAddress: string
+
+  constructor(remoteAddress: string, receive: RedisRequest['receive'], signal: AbortSignal) {
+    super({
+      signal,
+      read: () => {},
+      write: (chunk: Buffer, _encoding, done) => {
+        try {
+          receive(chunk)
+        } catch (error) {
+          return done(asError(error))
+        }
+        return done()
+      },
+    })
+    this.remoteAddress = remoteAddress
+  }
+
+  setNoDelay(): void {}
+
+  setTimeout(): void {}
+}
