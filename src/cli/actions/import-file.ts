@@ -1,7 +1,8 @@
-// Reads the entries of a file for `import`: an export, the output of `iterate entries -o json`, or JSON from another program.
+// Reads the entries of a file for `import`: an export, the output of `iterate entries -o json`, or JSON or CSV from another program.
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
+import { peek } from '../../base/peek.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
 import {
@@ -18,6 +19,8 @@ import {
 } from '../../contract/shape.ts'
 import type { ValueOf } from '../../contract/shape.ts'
 import { invalidArgument } from '../command.ts'
+import { rowsOf } from './import-csv.ts'
+import type { Columns, Row } from './import-csv.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
 import type { ObjectText } from './json-objects.ts'
 
@@ -66,24 +69,67 @@ export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
 /** The start of a key, for messages. */
 export const shortKey = (key: string): string => key.slice(0, SHOWN_KEY_CHARS_MAX)
 
+/** Enough to recognize a format. */
+const START_BYTES = 4096
+/** How a snapshot of Redis or Valkey begins, and how an append-only file or its manifest does. */
+const RDB_START = /^(REDIS\d{4}|VALKEY\d{3})/
+const AOF_START = /^(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|^file \S+ seq \d+/
+
 /** Leaves out expired entries. */
-export async function* entriesIn(chunks: AsyncIterable<Buffer>, skippedLines: number): AsyncGenerator<ImportedEntry> {
-  for await (const { bytes, line, linesBefore } of objectsOf(chunks, skippedLines)) {
-    for (const json of parseObject(bytes, line)) {
-      const key = memberFinder(json)('key')
-      const place = `line ${line}${typeof key === 'string' ? `: key ${JSON.stringify(shortKey(key))}` : ''}`
-      const fields = parseEntry(json, place)
-      if (fields !== undefined) yield { ...fields, place, linesBefore }
+export async function* entriesIn(
+  chunks: AsyncIterable<Buffer>,
+  skippedLines: number,
+  columns: Columns,
+): AsyncGenerator<ImportedEntry> {
+  for await (const { members, line, linesBefore } of recordsIn(chunks, skippedLines, columns)) {
+    const key = memberFinder(members)('key')
+    const place = `line ${line}${typeof key === 'string' ? `: key ${JSON.stringify(shortKey(key))}` : ''}`
+    const fields = parseEntry(members, place)
+    if (fields !== undefined) yield { ...fields, place, linesBefore }
+  }
+}
+
+async function* recordsIn(
+  chunks: AsyncIterable<Buffer>,
+  skippedLines: number,
+  columns: Columns,
+): AsyncGenerator<Row & Pick<ObjectText, 'linesBefore'>> {
+  const startOf = (first: readonly Buffer[]): string => Buffer.concat(first).toString('latin1', 0, START_BYTES)
+  // A pipe may deliver its JSON slowly.
+  const isEnough = (first: readonly Buffer[]): boolean => isJson(startOf(first), 0) || startOf(first).length === START_BYTES
+  const { first, all } = await peek(chunks, isEnough)
+  const start = startOf(first)
+  if (RDB_START.test(start) || AOF_START.test(start)) throw invalidArgument(throughServer(RDB_START.test(start)))
+  if ((columns.key ?? columns.value) === undefined && isJson(start, skippedLines)) {
+    for await (const { bytes, line, linesBefore } of objectsOf(all, skippedLines)) {
+      for (const members of parseObject(bytes, line)) yield { members, line, linesBefore }
+    }
+  } else {
+    for await (const row of rowsOf(all, start, columns)) {
+      if (row.line > skippedLines) yield { ...row, linesBefore: row.line - 1 }
     }
   }
+}
+
+/** Skipped lines can have anything. */
+const isJson = (start: string, skippedLines: number): boolean =>
+  /^\s*[[{]/.test(start) || /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
+
+function throughServer(isSnapshot: boolean): string {
+  const options = isSnapshot ? '--dbfilename dump.rdb' : '--appendonly yes'
+  return [
+    `this is ${isSnapshot ? 'a snapshot (RDB)' : 'an append-only file (AOF)'} of Redis. Load a copy into a server, and import from there:`,
+    `  valkey-server --port 6400 --bind 127.0.0.1 --save '' --dir DIRECTORY ${options} &`,
+    '  insic import redis://127.0.0.1:6400',
+    `DIRECTORY is the one that contains ${isSnapshot ? 'dump.rdb' : 'appendonlydir or appendonly.aof'}. redis-server works too.`,
+  ].join('\n')
 }
 
 /** An entry, or all entries on a page. */
 function parseObject(bytes: Buffer, line: number): readonly Members[] {
   if (!isUtf8(bytes))
     throw invalidArgument(`line ${line} is not UTF-8. Write binary values as base64, with "encoding":"base64"`)
-  if (bytes[0] !== OBJECT_START)
-    throw invalidArgument(`line ${line}: not a JSON object. To convert CSV, see "From CSV" in docs/IMPORT.md`)
+  if (bytes[0] !== OBJECT_START) throw invalidArgument(`line ${line}: not a JSON object`)
   try {
     const json = JSON.parse(bytes.toString('utf8')) as Members
     return json['entries'] === undefined ? [json] : PAGE.fromWire(json['entries'])

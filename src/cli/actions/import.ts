@@ -5,7 +5,7 @@ import { ClientError } from '../../client/errors.ts'
 import type { KeyValueStore } from '../../client/key-values.ts'
 import { Transactions } from '../../client/transactions.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
-import { integerFlag } from '../arguments.ts'
+import { integerFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
@@ -37,11 +37,12 @@ export async function importEntries(context: CommandContext, store: KeyValueStor
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
   let skip = Number(context.flags.skip)
+  const columns = { key: textFlag(context, 'key-column'), value: textFlag(context, 'value-column') }
   let count = 0
   const work = async (): Promise<void> => {
     const entries = isAddress
       ? entriesInRedis(context, interruption(), leftOut)
-      : entriesIn(readText(context, path, 'JSON', interruption), skip)
+      : entriesIn(readText(context, path, 'JSON', interruption), skip, columns)
     for await (const batch of batchesOf(entries)) {
       count += await send(context, store, batch.entries, signal)
       skip = batch.skip ?? skip

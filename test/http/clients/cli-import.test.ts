@@ -131,9 +131,39 @@ test.each([', {', '},\n{'])('an import of a formatted array can continue with --
   expect((await insic('count *')).stdout).toBe('1100\n')
 })
 
-test.each([
-  ['key,value\na,1\n', 'line 1: not a JSON object. To convert CSV, see "From CSV" in docs/IMPORT.md'],
-  ['\uFEFF"key";"value"\r\n"a";"1"\r\n', 'line 1: not a JSON object. To convert CSV'],
+describe('CSV', () => {
+  const entries = async (): Promise<string> => (await insic('iterate entries *')).stdout
+
+  test.each([
+    'key,value\nü,"A, ""B""\nC"\nb,\n',
+    '\uFEFF"Key";"Value"\r\n"ü";"A, ""B""\nC"\r\n;\r\n\r\n"b";""',
+    'sep=;\r\nvalue;key;\r\n"A, ""B""\nC";ü;\r\n;b;\r\n',
+    'key\tvalue\tttl_ms\rü\t"A, ""B""\nC"\t\rb\t\t60000\r',
+  ])('%j is imported', async (text) => {
+    expect(await insic('import', text)).toMatchObject({ code: 0, stdout: 'Imported 2 entries.\n' })
+    expect(await entries()).toBe('b\t\nü\tA, "B"\\nC\n')
+  })
+
+  test('columns can be chosen, and rows skipped', async () => {
+    const text = 'Name,Email,value\nAl,a@x,1\nBo 5",b@x,2\n'
+    expect((await insic('import --key-column email --value-column Name --skip 2', text)).code).toBe(0)
+    expect(await entries()).toBe('b@x\tBo 5"\n')
+  })
+})
+
+test('JSON can follow skipped lines that are not JSON', async () => {
+  expect((await insic('import --skip 1', 'Result:\n{"key":"a","value":"1"}')).stdout).toBe('Imported 1 entry.\n')
+})
+
+test.each<[string | Uint8Array, string]>([
+  ['key,value\r\na,"1\r\n2"\r\nuser:1,Alice, Smith\r\n', 'line 4 has 3 columns instead of 2'],
+  ['user:1,Alice\n', 'line 1: not a JSON object, and not a CSV header with a column "key"'],
+  ['key,value,tll\na,1,2\n', `line 2: key "a": unknown field 'tll'`],
+  ['key,value,Value\na,1,2\n', 'line 1: there are two columns "value"'],
+  ['key,value\na,1\nb,"2\nc,3\n', 'line 3: a quote is not closed'],
+  [Buffer.from('key,value\na,Zoë\n', 'latin1'), 'line 2 is not UTF-8. Save the file as "CSV UTF-8"'],
+  [Buffer.from('REDIS0011\xfa\x09redis-ver', 'latin1'), 'this is a snapshot (RDB) of Redis'],
+  ['*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n', 'this is an append-only file (AOF) of Redis'],
   ['[{"key":"a","value":"1"},\n', 'line 2: the file is incomplete'],
   ['{"key":"a","value":"1"}\n\n{"key":"b,"value":"1"}\n{"key":"c","value":"1"}\n', 'line 3: '],
   ['{"key":"a","value":"1"}\n{"key":"b","value":"1"\n{"key":"c","value":"1"}\n', 'line 2: '],

@@ -1,0 +1,103 @@
+// Reads the rows of a CSV file for `import`, as spreadsheets save it. The first line names the columns.
+import { isUtf8 } from 'node:buffer'
+import { pipeline } from 'node:stream'
+import { CsvError, parse } from 'csv-parse'
+import { invalidArgument } from '../command.ts'
+
+const DELIMITERS = [',', ';', '\t', '|']
+/** Excel understands this as the first line. */
+const DELIMITER_LINE = /^sep=(.)[\r\n]/i
+const LINE_BREAK = /\r\n|\r|\n/g
+const ROW_BYTES_MAX = 64 * 1024 * 1024
+const NUMBERS: ReadonlySet<string> = new Set(['db', 'ttl_ms'])
+const CHOOSE = 'Choose the columns with --key-column and --value-column'
+
+/** The names of the columns. If the user has chosen one, all others are ignored. */
+export interface Columns {
+  readonly key: string | undefined
+  readonly value: string | undefined
+}
+
+export interface Row {
+  /** Like those of an entry in JSON. */
+  readonly members: Readonly<Record<string, unknown>>
+  /** The line on which it begins. */
+  readonly line: number
+}
+
+/** `start` is the beginning of the file. */
+export async function* rowsOf(chunks: AsyncIterable<Buffer>, start: string, columns: Columns): AsyncGenerator<Row, void> {
+  const declared = DELIMITER_LINE.exec(start)?.[1]
+  let nextLine = 1
+  const parser = parse({
+    delimiter: declared ?? delimiterOf(start),
+    // One character for each byte, so that invalid text is noticed.
+    encoding: 'latin1',
+    record_delimiter: ['\r\n', '\n', '\r'],
+    relax_column_count: true,
+    relax_quotes: true,
+    max_record_size: ROW_BYTES_MAX,
+    on_record: (cells) => {
+      const line = nextLine
+      nextLine += 1 + (cells.join().match(LINE_BREAK)?.length ?? 0)
+      return Object.assign(cells, { line })
+    },
+  })
+  let names: readonly (string | undefined)[] | undefined
+  try {
+    for await (const record of pipeline(chunks, parser, () => {}) as AsyncIterable<string[] & { line: number }>) {
+      const { line } = record
+      if (record.join('').trim() === '' || (line === 1 && declared !== undefined)) continue
+      const cells = record.map((cell) => textOf(cell, line))
+      if (names === undefined) names = namesOf(cells, columns, line)
+      else yield { members: membersOf(names, cells, line), line }
+    }
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error
+    throw invalidArgument(`line ${nextLine}: a quote is not closed, or the row is too long`)
+  }
+}
+
+/** The most frequent one in the first line, outside of quotes. */
+function delimiterOf(start: string): string {
+  const [first = ''] = start.trimStart().replaceAll(/"[^"]*"/g, '').split(LINE_BREAK, 1)
+  return DELIMITERS.reduce((best, one) => (first.split(one).length > first.split(best).length ? one : best))
+}
+
+function textOf(cell: string, line: number): string {
+  const bytes = Buffer.from(cell, 'latin1')
+  if (isUtf8(bytes)) return bytes.toString('utf8')
+  throw invalidArgument(`line ${line} is not UTF-8. Save the file as "CSV UTF-8"`)
+}
+
+const normalized = (name: string): string => name.trim().toLowerCase()
+
+/** The member that each column fills. Undefined for those that are ignored. */
+function namesOf(header: readonly string[], columns: Columns, line: number): (string | undefined)[] {
+  const all = header.map(normalized)
+  const [key, value] = [normalized(columns.key ?? 'key'), normalized(columns.value ?? 'value')]
+  for (const name of [key, value]) {
+    if (all.includes(name)) continue
+    const found = JSON.stringify(header.join(', ').slice(0, 200))
+    throw invalidArgument(`line ${line}: not a JSON object, and not a CSV header with a column "${name}": ${found}. ${CHOOSE}`)
+  }
+  if (key === value) throw invalidArgument('the key and the value need different columns')
+  const isChosen = (columns.key ?? columns.value) !== undefined
+  const names = all.map((name) => (name === key ? 'key' : name === value ? 'value' : isChosen ? undefined : name))
+  const twice = names.findIndex((name, at) => name !== undefined && name !== '' && names.indexOf(name) < at)
+  if (twice !== -1) throw invalidArgument(`line ${line}: there are two columns "${all[twice]}"`)
+  return names
+}
+
+function membersOf(names: readonly (string | undefined)[], cells: readonly string[], line: number): Row['members'] {
+  if (cells.length !== names.length) {
+    const advice = 'Put quotes around a value that contains the separator'
+    throw invalidArgument(`line ${line} has ${cells.length} columns instead of ${names.length}. ${advice}`)
+  }
+  const members = cells.flatMap((cell, at): [string, unknown][] => {
+    const name = names[at]
+    if (name === undefined || (cell === '' && name !== 'key' && name !== 'value')) return []
+    return [[name, NUMBERS.has(name) && /^-?\d+$/.test(cell) ? Number(cell) : cell]]
+  })
+  return Object.fromEntries(members)
+}
