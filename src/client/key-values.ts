@@ -168,8 +168,14 @@ export class KeyValueStore extends Resource {
    */
   entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
     const read = async (options: EntriesOptions): Promise<EntriesPage> => {
-      const { after, limit, reverse, ...others } = checked(options, 'after', 'limit', 'reverse')
-      return this.http.ask(this.#routes.entries, { ...this.scope, prefix, after, limit, reverse }, others)
+      const { after, limit, previewBytes, reverse, ...others } = checked(
+        options,
+        'after',
+        'limit',
+        'previewBytes',
+        'reverse',
+      )
+      return this.http.ask(this.#routes.entries, { ...this.scope, prefix, after, limit, previewBytes, reverse }, others)
     }
     const first = read(page)
     async function* all(): AsyncGenerator<StoredEntry, void> {

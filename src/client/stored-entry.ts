@@ -29,6 +29,8 @@ export type EntriesOptions = ReadOptions & {
   readonly after?: string | undefined
   readonly limit?: number
   readonly reverse?: boolean
+  /** Returns only this many bytes of each value, and adds `sizeBytes` and `members`. */
+  readonly previewBytes?: number
 }
 
 export type WriteOptions = CallOptions & {

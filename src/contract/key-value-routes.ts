@@ -62,6 +62,11 @@ const AFTER = optionalField(
 )
 export const AFTER_KEY = { ...AFTER, meaning: 'Start right after this key. It must have the prefix.' } as const
 const REVERSE = optionalField('reverse', 'boolean', 'If true, list keys in descending order.')
+const PREVIEW = optionalField(
+  'preview_bytes',
+  'count',
+  'Return at most this many bytes of each value, up to 10000. Entries then have `size_bytes`, and collections also have `members`.',
+)
 const TTL = optionalField(
   'ttl_ms',
   'ttl',
@@ -131,7 +136,7 @@ function reads(noun: Noun) {
     entries: route('read', of, {
       name: `${noun}.entries`,
       path: `${base}/iterate/entries`,
-      fields: [PREFIX, AFTER, COUNT, REVERSE, ...SCOPE],
+      fields: [PREFIX, AFTER, COUNT, REVERSE, PREVIEW, ...SCOPE],
       output: object({
         entries: listOf(
           object({
@@ -140,6 +145,10 @@ function reads(noun: Noun) {
             encoding: VALUE_ENCODING,
             type: KEY_TYPE,
             ...ENTRY,
+            /** Of the whole value or collection. Only in a preview. */
+            sizeBytes: optional(count(180)),
+            /** How many members a collection has. Only in a preview. */
+            members: optional(count(3)),
           }),
         ),
         next: nullable(string('<key>')),

@@ -46,6 +46,18 @@ describe.each(['', 'cache/'])('under %j', (space) => {
     expect((await call(`${space}get?key=a&meta=x`)).status).toBe(400)
   })
 
+  test('a preview has the size of each value, and its beginning in whole characters', async () => {
+    await post(`${space}set`, { key: 'a', value: 'ab😀cd' })
+    await post(`${space}set`, { key: 'b', value: 'x' })
+    await post(`${space}set`, { key: 'c', value: Buffer.alloc(9, 0xff).toString('base64'), encoding: 'base64' })
+    expect((await page(`${space}iterate/entries?preview_bytes=5`)).entries).toMatchObject([
+      { value: 'ab', size_bytes: 8 },
+      { value: 'x', size_bytes: 1 },
+      { value: '//////8=', encoding: 'base64', size_bytes: 9 },
+    ])
+    expect((await page(`${space}iterate/entries`)).entries[0]).not.toHaveProperty('size_bytes')
+  })
+
   test('expire changes the expiry of a key and gives it a new revision', async () => {
     const set = await post(`${space}set`, { key: 'a', value: '1', ttl_ms: 60_000 })
     const never = await post(`${space}expire`, { key: 'a', ttl_ms: null })

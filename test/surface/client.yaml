@@ -632,6 +632,8 @@ insi-client:
       - set
       - stream
       - zset
+    sizeBytes?: number
+    members?: number
   KeyChange:
     key: string
     value: string | null
@@ -1122,6 +1124,7 @@ insi-client:
         after?: string
         limit?: number
         reverse?: boolean
+        previewBytes?: number
       returns:
         Promise of: as EntriesPage
     watch:
@@ -1198,6 +1201,7 @@ insi-client:
         after?: string
         limit?: number
         reverse?: boolean
+        previewBytes?: number
       returns: AsyncGenerator<JsonEntry<Of>, void, any>
     live:
       required arguments: '1'
@@ -1418,6 +1422,7 @@ insi-client:
         after?: string
         limit?: number
         reverse?: boolean
+        previewBytes?: number
       returns:
         Promise of: as EntriesPage
     watch:
@@ -1481,6 +1486,8 @@ insi-client:
       - set
       - stream
       - zset
+    sizeBytes?: number
+    members?: number
   LiveView:
     entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "zset">; }>>'
     changes:
@@ -2675,6 +2682,7 @@ insi/client:
         after?: string
         limit?: number
         reverse?: boolean
+        previewBytes?: number
       returns:
         Promise of: as EntriesPage
     watch:

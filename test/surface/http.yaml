@@ -64,6 +64,7 @@ routes:
       after: string
       limit: integer
       reverse: boolean
+      preview_bytes: integer
       db: integer
       key_encoding:
         - base64
@@ -81,6 +82,8 @@ routes:
           type?: string
           revision: integer
           expires_at: string or null
+          size_bytes?: integer
+          members?: integer
       next: string or null
       as_of: integer
   value.count:
@@ -424,6 +427,7 @@ routes:
       after: string
       limit: integer
       reverse: boolean
+      preview_bytes: integer
       db: integer
       key_encoding:
         - base64
@@ -441,6 +445,8 @@ routes:
           type?: string
           revision: integer
           expires_at: string or null
+          size_bytes?: integer
+          members?: integer
       next: string or null
       as_of: integer
   cache.count:

@@ -18,7 +18,7 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
     ...keysHandler(routes.iterate, store),
     ...routeHandler(
       routes.entries,
-      async ({ after, limit: wanted, prefix, reverse }, { caller, consistency, fields, signal }) => {
+      async ({ after, limit: wanted, prefix, previewBytes, reverse }, { caller, consistency, fields, signal }) => {
         const [scope, limit] = [keyScopeOf(fields, routes.entries), wanted ?? ITERATE_LIMIT_DEFAULT]
         const pages = []
         for (const range of rangesOf(scope, prefix, after)) {
@@ -26,7 +26,7 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
         }
         const { hasMore, records } = merged(pages, limit, reverse)
         const entries = records.map(({ collection, expiresAtMs, key, revision, value }) => {
-          const { text, encoding } = encodeValue(value)
+          const { text, encoding } = encodeValue(previewBytes === null ? value : beginningOf(value, previewBytes))
           return {
             key: scope.shown(key),
             value: text,
@@ -34,6 +34,10 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
             type: collection?.type,
             revision,
             expiresAt: timeOf(expiresAtMs),
+            ...(previewBytes !== null && {
+              sizeBytes: collection?.sizeBytes ?? value.length,
+              members: collection?.memberCount,
+            }),
           }
         })
         const next = hasMore ? (entries.at(-1)?.key ?? null) : null
@@ -88,6 +92,13 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
       PARAMETER_WORDS,
     ),
   }
+}
+
+/** Does not end inside a UTF-8 character, so that text stays text. */
+function beginningOf(value: Buffer, sizeBytesMax: number): Buffer {
+  let end = sizeBytesMax
+  while (end > Math.max(0, sizeBytesMax - 3) && ((value[end] ?? 0) & 0xc0) === 0x80) end -= 1
+  return value.subarray(0, end)
 }
 
 /** Lists keys without their values. */
