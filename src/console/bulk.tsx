@@ -1,28 +1,31 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
-import { useState } from 'preact/hooks'
-import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
+import { useRef, useState } from 'preact/hooks'
+import type { StoredEntry } from '../client/stored-entry.ts'
+import type { Operation } from '../client/transactions.ts'
+import { BATCH_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
 import { scopeOf, spaceOf, storeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { number, ttlOf } from './format.ts'
+import { counted, nameText, number, ttlOf } from './format.ts'
+import type { Row } from './key-filter.ts'
 import { keysUnder } from './key-tree.ts'
 import type { ListKeys } from './key-tree.ts'
 import { LabeledInput, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
-import { insi } from './session.ts'
+import { insi, unless } from './session.ts'
+import { announce } from './undo.tsx'
 
 const BATCH_KEYS = Math.min(1_000, BATCH_COMMANDS_MAX)
 
 interface BulkProps {
   readonly list: ListKeys
-  /** Keys, and folders, which end with a separator. */
-  readonly chosen: readonly string[]
+  readonly chosen: readonly Row[]
   readonly onDone: () => void
 }
 
 /** All keys that the user has chosen, including those in folders. */
 async function keysOf({ chosen, list }: BulkProps, signal: AbortSignal): Promise<readonly string[]> {
   const keys: string[] = []
-  for (const path of chosen) {
-    if (!/[:/]$/.test(path)) keys.push(path)
+  for (const { isFolder, path } of chosen) {
+    if (!isFolder) keys.push(path)
     else for await (const page of keysUnder(list, path, signal)) for (const key of page) keys.push(key)
   }
   return [...new Set(keys)]
@@ -31,6 +34,7 @@ async function keysOf({ chosen, list }: BulkProps, signal: AbortSignal): Promise
 interface ActionProps extends BulkProps {
   readonly label: string
   readonly isDangerous?: boolean
+  readonly hint?: string | undefined
   /** Another field of the form. */
   readonly field?: { readonly label: string; readonly name: string; readonly placeholder: string }
   /** Handles up to BATCH_KEYS keys. */
@@ -38,7 +42,7 @@ interface ActionProps extends BulkProps {
   readonly finish?: () => void
 }
 
-export function BulkAction({ field, finish, label, onDone, step, ...props }: ActionProps) {
+export function BulkAction({ field, finish, hint, label, onDone, step, ...props }: ActionProps) {
   const [keys, setKeys] = useState<readonly string[]>()
   const [doneCount, setDoneCount] = useState(0)
   const run = async (valueOf: (name: string) => string): Promise<void> => {
@@ -55,7 +59,7 @@ export function BulkAction({ field, finish, label, onDone, step, ...props }: Act
     <FormButton
       label={label}
       class="small secondary outline"
-      submit={keys === undefined ? label : `${label} ${number(count)} ${count === 1 ? 'key' : 'keys'}`}
+      submit={keys === undefined ? label : `${label} ${counted(count, 'key')}`}
       isDisabled={keys === undefined}
       isDangerous={props.isDangerous === true}
       action={run}
@@ -66,6 +70,11 @@ export function BulkAction({ field, finish, label, onDone, step, ...props }: Act
       progress={<progress aria-label="Progress" value={doneCount} max={count} />}
     >
       <Count {...props} onDone={onDone} onCounted={setKeys} />
+      {props.isDangerous === true ? (
+        <p>
+          <strong>This cannot be undone.</strong> {hint}
+        </p>
+      ) : null}
       {field === undefined ? null : <LabeledInput {...field} required />}
     </FormButton>
   )
@@ -85,8 +94,8 @@ function Count({ onCounted, ...props }: BulkProps & { readonly onCounted: (keys:
         {value === undefined
           ? 'Counting …'
           : value.length === 1
-            ? first
-            : `${number(value.length)} keys, from ${first} to ${value.at(-1) ?? ''}`}
+            ? nameText(first)
+            : nameText(`${number(value.length)} keys, from ${first} to ${value.at(-1) ?? ''}`)}
       </p>
     </>
   )
@@ -100,6 +109,23 @@ interface StoreActionsProps extends BulkProps, Place {
 export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps) {
   const scope = { ...scopeOf({ page, db }), space: spaceOf(page) } as const
   const [lines] = useState<string[]>([])
+  const counts = useRef({ deleted: 0, skipped: 0, collections: 0 }).current
+  const revisions = new Map(
+    props.chosen.flatMap(({ entry, path }) => (entry === undefined ? [] : [[path, entry.revision]])),
+  )
+  /** Deletes the keys that are still as the user saw them. If one has changed, halving the list finds it. */
+  const deleteUnchanged = async (keys: readonly string[]): Promise<void> => {
+    if (keys.length === 0) return
+    const compare = keys.map((key) => ({ op: 'revision', ...scope, key, revision: revisions.get(key) ?? 0 }) as const)
+    const then = keys.map((key) => ({ op: 'delete', ...scope, key }) as const)
+    const outcome =
+      keys.length > TXN_OPERATIONS_MAX
+        ? undefined
+        : await insi.transactions.txn({ compare, then }).catch(unless('TOO_MUCH_STORED_DATA'))
+    if (outcome?.succeeded === true) counts.deleted += keys.length
+    else if (keys.length === 1) counts.skipped += 1
+    else for (const half of [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)]) await deleteUnchanged(half)
+  }
   return (
     <>
       {mayWrite ? (
@@ -108,8 +134,20 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
             {...props}
             label="Delete"
             isDangerous
+            hint={
+              props.chosen.some(({ isFolder }) => isFolder)
+                ? 'Groups are deleted with all of their keys.'
+                : 'Keys that have changed since you chose them are skipped.'
+            }
             step={async (keys) => {
-              await insi.transactions.batch(keys.map((key) => ({ op: 'delete', ...scope, key }) as const))
+              await deleteUnchanged(keys.filter((key) => revisions.has(key)))
+              const inFolders = keys.filter((key) => !revisions.has(key))
+              await runAll(inFolders.map((key) => ({ op: 'delete', ...scope, key })))
+              counts.deleted += inFolders.length
+            }}
+            finish={() => {
+              const skipped = counts.skipped === 0 ? '' : ` Skipped ${counted(counts.skipped, 'key')} that had changed.`
+              announce(`Deleted ${counted(counts.deleted, 'key')}.${skipped}`)
             }}
           />
           <BulkAction
@@ -118,7 +156,7 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
             field={{ label: 'Expire in', name: 'ttl', placeholder: '30m, 12h, 7d' }}
             step={async (keys, field) => {
               const ttlMs = ttlOf(field('ttl'))
-              await insi.transactions.batch(keys.map((key) => ({ op: 'expire', ...scope, key, ttlMs }) as const))
+              await runAll(keys.map((key) => ({ op: 'expire', ...scope, key, ttlMs })))
             }}
           />
         </>
@@ -127,22 +165,37 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
         {...props}
         label="Export"
         step={async (keys) => {
-          lines.push(...(await exportLines({ page, db }, keys)))
+          const store = storeOf({ page, db })
+          const found = await Promise.all(
+            keys.map((key) => store.getEntry(key).then((entry) => entry ?? null, unless('WRONG_TYPE'))),
+          )
+          for (const entry of found)
+            if (entry === undefined) counts.collections += 1
+            else if (entry !== null) lines.push(exportLine(entry, scope.db))
         }}
-        finish={() => saveFile(`${page}.ndjson`, ...lines.splice(0))}
+        finish={() => {
+          saveFile(`${page}.ndjson`, ...lines.splice(0))
+          if (counts.collections > 0)
+            announce(
+              `The file leaves out ${counted(counts.collections, 'collection')}. Use insic export for collections.`,
+            )
+        }}
       />
     </>
   )
 }
 
+/** Repeats the operations that did not fit into a batch. Throws if one fails, unless its key is gone. */
+async function runAll(operations: readonly Operation[]): Promise<void> {
+  if (operations.length === 0) return
+  const results = await insi.transactions.batch(operations)
+  const rest = operations.filter((_, at) => results[at]?.ok !== true && results[at]?.errorType !== 'KEY_NOT_FOUND')
+  if (rest.length === operations.length) throw new Error(results[0]?.message)
+  await runAll(rest)
+}
+
 /** In the format of `insic export`, so that `insic import` can read it. */
-async function exportLines(place: Place, keys: readonly string[]): Promise<string[]> {
-  const [store, { db }] = [storeOf(place), scopeOf(place)]
-  const entries = await Promise.all(keys.map((key) => store.getEntry(key)))
-  return entries.flatMap((entry) => {
-    if (entry === undefined) return []
-    const { encoding, expiresAt, key, value } = entry
-    const keyEncoding = key.includes('\\x') ? 'escaped' : undefined
-    return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, ...(expiresAt === null ? {} : { expires_at: expiresAt }) })}\n`
-  })
+function exportLine({ encoding, expiresAt, key, value }: StoredEntry, db: number | undefined): string {
+  const keyEncoding = key.includes('\\x') ? 'escaped' : undefined
+  return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, ...(expiresAt === null ? {} : { expires_at: expiresAt }) })}\n`
 }

@@ -4,10 +4,11 @@ import { json } from '@codemirror/lang-json'
 import { HighlightStyle, bracketMatching, foldGutter, foldKeymap, syntaxHighlighting } from '@codemirror/language'
 import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search'
 import { EditorState } from '@codemirror/state'
-import { EditorView, drawSelection, keymap, lineNumbers } from '@codemirror/view'
+import { Decoration, EditorView, drawSelection, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { looksLikeJson } from './format.ts'
+import { jsonProblem } from './json-problem.ts'
 
 const COLORS = HighlightStyle.define([
   { tag: tags.propertyName, color: 'var(--line-1)' },
@@ -26,6 +27,13 @@ const BASE = [
   EditorView.lineWrapping,
   keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap, ...foldKeymap]),
 ]
+const PROBLEM_MARK = EditorView.decorations.compute(['doc'], ({ doc }) => {
+  const problem = jsonProblem(doc.toString())
+  if (problem === null) return Decoration.none
+  return Decoration.set(
+    Decoration.mark({ class: 'mistake', attributes: { title: problem.message } }).range(problem.from, problem.to),
+  )
+})
 
 interface EditorProps {
   /** For screen readers. */
@@ -33,10 +41,12 @@ interface EditorProps {
   readonly text: string
   /** The name of the form field that has the text. Without it, the text cannot be changed. */
   readonly name?: string
+  /** Marks the first mistake in broken JSON, and scrolls to it. */
+  readonly marksProblem?: boolean
 }
 
 /** The form field is a hidden text area, so that forms treat the editor like any other field. */
-export function Editor({ label, name, text }: EditorProps) {
+export function Editor({ label, marksProblem = false, name, text }: EditorProps) {
   const place = useRef<HTMLDivElement>(null)
   const field = useRef<HTMLTextAreaElement>(null)
   const view = useRef<EditorView>(null)
@@ -51,6 +61,7 @@ export function Editor({ label, name, text }: EditorProps) {
         extensions: [
           BASE,
           isJson ? json() : [],
+          marksProblem ? PROBLEM_MARK : [],
           EditorView.contentAttributes.of({ 'aria-label': label, ...(isReadOnly ? { tabindex: '0' } : {}) }),
           isReadOnly ? [EditorState.readOnly.of(true), EditorView.editable.of(false)] : history(),
           EditorView.updateListener.of(({ docChanged, state }) => {
@@ -64,6 +75,8 @@ export function Editor({ label, name, text }: EditorProps) {
     })
     view.current = created
     if (!isReadOnly) created.focus()
+    const problem = marksProblem ? jsonProblem(created.state.doc.toString()) : null
+    if (problem !== null) created.dispatch({ effects: EditorView.scrollIntoView(problem.from, { yMargin: 60 }) })
     return () => created.destroy()
   }, [label, isJson, isReadOnly])
   const replace = (insert: string): void => {

@@ -22,6 +22,15 @@ export function number(value: number | null | undefined): string {
   return value === null || value === undefined ? '–' : value.toLocaleString('en-US')
 }
 
+/** Example: `2,000 keys`. */
+export function counted(count: number, noun: string): string {
+  return `${number(count)} ${noun}${count === 1 ? '' : 's'}`
+}
+
+export function hexOf(bytes: Iterable<number>): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(' ')
+}
+
 /** Example: 90 s becomes `1.5m`. */
 export function duration(durationMs: number): string {
   const [unit, unitMs] = DURATION_UNITS.find(([, one]) => durationMs >= one) ?? ['s', 1_000]

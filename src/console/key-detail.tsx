@@ -3,30 +3,18 @@ import { useEffect, useState } from 'preact/hooks'
 import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
-import { closeKey, linkTo, open } from './address.ts'
+import { closeKey, open } from './address.ts'
 import { storeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { Editor } from './editor.tsx'
 import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
 import { folderOf } from './key-tree.ts'
-import {
-  ActionForm,
-  Button,
-  CopyButton,
-  Empty,
-  FactList,
-  LabeledInput,
-  Problem,
-  Snippets,
-  useLoaded,
-  saveFile,
-} from './parts.tsx'
+import { ActionForm, Button, Empty, FactList, LabeledInput, Problem, Snippets, useLoaded, saveFile } from './parts.tsx'
 import type { Facts } from './parts.tsx'
 import { may } from './session.ts'
 import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
 import { offerUndo } from './undo.tsx'
-import { BinaryValue, drafts, ValueField, jsonProblem, valueOf } from './value-field.tsx'
+import { drafts, Value, ValueField, valueOf } from './value-field.tsx'
 import type { FormDraft } from './value-field.tsx'
 
 interface DetailProps extends Place {
@@ -52,9 +40,6 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   }
   return (
     <>
-      <a href={linkTo({ page, prefix: '' })} class="back">
-        ← Keys
-      </a>
       <h2>{nameText(name)}</h2>
       <Problem error={failure ?? error} />
       {found === undefined ? null : isEditing ? (
@@ -102,21 +87,6 @@ async function remove(place: Place, { expiresAt, key }: StoredValue): Promise<vo
 
 /** What an offer to undo something changes. */
 const targetOf = ({ db, page }: Place, key: string): string => `${page}${db} ${key}`
-
-function Value({ entry }: { readonly entry: StoredValue }) {
-  if (!isText(entry)) return <BinaryValue bytes={bytesOf(entry)} />
-  if (entry.value === '') return <p class="dim">The value is empty.</p>
-  const problem = jsonProblem(entry.value)
-  return (
-    <>
-      {problem === null ? null : <p class="problem">{problem}</p>}
-      <figure class="value">
-        <Editor label="Value" text={indented(entry.value)} />
-        <CopyButton text={entry.value} />
-      </figure>
-    </>
-  )
-}
 
 function isText({ encoding }: StoredValue): boolean {
   return encoding === undefined

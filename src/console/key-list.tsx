@@ -1,12 +1,15 @@
 // Finds keys: shows them as a tree or searches them, with the selected key next to them, and lets the user choose many at once.
 import type { ComponentChildren } from 'preact'
-import { useEffect, useRef, useState, useLayoutEffect } from 'preact/hooks'
-import { sizeText } from '../client/monitoring.ts'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { linkTo, open, replace, useView } from './address.ts'
-import { nameText, number } from './format.ts'
-import { VALUE_KINDS, PAGE_ROWS, folderOf, keysUnder, listLevel, searchKeys } from './key-tree.ts'
-import type { ValueKind, Level, ListKeys, Row } from './key-tree.ts'
-import { Button, Problem, useListener, useLoaded } from './parts.tsx'
+import { counted, nameText, number } from './format.ts'
+import { CHOICES, queryOf } from './key-filter.ts'
+import type { Query, Row } from './key-filter.ts'
+import { Columns, KeyRows } from './key-rows.tsx'
+import type { Chosen, Sizes } from './key-rows.tsx'
+import { PAGE_ROWS, folderOf, listLevel, namesIn, searchKeys } from './key-tree.ts'
+import type { Level, ListKeys, ListRows } from './key-tree.ts'
+import { Button, Empty, Problem, useListener, useLoaded } from './parts.tsx'
 import type { Loaded } from './parts.tsx'
 
 interface LoadedLevel extends Loaded<Level> {
@@ -17,23 +20,26 @@ interface Source {
   /** Identifies the source. */
   readonly page: string
   readonly list: ListKeys
-  /** Lists the keys with a prefix whose values are of a kind. Absent if the values have no kinds. */
-  readonly listKind?: (kind: ValueKind, prefix: string, signal: AbortSignal) => AsyncIterable<readonly string[]>
+  /** Lists keys with their type, size, TTL and value. Absent if they have none. */
+  readonly listRows?: ListRows
 }
 
+const isSearch = (query: Query): boolean => Object.values(query).some((choice) => choice !== '')
+
 /** Lists or searches keys. All rows are always loaded together, so that none is missing or appears twice. */
-export function useLevel({ list, listKind, page }: Source, prefix: string): LoadedLevel {
-  const { find = '', kind = '' } = useView()
+export function useLevel({ list, listRows = namesIn(list), page }: Source, prefix: string): LoadedLevel {
+  const query = queryOf(useView())
   const rowsMax = useRef(PAGE_ROWS)
-  const inputs = [page, prefix, find, kind]
+  const completed = useRef<AbortSignal>(null)
+  const inputs = [page, prefix, ...Object.values(query)]
   const loaded = useLoaded(async (signal, show: (level: Level) => void) => {
-    if (find === '' && kind === '') return listLevel(list, prefix, rowsMax.current)
-    const pages =
-      kind === '' || listKind === undefined
-        ? keysUnder(list, prefix, signal)
-        : listKind(kind as ValueKind, prefix, signal)
+    const levels = isSearch(query)
+      ? searchKeys(listRows, prefix, query, rowsMax.current, signal)
+      : listLevel(listRows, prefix, rowsMax.current, signal)
     let level: Level = { rows: [], hasMore: false }
-    for await (level of searchKeys(pages, find, rowsMax.current)) show(level)
+    // A list that is loaded again stays as it is until the new one is complete.
+    for await (level of levels) if (completed.current !== signal) show(level)
+    completed.current = signal
     return level
   }, inputs)
   useEffect(() => () => void (rowsMax.current = PAGE_ROWS), inputs)
@@ -44,9 +50,6 @@ export function useLevel({ list, listKind, page }: Source, prefix: string): Load
   return { ...loaded, showMore }
 }
 
-/** What the keys in each folder use. Empty if that is not known. */
-export type Sizes = ReadonlyMap<string, { readonly keys: number; readonly bytes: number }>
-
 interface BrowserProps {
   readonly source: Source
   readonly labels: readonly [list: string, selected: string]
@@ -54,106 +57,135 @@ interface BrowserProps {
   readonly selected: string | undefined
   readonly level: LoadedLevel
   readonly sizes?: Sizes
+  /** Before the search field. */
+  readonly place?: ComponentChildren
   /** Above the list, to create a key. */
   readonly create: ComponentChildren
   /** Below the list, if there is nothing yet. */
   readonly empty: ComponentChildren
   /** Buttons for the chosen keys and folders. */
-  readonly actions: (chosen: readonly string[], done: () => void) => ComponentChildren
+  readonly actions: (chosen: readonly Row[], done: () => void) => ComponentChildren
   /** The selected key. */
   readonly children: ComponentChildren
 }
 
 export function KeyBrowser(props: BrowserProps) {
-  const { actions, children, create, empty, labels, level, prefix, selected, source } = props
+  const { actions, children, create, empty, labels, level, place, prefix, selected, sizes, source } = props
   const { error, showMore, value } = level
-  const { find = '', kind = '' } = useView()
-  const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set())
-  useEffect(() => setChosen(new Set()), [source.page, prefix, find, kind])
+  const { page } = source
+  const { key: _, ...listView } = useView()
+  const query = queryOf(listView)
+  const [chosen, setChosen] = useState<Chosen>(new Map())
+  useEffect(() => setChosen(new Map()), [page, prefix, ...Object.values(query)])
   const rows = value?.rows ?? []
-  const isSearch = find !== '' || kind !== ''
+  const hasAll = rows.every(({ path }) => chosen.has(path))
+  const hasColumns = source.listRows !== undefined
   return (
     <div class={selected === undefined ? 'split' : 'split has-detail'}>
-      <section aria-label={labels[0]}>
+      <section aria-label={labels[0]} class={hasColumns ? 'has-columns' : ''}>
         <div class="bar">
-          <KeySearch key={source.page} source={source} prefix={prefix} />
-          {source.listKind === undefined ? null : (
-            <select
-              aria-label="Kind"
-              value={kind}
-              onChange={({ currentTarget }) => replace({ page: source.page, prefix, find, kind: currentTarget.value })}
-            >
-              <option value="">All kinds</option>
-              {Object.entries(VALUE_KINDS).map(([name, title]) => (
-                <option key={name} value={name}>
-                  {title}
-                </option>
-              ))}
-            </select>
-          )}
+          {place}
+          <KeySearch key={page} source={source} prefix={prefix} />
           {create}
         </div>
+        {hasColumns ? <Filters page={page} prefix={prefix} /> : null}
         <Problem error={error} />
-        <Folder page={source.page} prefix={prefix} />
-        {rows.length === 0 ? null : (
-          <div class="bar chosen">
+        <div class="bar chosen">
+          {rows.length === 0 ? null : (
             <label>
               <input
                 type="checkbox"
-                checked={chosen.size === rows.length}
-                onChange={() => setChosen(new Set(chosen.size === rows.length ? [] : rows.map(({ path }) => path)))}
+                checked={hasAll}
+                onChange={() => setChosen(new Map(hasAll ? [] : rows.map((row) => [row.path, row])))}
               />{' '}
               {chosen.size === 0 ? countText(rows, value?.hasMore === true) : `${number(chosen.size)} chosen`}
             </label>
-            {chosen.size === 0 ? null : actions([...chosen], () => setChosen(new Set()))}
-          </div>
-        )}
-        <KeyList {...props} rows={rows} chosen={chosen} onChoose={setChosen} />
+          )}
+          <Folder page={page} prefix={prefix} />
+          {chosen.size === 0 ? null : actions([...chosen.values()], () => setChosen(new Map()))}
+        </div>
+        {hasColumns && rows.length > 0 ? <Columns /> : null}
+        <KeyRows {...{ page, prefix, rows, sizes, selected, chosen }} label={labels[0]} onChoose={setChosen} />
         {value?.searchedCount === undefined ? null : (
           <p role="status" class="dim">
             Searching … {number(value.searchedCount)} keys so far
           </p>
         )}
-        {value?.hasMore === true ? <Button label="Show more" class="secondary" onClick={showMore} /> : null}
-        {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : isSearch ? (
-          <p class="empty">
-            <strong>{find === '' ? 'There are no such keys.' : `No key contains “${nameText(find)}”.`}</strong>
-          </p>
+        {value?.hasMore === true ? <Button label="Show more" class="small secondary" onClick={showMore} /> : null}
+        {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : isSearch(query) ? (
+          <Empty title={nothingText(query)} />
         ) : (
           empty
         )}
       </section>
-      <section aria-label={labels[1]} class="detail">
-        {children ?? (rows.length === 0 ? null : <Hint />)}
-      </section>
+      {selected === undefined ? null : (
+        <section aria-label={labels[1]} class="detail">
+          <a href={linkTo(listView)} class="close" aria-label="Close">
+            ×
+          </a>
+          {children}
+        </section>
+      )}
     </div>
   )
 }
 
-function Hint() {
-  return (
-    <div class="empty dim">
-      <p>Choose a key to see it here.</p>
-      <p>
-        <kbd>/</kbd> finds keys by any part of their name, and <kbd>Enter</kbd> opens the one with exactly this name.
-      </p>
-    </div>
-  )
+function nothingText({ find, ...others }: Query): string {
+  if (isSearch({ ...others, find: '', sort: '' }) || find === '') return 'There are no such keys.'
+  return `No key ${find.includes('*') ? 'matches' : 'contains'} “${find}”.`
 }
 
 function countText(rows: readonly Row[], hasMore: boolean): string {
   const folderCount = rows.filter(({ isFolder }) => isFolder).length
   const keyCount = rows.length - folderCount
   const parts = [
-    ...(folderCount === 0 ? [] : [`${number(folderCount)} ${folderCount === 1 ? 'group' : 'groups'}`]),
-    ...(keyCount === 0 ? [] : [`${number(keyCount)} ${keyCount === 1 ? 'key' : 'keys'}`]),
+    ...(folderCount === 0 ? [] : [counted(folderCount, 'group')]),
+    ...(keyCount === 0 ? [] : [counted(keyCount, 'key')]),
   ]
   return `${hasMore ? 'The first ' : ''}${parts.join(', ')}`
 }
 
+const FILTERS = [
+  ['type', 'Type'],
+  ['ttl', 'TTL'],
+  ['size', 'Size'],
+] as const
+
+function Filters({ page, prefix }: { readonly page: string; readonly prefix: string }) {
+  const query = queryOf(useView())
+  const change = (name: keyof Query, choice: string): void => replace({ page, prefix, ...query, [name]: choice })
+  return (
+    <div class="bar filters">
+      {FILTERS.map(([name, label]) => (
+        <select
+          key={name}
+          aria-label={label}
+          class={query[name] === '' ? '' : 'active'}
+          value={query[name]}
+          onChange={({ currentTarget }) => change(name, currentTarget.value)}
+        >
+          {Object.entries(CHOICES[name]).map(([choice, title]) => (
+            <option key={choice} value={choice}>
+              {title}
+            </option>
+          ))}
+        </select>
+      ))}
+      <input
+        aria-label="Find in the beginning of values"
+        placeholder="Find in the beginning of values"
+        class={query.value === '' ? '' : 'active'}
+        value={query.value}
+        spellcheck={false}
+        onInput={({ currentTarget }) => change('value', currentTarget.value)}
+      />
+    </div>
+  )
+}
+
 /** Searches while the user types. Enter opens the key with exactly this name. */
 function KeySearch({ prefix, source: { list, page } }: { readonly source: Source; readonly prefix: string }) {
-  const { find = '', kind = '' } = useView()
+  const query = queryOf(useView())
   const input = useRef<HTMLInputElement>(null)
   useListener(window, 'keydown', (event) => {
     const { tagName, isContentEditable } = event.target as HTMLElement
@@ -164,18 +196,18 @@ function KeySearch({ prefix, source: { list, page } }: { readonly source: Source
   const openExact = async (text: string): Promise<void> => {
     for (const key of [text, folderOf(prefix) + text]) {
       const [found] = await list(key, { limit: 1 })
-      if (found === key) return open({ page, prefix, find: text, kind, key })
+      if (found === key) return open({ page, prefix, ...query, find: text, key })
     }
   }
   return (
     <input
       ref={input}
       type="search"
-      aria-label="Find keys that contain"
-      placeholder="Find in keys  ( / )"
-      value={find}
+      aria-label="Find keys"
+      placeholder="Find keys by a part of their name, or like user:*  ( / )"
+      value={query.find}
       spellcheck={false}
-      onInput={({ currentTarget }) => replace({ page, prefix, find: currentTarget.value, kind })}
+      onInput={({ currentTarget }) => replace({ page, prefix, ...query, find: currentTarget.value })}
       onKeyDown={({ currentTarget, key }) => {
         // If the search fails, the list shows why.
         if (key === 'Enter' && currentTarget.value !== '') openExact(currentTarget.value).catch(() => undefined)
@@ -194,120 +226,5 @@ function Folder({ page, prefix }: { readonly page: string; readonly prefix: stri
       <a href={linkTo({ page, prefix: parent })}>↑ {parent === '' ? 'all keys' : nameText(parent)}</a>
       <strong>{nameText(prefix)}</strong>
     </p>
-  )
-}
-
-interface ListProps extends BrowserProps {
-  readonly rows: readonly Row[]
-  readonly chosen: ReadonlySet<string>
-  readonly onChoose: (chosen: ReadonlySet<string>) => void
-}
-
-function KeyList({ chosen, labels, onChoose, prefix, rows, selected, sizes, source: { page } }: ListProps) {
-  const { find = '', kind = '' } = useView()
-  const folder = folderOf(prefix)
-  /** Where a range begins that the user chooses with the shift key. */
-  const anchor = useRef(0)
-  const choose = (at: number, isRange: boolean): void => {
-    const paths = rows.slice(
-      isRange ? Math.min(anchor.current, at) : at,
-      (isRange ? Math.max(anchor.current, at) : at) + 1,
-    )
-    const isAdding = !chosen.has(rows[at]?.path ?? '')
-    const next = new Set(chosen)
-    for (const { path } of paths)
-      if (isAdding) next.add(path)
-      else next.delete(path)
-    anchor.current = at
-    onChoose(next)
-  }
-  const move = (event: KeyboardEvent): void => {
-    if (event.key !== 'ArrowDown' && event.key !== 'ArrowUp') return
-    const item = (event.target as Element).closest('li')
-    const other = event.key === 'ArrowDown' ? item?.nextElementSibling : item?.previousElementSibling
-    event.preventDefault()
-    other?.querySelector('a')?.focus()
-  }
-  return (
-    <VirtualList
-      label={labels[0]}
-      rows={rows}
-      selectedAt={selected === undefined ? -1 : rows.findIndex(({ path }) => path === selected)}
-      onKeyDown={move}
-      render={({ isFolder, path }, at) => {
-        const size = isFolder ? sizes?.get(path) : undefined
-        return (
-          <li key={path}>
-            <input
-              type="checkbox"
-              aria-label={`Choose ${nameText(path)}`}
-              checked={chosen.has(path)}
-              onClick={(event) => choose(at, event.shiftKey)}
-            />
-            <a
-              href={linkTo(isFolder ? { page, prefix: path } : { page, prefix, find, kind, key: path })}
-              class={isFolder ? 'folder' : ''}
-              title={nameText(path)}
-              aria-current={path === selected ? 'true' : undefined}
-            >
-              {nameText(path.slice(folder.length))}
-            </a>
-            {size === undefined ? null : (
-              <small>
-                {number(size.keys)} · {sizeText(size.bytes)}
-              </small>
-            )}
-          </li>
-        )
-      }}
-    />
-  )
-}
-
-/** Also in style.css. */
-const ROW_PX = 30
-/** Rows outside the visible area, so that the arrow keys can reach them. */
-const SPARE_ROWS = 10
-
-/** A list that scrolls on its own and only renders the rows that are visible, so that it can have any length. */
-interface VirtualListProps<Row> {
-  readonly label: string
-  readonly rows: readonly Row[]
-  /** Must return a list item with a key. */
-  readonly render: (row: Row, at: number) => ComponentChildren
-  /** The list scrolls to this row when it appears. */
-  readonly selectedAt: number
-  readonly onKeyDown: (event: KeyboardEvent) => void
-}
-
-function VirtualList<Row>({ label, onKeyDown, render, rows, selectedAt }: VirtualListProps<Row>) {
-  const list = useRef<HTMLUListElement>(null)
-  const [{ firstAt, count }, setShown] = useState({ firstAt: 0, count: 40 })
-  const measure = (): void => {
-    if (list.current === null) return
-    const { clientHeight, scrollTop } = list.current
-    setShown({ firstAt: Math.floor(scrollTop / ROW_PX), count: Math.ceil(clientHeight / ROW_PX) })
-  }
-  useEffect(() => {
-    const observer = new ResizeObserver(measure)
-    if (list.current !== null) observer.observe(list.current)
-    return () => observer.disconnect()
-  }, [])
-  const isKnown = selectedAt >= 0
-  useLayoutEffect(() => {
-    const { clientHeight = 0, scrollTop = 0 } = list.current ?? {}
-    const top = selectedAt * ROW_PX
-    if (isKnown && (top < scrollTop || top + ROW_PX > scrollTop + clientHeight)) {
-      list.current?.scrollTo({ top: top - clientHeight / 2 })
-    }
-  }, [isKnown])
-  const from = Math.max(0, Math.min(firstAt, rows.length - count) - SPARE_ROWS)
-  const to = Math.min(rows.length, firstAt + count + SPARE_ROWS)
-  return (
-    <ul ref={list} class="keys" aria-label={label} onScroll={measure} onKeyDown={onKeyDown}>
-      <li aria-hidden="true" style={{ height: `${from * ROW_PX}px` }} />
-      {rows.slice(from, to).map((row, at) => render(row, from + at))}
-      <li aria-hidden="true" style={{ height: `${(rows.length - to) * ROW_PX}px` }} />
-    </ul>
   )
 }

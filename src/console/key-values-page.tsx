@@ -1,18 +1,20 @@
 // Shows the values or the cache: a tree of keys, and the selected key.
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
-import { useView, open } from './address.ts'
+import { sizeText } from '../client/monitoring.ts'
+import { KEY_ID_CHARS } from '../contract/limits.ts'
+import { linkTo, useView, open } from './address.ts'
 import { StoreActions } from './bulk.tsx'
-import { DatabaseChoice, storeOf } from './databases.tsx'
+import { DatabaseChoice, placeOf, storeOf, useDatabases } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { ttlOf } from './format.ts'
+import { nameText, ttlOf } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
 import { KeyBrowser, useLevel } from './key-list.tsx'
-import type { Sizes } from './key-list.tsx'
-import { folderOf, kindOf } from './key-tree.ts'
-import type { ValueKind, ListKeys } from './key-tree.ts'
+import type { Sizes } from './key-rows.tsx'
+import { folderOf, namesIn } from './key-tree.ts'
+import type { ListKeys, ListRows } from './key-tree.ts'
 import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
-import { insi, may } from './session.ts'
+import { insi, may, unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 import { drafts, ValueField, valueOf } from './value-field.tsx'
 
@@ -20,7 +22,8 @@ import { drafts, ValueField, valueOf } from './value-field.tsx'
 const REFRESH_INTERVAL_MS = 500
 const SIZES_INTERVAL_MS = 30_000
 const NO_SIZES: Sizes = new Map()
-const ENTRIES_PER_PAGE = 10_000
+const PREVIEW_BYTES = 160
+const ENTITIES_SHOWN = 10
 
 interface PageProps {
   readonly identity: Identity
@@ -39,8 +42,9 @@ function StorePage({ db, identity, page }: PageProps & Place) {
   const store = useMemo(() => storeOf({ page, db }), [insi, page, db])
   const readable = identity.keyPrefixes?.[0] ?? ''
   const { key, prefix = readable } = useView()
-  const list: ListKeys = (start, options) => store.iterate(start, options)
-  const source = { page, list, listKind: (kind: ValueKind, start: string) => keysOfKind(store, kind, start) }
+  // The server ignores one star at the end of a prefix.
+  const list: ListKeys = (start, options) => store.iterate(`${start}*`, options)
+  const source = { page, list, listRows: rowsIn(store, list) }
   const level = useLevel(source, prefix)
   const { reload } = level
   const sizes = useSizes(store, page, prefix)
@@ -62,18 +66,16 @@ function StorePage({ db, identity, page }: PageProps & Place) {
       selected={key}
       level={level}
       sizes={sizes}
+      place={<DatabaseChoice page={page} db={db} start={readable} />}
       create={
-        <>
-          <DatabaseChoice page={page} db={db} start={readable} />
-          {mayWrite ? (
-            <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} />
-          ) : null}
-        </>
+        mayWrite ? (
+          <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} />
+        ) : null
       }
       actions={(chosen, onDone) => (
         <StoreActions page={page} db={db} list={list} chosen={chosen} mayWrite={mayWrite} onDone={onDone} />
       )}
-      empty={<NothingHere page={page} prefix={prefix} />}
+      empty={<NothingHere page={page} db={db} prefix={prefix} identity={identity} />}
     >
       {key === undefined ? null : (
         <KeyDetail key={`${page} ${key}`} page={page} db={db} name={key} version={keyVersion} identity={identity} />
@@ -82,13 +84,18 @@ function StorePage({ db, identity, page }: PageProps & Place) {
   )
 }
 
-async function* keysOfKind(store: KeyValueStore, kind: ValueKind, prefix: string): AsyncGenerator<readonly string[]> {
-  let after: string | undefined
-  do {
-    const page = await store.entries(prefix, { after, limit: ENTRIES_PER_PAGE })
-    yield page.entries.filter((entry) => kindOf(entry) === kind).map(({ key }) => key)
-    after = page.next ?? undefined
-  } while (after !== undefined)
+function rowsIn(store: KeyValueStore, list: ListKeys): ListRows {
+  return async (prefix, page) => {
+    const found = await store
+      .entries(`${prefix}*`, { ...page, previewBytes: PREVIEW_BYTES })
+      .catch(unless('VALUE_LOST'))
+    // A damaged value must not hide its key, or the others.
+    if (found === undefined) return namesIn(list)(prefix, page)
+    return {
+      rows: found.entries.map((entry) => ({ path: entry.key, isFolder: false, entry })),
+      hasMore: found.next !== null,
+    }
+  }
 }
 
 /** What each folder uses. Not counted again after every change, because that reads all values. */
@@ -148,11 +155,54 @@ function useChanges(
   }, [store, prefixes.join('\0'), isVisible, onChange])
 }
 
-function NothingHere({ page, prefix }: { readonly page: string; readonly prefix: string }) {
-  if (prefix !== '') return <Empty title={`No key starts with “${prefix}”.`} />
+/** Leads to the databases that have keys, and leads root to the entities that have data. */
+function NothingHere({ db, identity, page, prefix }: PageProps & Place & { readonly prefix: string }) {
+  const others = useDatabases(page, prefix).filter((number) => placeOf(page, number).db !== db)
+  const { value: entities = [] } = useLoaded(
+    async (signal) => {
+      const all = identity.kind === 'root' ? (await insi.insight.entities({ signal })).entities : []
+      return all
+        .map(({ name, status, token, usage: { usage } }) => ({
+          name,
+          status,
+          token,
+          bytes: page === 'cache' ? usage.memoryBytes : usage.diskBytes,
+        }))
+        .filter(({ bytes, status }) => bytes > 0 && status === 'active')
+        .toSorted((one, other) => other.bytes - one.bytes)
+    },
+    [page],
+  )
+  const links = [
+    ...others.map((number) => [`Database ${number}`, 'has keys', { ...placeOf(page, number), prefix }] as const),
+    ...entities
+      .slice(0, ENTITIES_SHOWN)
+      .map(
+        ({ bytes, name, token }) =>
+          [nameText(name), sizeText(bytes), { page, tenant: token.slice(0, KEY_ID_CHARS) }] as const,
+      ),
+    ...(entities.length > ENTITIES_SHOWN ? [['All entities', '', { page: 'entities' }] as const] : []),
+  ]
+  const nothing =
+    others.length > 0
+      ? 'This database is empty.'
+      : entities.length > 0
+        ? 'Root has no keys here, but entities have data.'
+        : page === 'cache'
+          ? 'The cache is empty.'
+          : 'There are no values yet.'
   return (
-    <Empty title={page === 'cache' ? 'The cache is empty.' : 'There are no values yet.'}>
-      <p>Create the first key above, or in your code. It appears here immediately.</p>
+    <Empty title={prefix === '' ? nothing : `No key starts with “${prefix}”.`}>
+      {links.length === 0 && prefix === '' ? (
+        <p>Create the first key above, or in your code. It appears here immediately.</p>
+      ) : null}
+      <div class="elsewhere">
+        {links.map(([title, hint, view]) => (
+          <p key={linkTo(view)}>
+            <a href={linkTo(view)}>{title}</a> <small class="dim">{hint}</small>
+          </p>
+        ))}
+      </div>
     </Empty>
   )
 }

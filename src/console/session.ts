@@ -1,5 +1,6 @@
 // Signing in and out, and the client that all pages use. The API key is in a cookie that this code cannot read.
 import { AdminClient } from '../client/admin-client.ts'
+import { ClientError } from '../client/errors.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import { CONSOLE } from '../contract/node-routes.ts'
@@ -75,4 +76,11 @@ export function mayList(identity: Identity, space: GrantSpace): boolean {
 
 export function may({ permissions }: Identity, permission: Permission): boolean {
   return permissions === null || permissions.includes(permission)
+}
+
+/** For `catch`: turns the error with this code into undefined. */
+export function unless(code: ClientError['code']): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof ClientError) || error.code !== code) throw error
+  }
 }

@@ -1,4 +1,4 @@
-// Messages at the bottom of the page that offer to undo something for ten seconds, or for longer if undoing it fails.
+// Messages at the bottom of the page that say what has happened, and may offer to undo it. They stay for ten seconds, or longer if undoing fails.
 import { render } from 'preact'
 import { errorNotice, nameText } from './format.ts'
 import { Button } from './parts.tsx'
@@ -8,7 +8,7 @@ const SHOWN_MS = 10_000
 interface Offer {
   readonly role: 'status' | 'alert'
   readonly text: string
-  readonly undo: () => void
+  readonly undo?: () => void
   /** The entity whose data it changes. */
   readonly entity: string
   /** What it changes. A new offer replaces older ones for the same thing, which could not be undone anymore. */
@@ -23,6 +23,13 @@ let area: HTMLElement | undefined
 export function showOffersOf(entity: string): void {
   current = entity
   show()
+}
+
+export function announce(text: string): void {
+  const offer: Offer = { role: 'status', text, entity: current, target: '' }
+  offers.add(offer)
+  show()
+  setTimeout(() => remove(offer), SHOWN_MS)
 }
 
 export function offerUndo(
@@ -59,14 +66,16 @@ function show(): void {
     shown.map((offer, at) => (
       <p key={at} role={offer.role} class="toast">
         {nameText(offer.text)}
-        <Button
-          label="Undo"
-          class="small"
-          onClick={() => {
-            remove(offer)
-            offer.undo()
-          }}
-        />
+        {offer.undo === undefined ? null : (
+          <Button
+            label="Undo"
+            class="small"
+            onClick={() => {
+              remove(offer)
+              offer.undo?.()
+            }}
+          />
+        )}
         {offer.role === 'alert' ? <Button label="Discard" class="small" onClick={() => remove(offer)} /> : null}
       </p>
     )),

@@ -1,10 +1,12 @@
 // Shows and edits values. Broken JSON is only accepted if the user insists.
-import { jsonLanguage } from '@codemirror/lang-json'
 import { useRef, useState } from 'preact/hooks'
+import { bytesOf } from '../client/bytes.ts'
+import type { EncodedValue } from '../client/bytes.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { Editor } from './editor.tsx'
-import { indented, isJson, looksLikeJson } from './format.ts'
-import { Button } from './parts.tsx'
+import { hexOf, indented } from './format.ts'
+import { jsonProblem } from './json-problem.ts'
+import { Button, CopyButton } from './parts.tsx'
 
 export function ValueField({ text }: { readonly text: string }) {
   const [current, setCurrent] = useState(text)
@@ -23,10 +25,10 @@ export function ValueField({ text }: { readonly text: string }) {
         target instanceof HTMLTextAreaElement && target.name === 'value' && setCurrent(target.value)
       }
     >
-      <Editor label="Value" name="value" text={text} />
+      <Editor label="Value" name="value" text={text} marksProblem />
       {problem === null ? null : (
         <p role="status" class="problem">
-          {problem}
+          {problem.message}
           <label>
             <input type="checkbox" name="insist" /> Save it anyway
           </label>
@@ -42,18 +44,9 @@ export function ValueField({ text }: { readonly text: string }) {
 /** The text in the field. Throws if it is broken JSON and the user has not insisted. */
 export function valueOf(field: (name: string) => string): string {
   const problem = jsonProblem(field('value'))
-  if (problem !== null && field('insist') === '') throw new Error(`${problem} Correct it, or choose “Save it anyway”.`)
+  if (problem !== null && field('insist') === '')
+    throw new Error(`This is not valid JSON. Correct it, or choose “Save it anyway”.`)
   return field('value')
-}
-
-/** Where a text that seems to be JSON is broken. */
-export function jsonProblem(text: string): string | null {
-  if (!looksLikeJson(text) || isJson(text)) return null
-  let brokenAt = text.length
-  jsonLanguage.parser.parse(text).iterate({
-    enter: ({ from, type }) => void (type.isError && (brokenAt = Math.min(brokenAt, from))),
-  })
-  return `This is not valid JSON. See line ${text.slice(0, brokenAt).split('\n').length}.`
 }
 
 /** What the user has typed, but not saved. It survives looking at something else and signing in again, but not a reload of the page. */
@@ -70,6 +63,22 @@ addEventListener('beforeunload', (event) => {
   if (drafts.size > 0) event.preventDefault()
 })
 
+/** Shows text in the editor, and anything else as bytes. */
+export function Value({ entry }: { readonly entry: EncodedValue }) {
+  if (entry.encoding !== undefined) return <BinaryValue bytes={bytesOf(entry)} />
+  if (entry.value === '') return <p class="dim">The value is empty.</p>
+  const problem = jsonProblem(entry.value)
+  return (
+    <>
+      {problem === null ? null : <p class="problem">{problem.message}</p>}
+      <figure class="value">
+        <Editor label="Value" text={indented(entry.value)} marksProblem />
+        <CopyButton text={entry.value} />
+      </figure>
+    </>
+  )
+}
+
 const LINE_BYTES = 16
 const SHOWN_BYTES_MAX = 16 * 1024
 
@@ -78,9 +87,8 @@ export function BinaryValue({ bytes }: { readonly bytes: Uint8Array }) {
   const lines: string[] = []
   for (let from = 0; from < Math.min(bytes.length, SHOWN_BYTES_MAX); from += LINE_BYTES) {
     const line = [...bytes.subarray(from, from + LINE_BYTES)]
-    const hex = line.map((byte) => byte.toString(16).padStart(2, '0')).join(' ')
     const text = line.map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : '.')).join('')
-    lines.push(`${from.toString(16).padStart(6, '0')}  ${hex.padEnd(LINE_BYTES * 3)} ${text}`)
+    lines.push(`${from.toString(16).padStart(6, '0')}  ${hexOf(line).padEnd(LINE_BYTES * 3)} ${text}`)
   }
   return (
     <figure class="value">

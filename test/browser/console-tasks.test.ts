@@ -60,7 +60,8 @@ test('find a broken profile by a part of its name, and repair its JSON', async (
   await page.run("document.querySelector('input[type=search]').focus()")
   await page.type('garet-2')
   await click(page, 'profile:margaret-2')
-  await shows(page, 'This is not valid JSON. See line 1.')
+  await shows(page, 'Line 1, column 31: expected a comma or }, but the text ends here.')
+  expect(await page.run("return document.querySelector('.mistake').textContent")).toBe('"')
   await press(page, 'Edit')
   // The cursor is at the beginning.
   await eventually('the editor is ready', async () =>
@@ -118,6 +119,43 @@ test('delete 2,000 old sessions', async () => {
     (await shop.values.count('session:')) === SESSION_COUNT ? true : undefined,
   )
   expect(await shop.values.count('session:2026:')).toBe(SESSION_COUNT)
+})
+
+test('delete only the sessions without a TTL', async () => {
+  const { key } = await root.entities.create('forum')
+  const forum = root.withKey(key)
+  for (let from = 0; from < 2_500; from += 500) {
+    const ttlMs = from === 1_000 ? 3_600_000 : undefined
+    await forum.transactions.batch(
+      Array.from(
+        { length: 500 },
+        (_, at) => ({ op: 'set', key: `session:${from + at}`, value: '<b>x</b>', ttlMs }) as const,
+      ),
+    )
+  }
+  await forum.values.set('settings', 'without a TTL, too')
+  const page = await signedIn(cluster.rootKey)
+  await page.resize(1200)
+  await click(page, 'Values')
+  await click(page, 'forum')
+  await shows(page, 'without a TTL, too')
+  await page.run("document.querySelector('input[type=search]').focus()")
+  await page.type('se*n:*')
+  await shows(page, '<b>x</b>')
+  await page.run(`
+    const select = document.querySelector('select[aria-label=TTL]')
+    select.value = 'none'
+    select.dispatchEvent(new Event('change', { bubbles: true }))`)
+  await shows(page, '2,000 keys')
+  await page.run("document.querySelector('.chosen input').click()")
+  await press(page, 'Delete')
+  await shows(page, 'This cannot be undone.')
+  await forum.values.expire('session:7', 3_600_000)
+  await forum.values.set('session:2400', 'in use again')
+  await press(page, 'Delete 2,000 keys')
+  await shows(page, 'Deleted 1,998 keys. Skipped 2 keys that had changed.')
+  expect(await forum.values.count('')).toBe(503)
+  expect(await forum.values.getMany(['session:7', 'session:2400'])).toEqual(['<b>x</b>', 'in use again'])
 })
 
 test('find out why a node is unhealthy', async () => {

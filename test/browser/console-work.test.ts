@@ -391,7 +391,7 @@ test('keys can be found by their kind, and opened by their exact name', async ()
   const page = await opened('#page=values&prefix=kind%3A')
   await shows(page, '2 keys')
   await page.run(`
-    const select = document.querySelector('select[aria-label="Kind"]')
+    const select = document.querySelector('select[aria-label="Type"]')
     select.value = 'json'
     select.dispatchEvent(new Event('change', { bubbles: true }))`)
   await shows(page, '1 key')

@@ -12,7 +12,7 @@ const ITEMS = ['green tea', 'teapot', 'kettle', 'honey']
 const CITIES = ['London', 'New York', 'Helsinki', 'Boston']
 /** Long enough for a chart. */
 const LOAD_MS = 60_000
-const WIDTH_PX = 1200
+const WIDTH_PX = 1400
 const HEIGHT_PX = 640
 
 function ordersAndProfiles(): Operation[] {
@@ -24,7 +24,12 @@ function ordersAndProfiles(): Operation[] {
       customerSince: `${2019 + (at % 6)}-03-${12 + at}`,
       favorites: ITEMS.slice(at % 3),
     }
-    return { op: 'set', key: `profile:${name}`, value: JSON.stringify(value) } as const
+    return {
+      op: 'set',
+      key: `profile:${name}`,
+      value: JSON.stringify(value),
+      ttlMs: at % 3 === 1 ? at * 86_400_000 : undefined,
+    } as const
   })
   const orders = Array.from({ length: 900 }, (_, at) => {
     const value = {
