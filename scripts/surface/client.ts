@@ -120,7 +120,11 @@ class TypeReader {
       if (isOurs && !isClass && !this.#outer.has(type)) return this.#members(type)
     } else if (type.isTypeReference()) {
       const [item] = checker.getTypeArguments(type)
-      const described = item === undefined ? '' : this.#describe(item)
+      // A list can contain lists of its own type.
+      const isInner = this.#outer.has(type)
+      this.#outer.add(type)
+      const described = item === undefined || isInner ? '' : this.#describe(item)
+      if (!isInner) this.#outer.delete(type)
       if (typeof described === 'object' && /^(Promise|(Readonly)?Array)$/.test(name))
         return { [`${name} of`]: described }
     } else if (type.isIntersectionType()) {

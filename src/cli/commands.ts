@@ -4,7 +4,13 @@ import { ADMIN_COMMANDS, ALIAS_COMMANDS, KEY_COMMANDS, OWN_KEY_COMMANDS } from '
 import { BLOB_COMMANDS } from './table/blobs.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
 import { EVENT_COMMANDS } from './table/events.ts'
-import { CACHE_COMMANDS, VALUE_COMMANDS, LOCK_COMMANDS, REDIS_COMMANDS, TRANSACTION_COMMANDS } from './table/key-values.ts'
+import {
+  CACHE_COMMANDS,
+  VALUE_COMMANDS,
+  LOCK_COMMANDS,
+  REDIS_COMMANDS,
+  TRANSACTION_COMMANDS,
+} from './table/key-values.ts'
 import { CONTEXT_COMMANDS, INSIC_COMMANDS } from './table/session.ts'
 
 export interface CommandGroup {

@@ -176,9 +176,7 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
         finish={() => {
           saveFile(`${page}.ndjson`, ...lines.splice(0))
           if (counts.collections > 0)
-            announce(
-              `The file leaves out ${counted(counts.collections, 'collection')}. Use insic export for collections.`,
-            )
+            announce(`The file leaves out ${counted(counts.collections, 'collection')}. Backups include them.`)
         }}
       />
     </>

@@ -10,7 +10,8 @@ import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings }
 import { folderOf } from './key-tree.ts'
 import { ActionForm, Button, Empty, FactList, LabeledInput, Problem, Snippets, useLoaded, saveFile } from './parts.tsx'
 import type { Facts } from './parts.tsx'
-import { may } from './session.ts'
+import { CollectionView } from './redis/collection-view.tsx'
+import { may, unless } from './session.ts'
 import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
 import { offerUndo } from './undo.tsx'
@@ -27,7 +28,18 @@ interface DetailProps extends Place {
 export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   const place = { page, db }
   const store = storeOf(place)
-  const { error, reload, value: found } = useLoaded(async () => (await store.getEntry(name)) ?? null, [page, name])
+  const {
+    error,
+    reload,
+    value: found,
+  } = useLoaded(
+    () =>
+      store.getEntry(name).then(
+        (entry) => entry ?? null,
+        (thrown: unknown) => unless('WRONG_TYPE')(thrown) ?? ('collection' as const),
+      ),
+    [page, name],
+  )
   useEffect(reload, [version])
   const draft = `${identity.entity} ${page}${db} ${name}`
   const mayWrite = may(identity, 'write')
@@ -42,7 +54,9 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
     <>
       <h2>{nameText(name)}</h2>
       <Problem error={failure ?? error} />
-      {found === undefined ? null : isEditing ? (
+      {found === undefined ? null : found === 'collection' ? (
+        <CollectionView place={place} name={name} version={version} mayWrite={mayWrite} />
+      ) : isEditing ? (
         <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
       ) : found === null ? (
         <Empty title="This key does not exist. It may have been deleted." />
@@ -67,7 +81,7 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
           </div>
         </>
       )}
-      <Snippets snippets={snippetsOf(place, name)} />
+      {found === 'collection' ? null : <Snippets snippets={snippetsOf(place, name)} />}
     </>
   )
 }

@@ -1,4 +1,5 @@
 // What the user can filter and sort keys by. The choices are part of the address.
+import { systemClock } from '../base/clock.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { isJson, looksLikeJson } from './format.ts'
 
@@ -64,7 +65,7 @@ const endMsOf = ({ expiresAt }: StoredEntry): number => (expiresAt === null ? In
 
 function hasTtl(entry: StoredEntry, ttl: string): boolean {
   if (ttl === 'none' || ttl === 'any') return (entry.expiresAt === null) === (ttl === 'none')
-  return endMsOf(entry) <= Date.now() + Number.parseInt(ttl) * HOUR_MS
+  return endMsOf(entry) <= systemClock.nowMs() + Number.parseInt(ttl) * HOUR_MS
 }
 
 /** A text with `*` is a pattern, as in Redis. Any other text can also be a part of a name, in any case. */

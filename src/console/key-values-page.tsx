@@ -14,6 +14,7 @@ import type { Sizes } from './key-rows.tsx'
 import { folderOf, namesIn } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
 import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
+import { CommandLine } from './redis/command-line.tsx'
 import { insi, may, unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 import { drafts, ValueField, valueOf } from './value-field.tsx'
@@ -66,7 +67,12 @@ function StorePage({ db, identity, page }: PageProps & Place) {
       selected={key}
       level={level}
       sizes={sizes}
-      place={<DatabaseChoice page={page} db={db} start={readable} />}
+      place={
+        <>
+          <DatabaseChoice page={page} db={db} start={readable} />
+          <CommandLine page={page} db={db} />
+        </>
+      }
       create={
         mayWrite ? (
           <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} />

@@ -90,7 +90,7 @@ export interface Route extends Input {
   readonly stream?: true
   /** The body is a file of any size, or a form with a file. The other fields are in the query or the form. */
   readonly upload?: true
-  /** The body has Redis commands instead of fields. The path has no prefix, and errors also have their message in `error`. */
+  /** The body has Redis commands instead of fields. The path works with and without the prefix, and errors also have their message in `error`. */
   readonly commands?: true
   /** A GET can have a signed token in its query, so that it can be used as a link. */
   readonly linkable?: true

@@ -4,6 +4,7 @@ import { must } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
 import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
+import { REDIS } from '../contract/redis-routes.ts'
 import type { Listener, Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
@@ -92,6 +93,8 @@ function routesOf(name: Listener, hasConsole: boolean): readonly Route[] {
   return ROUTES.filter((route) => {
     if (CONSOLE_ROUTES.includes(route)) return hasConsole
     if (name !== 'private') return route.listener === name
+    // Here, its path is that of the console, which does not need it.
+    if (route === REDIS.command) return false
     return route.listener !== 'public' || hasConsole
   })
 }

@@ -5,6 +5,7 @@ import type { Config } from '../config/config.ts'
 import { insiError } from '../contract/errors.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax } from '../contract/limits.ts'
+import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import type { Endpoint, Handlers, Middleware, RequestState } from './context.ts'
@@ -23,10 +24,13 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, limit
     const handle = must(handlers[route.name], `route ${route.name} has a handler`)
     const bytesMax = Math.min(limits.bodySizeBytesMax, routeBodyBytesMax(route, limits.valueSizeBytesMax))
     const endpoint = { route, handle, bodyBytesMax: bytesMax }
-    const layer = router.register(route.path, [...route.methods], handle)
-    // The router adds HEAD to GET, but HEAD must not change anything.
-    if (route.kind === 'write') layer.methods = [...route.methods]
-    endpoints.set(layer, endpoint)
+    // The cookie of the console is only sent to paths with the prefix.
+    for (const path of route.commands === true ? [route.path, API_PREFIX + route.path] : [route.path]) {
+      const layer = router.register(path, [...route.methods], handle)
+      // The router adds HEAD to GET, but HEAD must not change anything.
+      if (route.kind === 'write') layer.methods = [...route.methods]
+      endpoints.set(layer, endpoint)
+    }
     if (HOT_ROUTES.has(route)) hot.set(route.path, endpoint)
   }
   const routed = (path: string, method: string): Endpoint => {
@@ -58,6 +62,7 @@ function checkComplete(handlers: Handlers): void {
 export function routeBodyBytesMax({ commands, fields, kind, stream, upload }: Route, valueBytesMax: number): number {
   if ((fields.length === 0 && kind !== 'write') || stream === true || upload === true) return 0
   const valueCount = fields.filter(({ type }) => type === 'value' || type === 'json').length
-  if (commands !== true && !fields.some(({ type }) => type === 'variants')) return bodyBytesMax(valueCount, valueBytesMax)
+  if (commands !== true && !fields.some(({ type }) => type === 'variants'))
+    return bodyBytesMax(valueCount, valueBytesMax)
   return Math.max(OPERATIONS_BODY_BYTES_MAX, bodyBytesMax(1, valueBytesMax))
 }

@@ -10,7 +10,9 @@ const ITEMS_PER_TURN = 20_000
 
 /** The commands in a body. Numbers keep their digits. */
 export function commandsIn(body: Buffer, isList: boolean): Buffer[][] {
-  const json = parseJson(body, REQUEST_WORDS, (_, value, { source } = {}) => (typeof value === 'number' ? source : value))
+  const json = parseJson(body, REQUEST_WORDS, (_, value, { source } = {}) =>
+    typeof value === 'number' ? source : value,
+  )
   if (!isList) return [commandOf(json, 'The body')]
   if (Array.isArray(json) && json.length > 0) return json.map((one, at) => commandOf(one, `Command ${at + 1}`))
   throw insiError('INVALID_FIELD', `The body must be an array of commands, such as [${EXAMPLE}]`)

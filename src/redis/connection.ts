@@ -199,6 +199,7 @@ export class RedisConnection {
       psub: patterns.size,
       multi: this.transaction?.commands.length ?? -1,
       resp: this.out.version,
+      store: this.#databaseOf(this.#number).space,
     }
     return `${Object.entries(facts)
       .map((fact) => fact.join('='))

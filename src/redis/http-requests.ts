@@ -33,7 +33,9 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
   } catch (error) {
     socket.destroy()
     if (!(error instanceof RedisError)) throw error
-    throw error.message.startsWith(WRONG_PASS) ? insiError('AUTHENTICATION_FAILED') : insiError('OVERLOADED', error.message)
+    throw error.message.startsWith(WRONG_PASS)
+      ? insiError('AUTHENTICATION_FAILED')
+      : insiError('OVERLOADED', error.message)
   }
   socket.push(out.take())
   socket.push(null)
@@ -45,7 +47,10 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
 function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
   const name = word(args[0])
   if (CONNECTION_COMMANDS.test(name)) {
-    throw insiError('COMMAND_FAILED', `ERR ${name} does not work over HTTP. Use a Redis client, or /multi-exec for a transaction`)
+    throw insiError(
+      'COMMAND_FAILED',
+      `ERR ${name} does not work over HTTP. Use a Redis client, or /multi-exec for a transaction`,
+    )
   }
   const command = COLLECTION_COMMANDS.get(name)
   // If its request timed out, the element that it has taken would be lost. In a transaction, nothing waits.
@@ -57,6 +62,8 @@ function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
 /** Has what a connection needs from a socket. Its other side reads everything at once. */
 class MemorySocket extends Duplex {
   readonly remoteAddress: string
+  readonly setNoDelay = (): void => {}
+  readonly setTimeout = (): void => {}
 
   constructor(remoteAddress: string, receive: RedisRequest['receive'], signal: AbortSignal) {
     super({
@@ -73,8 +80,4 @@ class MemorySocket extends Duplex {
     })
     this.remoteAddress = remoteAddress
   }
-
-  setNoDelay(): void {}
-
-  setTimeout(): void {}
 }

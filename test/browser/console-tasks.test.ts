@@ -1,4 +1,5 @@
 // Tasks that someone must be able to do in less than a minute, with nothing but the console and without having seen it before.
+import { Queue, Worker } from 'bullmq'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -16,7 +17,7 @@ let shop: InsiClient
 let shopKey: string
 const urlOf = (port: 'publicPort' | 'privatePort'): string => `http://127.0.0.1:${cluster.node('node0')[port]}`
 beforeAll(async () => {
-  cluster = await ProcessCluster.running(3)
+  cluster = await ProcessCluster.running(3, { hasRedis: true })
   root = connect([{ publicUrl: urlOf('publicPort'), privateUrl: urlOf('privatePort') }], cluster.rootKey)
   ;({ key: shopKey } = await root.entities.create('shop'))
   shop = root.withKey(shopKey)
@@ -156,6 +157,101 @@ test('delete only the sessions without a TTL', async () => {
   await shows(page, 'Deleted 1,998 keys. Skipped 2 keys that had changed.')
   expect(await forum.values.count('')).toBe(503)
   expect(await forum.values.getMany(['session:7', 'session:2400'])).toEqual(['<b>x</b>', 'in use again'])
+})
+
+test('find a failed BullMQ job, and read its error', async () => {
+  const { key } = await root.entities.create('mailer')
+  const connection = { host: '127.0.0.1', port: cluster.node('node0').redisPort, password: key }
+  const queue = new Queue('mail', { connection })
+  await queue.addBulk(['ada', 'bob', 'eve'].map((to) => ({ name: 'welcome', data: to, opts: { jobId: `to-${to}` } })))
+  const deliver = async ({ data }: { readonly data: string }): Promise<void> => {
+    if (data === 'bob') throw new Error('<b>mailbox full</b>')
+  }
+  const worker = new Worker('mail', deliver, { connection })
+  await eventually('a job has failed', async () => ((await queue.getFailedCount()) === 1 ? true : undefined))
+  await worker.close()
+  await queue.close()
+  const page = await signedIn(key)
+  await page.resize(1200)
+  await page.run("document.querySelector('input[type=search]').focus()")
+  await page.type('*failed')
+  await click(page, 'bull:mail:failed')
+  await shows(page, 'to-bob')
+  await page.run("document.querySelector('input[type=search]').select()")
+  await page.type('*to-bob')
+  await click(page, 'bull:mail:to-bob')
+  await shows(page, 'failedReason\t<b>mailbox full</b>')
+})
+
+test('find, change, add and remove members of each type, and run a command', async () => {
+  const { key } = await root.entities.create('lists')
+  const insi = root.withKey(key)
+  const names = Array.from({ length: 200 }, (_, at) => `m${at + 100}`)
+  await insi.redis([
+    ['HSET', 'hash', ...names.flatMap((name) => [name, 'old'])],
+    ['RPUSH', 'list', ...names],
+    ['SADD', 'set', ...names],
+    ['ZADD', 'zset', ...names.flatMap((name, at) => [at, name])],
+    ...names.toReversed().map((name) => ['XADD', 'stream', '*', 'name', name]),
+  ])
+  const page = await signedIn(key)
+  await page.resize(1200)
+  const isClosed = (): Promise<true> =>
+    eventually('the window closes', async () =>
+      (await page.run("return document.querySelector('dialog') === null")) === true ? true : undefined,
+    )
+  const cases = [
+    ['hash', { Field: 'new', Value: '7' }, ['HMGET', 'hash', 'm158', 'm159', 'new'], ['7', null, '7']],
+    [
+      'list',
+      { Element: 'new' },
+      ['EVAL', "return {redis.call('LRANGE', KEYS[1], 57, 59), redis.call('LINDEX', KEYS[1], -1)}", 1, 'list'],
+      [['m157', '7', 'm160'], 'new'],
+    ],
+    ['set', { Member: 'new' }, ['SMISMEMBER', 'set', 'm158', 'm159', 'new'], [1, 0, 1]],
+    ['zset', { Member: 'new', Score: '7' }, ['ZMSCORE', 'zset', 'm158', 'm159', 'new'], ['7', null, '7']],
+    ['stream', { Field: 'name', Value: 'new' }, ['XLEN', 'stream'], 200],
+  ] as const
+  for (const [type, added, command, expected] of cases) {
+    await page.run(`location.hash = '#page=values&key=${type}'`)
+    await shows(page, `Type\n${type}`)
+    await press(page, 'Next')
+    await shows(page, 'Page 2: ')
+    const find = async (text: string): Promise<void> => {
+      await page.run(`
+        const field = document.querySelector('[aria-label="Find members"]')
+        field.value = '${text}'
+        field.dispatchEvent(new Event('change'))`)
+      await eventually(`only ${text} is shown`, async () => {
+        const rows = (await page.run(
+          "return [...document.querySelectorAll('.member')].map((row) => row.innerText)",
+        )) as string[]
+        return rows.length === 1 && rows.join().includes(text) ? true : undefined
+      })
+    }
+    await find('m159')
+    await press(page, 'Remove')
+    await press(page, 'Remove this member')
+    await isClosed()
+    if (type !== 'set' && type !== 'stream') {
+      await find('m158')
+      await press(page, 'Edit')
+      await shows(page, 'Save')
+      await submit(page, { value: '7' })
+      await isClosed()
+    }
+    await press(page, 'Add')
+    await eventually('the window opens', () => submit(page, added).then(() => true))
+    await isClosed()
+    expect(await insi.redis(command)).toEqual(expected)
+  }
+  await press(page, 'Command')
+  await shows(page, 'Run a Redis command')
+  await submit(page, { command: 'HMGET hash "m100" none' })
+  await shows(page, '1) old\n2) (nil)')
+  await insi.settings.set({ cacheDatabases: [0] })
+  await submit(page, { command: 'FLUSHDB' })
+  await shows(page, 'their database 0 is a cache')
 })
 
 test('find out why a node is unhealthy', async () => {

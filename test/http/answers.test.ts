@@ -63,6 +63,8 @@ test('every route that returns JSON declares its schema and responds accordingly
   ]
   await call('batch', { operations }, key)
   await call('txn', { compare: [{ op: 'missing', key: 'none' }], then: [operations[3], operations[4]] }, key)
+  await call('redis.command', ['PING'], key)
+  for (const name of ['redis.pipeline', 'redis.transaction']) await call(name, [['PING']], key)
   await call('event.publish', { topic: 't', data: null }, key)
   await call('event.purge', {}, key)
   await call('event.shake', {}, key)

@@ -47,6 +47,7 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
       message: expect.stringMatching(entry.status === 404 ? /\w/ : /^(?!.*404).*\w/s),
       hint: entry.hint,
       request_id: headers['x-request-id'],
+      ...('error' in body && { error: body['message'] }),
     },
     type: 'application/json',
     sniffing: 'nosniff',
@@ -135,6 +136,7 @@ describe.each(named(KEYED))('%s', (_name, route) => {
   test('is refused without a token', async () => {
     const answer = await node.call(route.listener, route.path, { method })
     expectRefusal(answer, 'AUTHENTICATION_FAILED')
+    expect('error' in (answer.json() as object)).toBe(route.commands === true)
     expect(answer.headers['www-authenticate']).toBe('Bearer')
   })
 

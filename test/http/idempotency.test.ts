@@ -196,6 +196,9 @@ test('every write accepts the header or says that it cannot', async () => {
   expect(
     writes.filter((route) => !takesIdempotencyKey(route) && !('repeatable' in route)).map(({ name }) => name),
   ).toEqual([
+    'redis.command',
+    'redis.pipeline',
+    'redis.transaction',
     'event.purge',
     'cluster.transfer',
     'cluster.add',

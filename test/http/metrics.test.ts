@@ -6,8 +6,8 @@ import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 
-const HTTP_ONLY_SERIES_MAX = 1_500
-const SERIES_MAX = 2_000
+const HTTP_ONLY_SERIES_MAX = 1_600
+const SERIES_MAX = 2_200
 /** For the series of Node.js, which depend on its handles and on the kinds of garbage collection that have run. */
 const RUNTIME_SERIES_MAX = 150
 const TENANTS = 100
@@ -23,7 +23,7 @@ async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[]
   return { node, tokens }
 }
 
-test('with many tenants and all routes in use, there are fewer than 1,500 insi_ series, and none for a tenant', async () => {
+test('with many tenants and all routes in use, there are fewer than 1,600 insi_ series, and none for a tenant', async () => {
   const { node, tokens } = await busyNode()
   const before = ownSeries((await node.call('ops', '/metrics')).text)
   const routes = ROUTES.filter(({ name, stream }) => stream !== true && name !== 'cluster.leaveGate' && name !== 'join')
@@ -44,7 +44,7 @@ test('with many tenants and all routes in use, there are fewer than 1,500 insi_ 
   await node.stop()
 })
 
-test('with every status of every route and every Redis command, a node has fewer than 2,000 series', async () => {
+test('with every status of every route and every Redis command, a node has fewer than 2,200 series', async () => {
   const node = await HttpNode.start()
   node.metrics.readFrom(metricsSourcesOf(node))
   for (const route of [...ROUTES.map(({ name }) => name), 'none']) {

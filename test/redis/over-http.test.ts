@@ -38,7 +38,13 @@ describe('plain requests', () => {
   })
 
   test('a pipeline goes on after an error, and its database does not last', async () => {
-    const commands = [['SELECT', 2], ['SET', 'a', 'x'], ['INCR', 'a'], ['LRANGE', 'none', 0, -1], ['GET', 'a']]
+    const commands = [
+      ['SELECT', 2],
+      ['SET', 'a', 'x'],
+      ['INCR', 'a'],
+      ['LRANGE', 'none', 0, -1],
+      ['GET', 'a'],
+    ]
     const replies = [{ result: 'OK' }, { result: 'OK' }, failure('not an integer'), { result: [] }, { result: 'x' }]
     expect(await post('/pipeline', commands)).toEqual([200, replies])
     expect(await post('/', ['GET', 'a'])).toEqual([200, { result: null }])
@@ -46,7 +52,12 @@ describe('plain requests', () => {
 
   test('a transaction with an invalid command does nothing', async () => {
     expect(await post('/multi-exec', [['INCR', 'n'], ['GET']])).toEqual([400, failure('wrong number of arguments')])
-    expect(await post('/multi-exec', [['INCR', 'n'], ['BLPOP', 'none', 0]])).toEqual([200, [{ result: 1 }, { result: null }]])
+    expect(
+      await post('/multi-exec', [
+        ['INCR', 'n'],
+        ['BLPOP', 'none', 0],
+      ]),
+    ).toEqual([200, [{ result: 1 }, { result: null }]])
   })
 
   test('bytes and large numbers are not changed', async () => {
@@ -57,9 +68,16 @@ describe('plain requests', () => {
   })
 
   test('each command needs its permission', async () => {
-    const { key } = await insi.keys.create({ permissions: ['read'], keyPrefixes: ['public:'] })
-    const commands = [['HGET', 'public:1', 'f'], ['HGET', 'secret', 'f'], ['HSET', 'public:1', 'f', 1]]
-    expect(await post('/pipeline', commands, key)).toEqual([200, [{ result: null }, failure('NOPERM'), failure('NOPERM')]])
+    const { key } = await insi.keys.create('reader', { permissions: ['read'], keyPrefixes: ['public:'] })
+    const commands = [
+      ['HGET', 'public:1', 'f'],
+      ['HGET', 'secret', 'f'],
+      ['HSET', 'public:1', 'f', 1],
+    ]
+    expect(await post('/pipeline', commands, key)).toEqual([
+      200,
+      [{ result: null }, failure('NOPERM'), failure('NOPERM')],
+    ])
   })
 
   test.each([
@@ -79,7 +97,10 @@ describe('plain requests', () => {
 
   test('replies are limited, and the error does not claim that nothing has happened', async () => {
     await insi.redis(['SET', 'large', 'x'.repeat(1_000_000)])
-    const [status, json] = await post('/pipeline', Array.from({ length: 40 }, () => ['GET', 'large']))
+    const [status, json] = await post(
+      '/pipeline',
+      Array.from({ length: 40 }, () => ['GET', 'large']),
+    )
     expect([status, json]).toEqual([503, expect.objectContaining({ error_type: 'OUTCOME_UNKNOWN' })])
     // Only the connection of this request is left.
     expect(await insi.redis(['CLIENT', 'LIST'])).toMatch(/^id=.*\n$/)
@@ -125,7 +146,15 @@ test('the client runs commands, pipelines and transactions in any database', asy
   const failed = { code: 'COMMAND_FAILED', message: expect.stringContaining('WRONGTYPE') }
   await expect(insi.redis(['GET', 'list'], { db: 3 })).rejects.toMatchObject(failed)
   for (const atomic of [false, true]) {
-    expect(await insi.redis([['GET', 'list'], ['LLEN', 'list']], { db: 3, atomic })).toMatchObject([failed, 2])
+    expect(
+      await insi.redis(
+        [
+          ['GET', 'list'],
+          ['LLEN', 'list'],
+        ],
+        { db: 3, atomic },
+      ),
+    ).toMatchObject([failed, 2])
     await expect(insi.redis([['SET', 'a', 1]], { db: 16, atomic })).rejects.toThrow('DB index')
     expect(await insi.redis(['DBSIZE'])).toBe(0)
   }

@@ -245,6 +245,7 @@ insi-client:
       - ENTITY_NOT_DECLARED
       - INVALID_CHOSEN_KEY
       - WRONG_TYPE
+      - COMMAND_FAILED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -377,6 +378,7 @@ insi-client:
     - ENTITY_NOT_DECLARED
     - INVALID_CHOSEN_KEY
     - WRONG_TYPE
+    - COMMAND_FAILED
   ApiKey:
     string: string
     function:
@@ -412,6 +414,8 @@ insi-client:
         required arguments: '0'
         returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
     Uint8Array<ArrayBuffer>: Uint8Array<ArrayBuffer>
+  RedisCommand: readonly (string | number | Uint8Array<ArrayBufferLike>)[]
+  RedisReply: string | number | RedisReply[] | Uint8Array<ArrayBufferLike> | null
   Comparison:
     exists:
       op:
@@ -763,6 +767,11 @@ insi-client:
       argument 1: string
       argument 2: as LockOptions
       returns: Promise<Lock>
+    redis:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as RedisOptions
+      returns: Promise<RedisReply>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -821,6 +830,7 @@ insi-client:
               required arguments: '0'
               returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
         contentType?: string
+        body?: string
         signal?: AbortSignal
         timeoutMs?: number
         waitForReady?: boolean
@@ -1299,6 +1309,13 @@ insi-client:
     stream:
       required arguments: '0'
       returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
+  RedisOptions:
+    db?: number
+    atomic?: boolean
+    as?:
+      - bytes
+    signal?: AbortSignal
+    timeoutMs?: number
   Values:
     in:
       required arguments: '1'
@@ -1489,7 +1506,7 @@ insi-client:
     sizeBytes?: number
     members?: number
   LiveView:
-    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "zset">; }>>'
+    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; }>>'
     changes:
       ReadonlyArray of: as KeyChange
   Lock:
@@ -1750,6 +1767,9 @@ insi/client:
   UploadOptions: as in insi-client
   StoredFile: as in insi-client
   FileBody: as in insi-client
+  RedisCommand: as in insi-client
+  RedisOptions: as in insi-client
+  RedisReply: as in insi-client
   Values: as in insi-client
   Comparison: as in insi-client
   Operation: as in insi-client
@@ -2444,6 +2464,11 @@ insi/client:
       argument 1: string
       argument 2: as LockOptions
       returns: Promise<Lock>
+    redis:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as RedisOptions
+      returns: Promise<RedisReply>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -2509,6 +2534,11 @@ insi/client:
       argument 1: string
       argument 2: as LockOptions
       returns: Promise<Lock>
+    redis:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as RedisOptions
+      returns: Promise<RedisReply>
     close:
       required arguments: '0'
       returns: void
@@ -2771,6 +2801,7 @@ insi/client:
               required arguments: '0'
               returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
         contentType?: string
+        body?: string
         signal?: AbortSignal
         timeoutMs?: number
         waitForReady?: boolean

@@ -1397,6 +1397,51 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - MEMORY_LIMIT_EXCEEDED
       - EVENTS_LIMIT_EXCEEDED
+  redis.command:
+    path: /
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: none
+    required fields: nothing
+    status: '200'
+    response: any JSON
+    errors:
+      - INVALID_JSON
+      - INVALID_FIELD
+      - BODY_TOO_LARGE
+      - COMMAND_FAILED
+  redis.pipeline:
+    path: /pipeline
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: none
+    required fields: nothing
+    status: '200'
+    response: any JSON
+    errors:
+      - INVALID_JSON
+      - INVALID_FIELD
+      - BODY_TOO_LARGE
+      - COMMAND_FAILED
+  redis.transaction:
+    path: /multi-exec
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: none
+    required fields: nothing
+    status: '200'
+    response: any JSON
+    errors:
+      - INVALID_JSON
+      - INVALID_FIELD
+      - BODY_TOO_LARGE
+      - COMMAND_FAILED
   event.publish:
     path: /db/api/v1/events
     methods:
@@ -2783,6 +2828,7 @@ errors:
   KEY_EXISTS: '409'
   VALUE_LOST: '410'
   WRONG_TYPE: '409'
+  COMMAND_FAILED: '400'
   CAS_MISMATCH: '409'
   CAS_KEY_MISSING: '412'
   REVISION_MISMATCH: '409'

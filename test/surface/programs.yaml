@@ -148,6 +148,8 @@ insic:
         --skip:
           type: integer
           default: '0'
+        --key-column: text
+        --value-column: text
         --db: integer
     cache get:
       requires: <key>
@@ -272,6 +274,8 @@ insic:
         --skip:
           type: integer
           default: '0'
+        --key-column: text
+        --value-column: text
         --db: integer
     blob upload:
       requires: <key> <file>
@@ -294,6 +298,12 @@ insic:
       accepts:
         - '[offset]'
         - '[limit]'
+    blob entries:
+      requires: <prefix>
+    blob groups:
+      requires: nothing
+      accepts:
+        - '[prefix]'
     batch:
       requires: nothing
       accepts:
@@ -302,6 +312,14 @@ insic:
       requires: nothing
       accepts:
         - '[file]'
+    redis:
+      requires: <command>
+      accepts:
+        - '[argument...]'
+      flags:
+        --db:
+          type: integer
+          default: '0'
     lock:
       requires: <name> <command>
       accepts:

@@ -11,12 +11,14 @@ import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
 import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
+import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
 import { row } from '../columns.ts'
 import { CommandFailure, argument, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO, fileName, readChunks } from '../file-input.ts'
 import { orRemark } from '../output.ts'
+import { printGroups } from './key-values.ts'
 
 const MIB = 1024 * 1024
 const PROGRESS_INTERVAL_MS = 100
@@ -125,6 +127,22 @@ export async function iterate(context: CommandContext): Promise<void> {
   const lines = keys.map((key) => row(key))
   context.result(orRemark(lines, 'No blob keys found matching prefix.'), { keys })
 }
+
+export async function entries(context: CommandContext): Promise<void> {
+  const blobs = new Blobs(context.http())
+  let after: string | undefined
+  do {
+    const page = await blobs.entries(argument(context, 0), { after, limit: ITERATE_LIMIT_MAX })
+    context.result(
+      page.blobs.map(({ key, size }) => row(key, String(size))),
+      BLOBS.entries.output.toWire(page),
+    )
+    await context.output.drained()
+    after = page.next ?? undefined
+  } while (after !== undefined)
+}
+
+export const groups = (context: CommandContext): Promise<void> => printGroups(context, new Blobs(context.http()))
 
 export async function uploads(context: CommandContext): Promise<void> {
   const found = await context.http().ask(BLOBS.uploads, { prefix: context.args[0] })

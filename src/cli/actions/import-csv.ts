@@ -26,7 +26,11 @@ export interface Row {
 }
 
 /** `start` is the beginning of the file. */
-export async function* rowsOf(chunks: AsyncIterable<Buffer>, start: string, columns: Columns): AsyncGenerator<Row, void> {
+export async function* rowsOf(
+  chunks: AsyncIterable<Buffer>,
+  start: string,
+  columns: Columns,
+): AsyncGenerator<Row, void> {
   const declared = DELIMITER_LINE.exec(start)?.[1]
   let nextLine = 1
   const parser = parse({
@@ -60,7 +64,10 @@ export async function* rowsOf(chunks: AsyncIterable<Buffer>, start: string, colu
 
 /** The most frequent one in the first line, outside of quotes. */
 function delimiterOf(start: string): string {
-  const [first = ''] = start.trimStart().replaceAll(/"[^"]*"/g, '').split(LINE_BREAK, 1)
+  const [first = ''] = start
+    .trimStart()
+    .replaceAll(/"[^"]*"/g, '')
+    .split(LINE_BREAK, 1)
   return DELIMITERS.reduce((best, one) => (first.split(one).length > first.split(best).length ? one : best))
 }
 
@@ -79,7 +86,9 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
   for (const name of [key, value]) {
     if (all.includes(name)) continue
     const found = JSON.stringify(header.join(', ').slice(0, 200))
-    throw invalidArgument(`line ${line}: not a JSON object, and not a CSV header with a column "${name}": ${found}. ${CHOOSE}`)
+    throw invalidArgument(
+      `line ${line}: not a JSON object, and not a CSV header with a column "${name}": ${found}. ${CHOOSE}`,
+    )
   }
   if (key === value) throw invalidArgument('the key and the value need different columns')
   const isChosen = (columns.key ?? columns.value) !== undefined

@@ -96,7 +96,8 @@ async function* recordsIn(
 ): AsyncGenerator<Row & Pick<ObjectText, 'linesBefore'>> {
   const startOf = (first: readonly Buffer[]): string => Buffer.concat(first).toString('latin1', 0, START_BYTES)
   // A pipe may deliver its JSON slowly.
-  const isEnough = (first: readonly Buffer[]): boolean => isJson(startOf(first), 0) || startOf(first).length === START_BYTES
+  const isEnough = (first: readonly Buffer[]): boolean =>
+    isJson(startOf(first), 0) || startOf(first).length === START_BYTES
   const { first, all } = await peek(chunks, isEnough)
   const start = startOf(first)
   if (RDB_START.test(start) || AOF_START.test(start)) throw invalidArgument(throughServer(RDB_START.test(start)))

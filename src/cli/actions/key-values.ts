@@ -278,7 +278,7 @@ function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: 
 const valueText = (entry: Pick<StoredEntry, 'encoding' | 'type' | 'value'>): string =>
   entry.type === undefined ? row(entry) : `(${entry.type})`
 
-async function printGroups(context: CommandContext, store: KeyValueStore): Promise<void> {
+export async function printGroups(context: CommandContext, store: Pick<KeyValueStore, 'groups'>): Promise<void> {
   let groups: readonly KeyGroup[] = []
   for await (groups of store.groups(context.args[0] ?? '')) {
     context.output.progress(`${groups.reduce((sum, { keys }) => sum + keys, 0)} keys …`)

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
 import type { Interface } from 'node:readline'
+import { wordsOf } from '../../base/shell-quoted.ts'
 import type { CliProcess, Terminal } from '../cli-process.ts'
 import { CommandFailure, nameOf } from '../command.ts'
 import { parseGlobalFlags } from '../command-line.ts'
@@ -11,7 +12,7 @@ import { parseExactJson } from '../exact-json.ts'
 import { COLOR_END, COLOR_CODES } from '../output.ts'
 import type { Sink } from '../output.ts'
 import { History } from './history.ts'
-import { completionsOf, hintFor, wordsOf } from './typed-command.ts'
+import { completionsOf, hintFor } from './typed-command.ts'
 
 const LEAVING: readonly string[] = ['exit', 'quit']
 const SAVE_CURSOR = '\u001B7'

@@ -1,4 +1,5 @@
-// Understands what is typed into the shell: splits it into words like sh, finds the command in it, and says what could be typed next.
+// Understands what is typed into the shell: finds the command in it, and says what could be typed next.
+import { wordsOf } from '../../base/shell-quoted.ts'
 import { visibleText } from '../../base/visible-text.ts'
 import { parseGlobalFlags, argumentsText, GLOBAL_FLAGS } from '../command-line.ts'
 import { findCommand, COMMANDS } from '../commands.ts'
@@ -16,21 +17,7 @@ export function commandIn(line: string): FoundCommand {
   }
 }
 
-const WORD = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gsu
-const PIECE = /'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)/gsu
 const PLAIN = /^[\w@%+=:,./*-]+$/u
-
-/** Respects single quotes, double quotes and backslashes. Undefined if a quote is not closed. */
-export function wordsOf(line: string): string[] | undefined {
-  if (line.replaceAll(WORD, '').trim() !== '') return undefined
-  return (line.match(WORD) ?? []).map((word) =>
-    word.replaceAll(
-      PIECE,
-      (_piece, single?: string, double?: string, escaped?: string) =>
-        single ?? double?.replaceAll(/\\(["\\$`])/gu, '$1') ?? escaped ?? '',
-    ),
-  )
-}
 
 /** The word with quotes, if it needs any. */
 function quoted(word: string): string {

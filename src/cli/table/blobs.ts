@@ -6,7 +6,8 @@ import { flag } from '../flags.ts'
 const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
 
 const blobCommand =
-  (name: 'cancel' | 'remove' | 'download' | 'iterate' | 'upload' | 'uploads') => async (): Promise<Run> =>
+  (name: 'cancel' | 'remove' | 'download' | 'entries' | 'groups' | 'iterate' | 'upload' | 'uploads') =>
+  async (): Promise<Run> =>
     (await import('../actions/blobs.ts'))[name]
 
 export const BLOB_COMMANDS = commandsOf('key', {
@@ -66,5 +67,18 @@ export const BLOB_COMMANDS = commandsOf('key', {
     ],
     examples: { 'insic blob iterate photos/': 'the first 100' },
     load: blobCommand('iterate'),
+  },
+  'blob entries': {
+    summary: 'List blobs in byte order, each with its size in bytes.',
+    details: 'With -o json, prints one line per page, also with the types and times.',
+    args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
+    examples: { 'insic blob entries photos/': 'all of them' },
+    load: blobCommand('entries'),
+  },
+  'blob groups': {
+    summary: 'Show which blobs use the space.',
+    args: [parameter('[prefix]', 'Only keys with this prefix.')],
+    examples: { 'insic blob groups': 'prints the groups of keys, largest first' },
+    load: blobCommand('groups'),
   },
 })

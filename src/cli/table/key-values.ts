@@ -224,9 +224,11 @@ const VALUES = {
       }),
       parameter('[prefix...]', 'Import only keys with these prefixes. Only for Redis.'),
     ],
-    flags: [flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
-flag('--key-column <name>', 'For CSV: the column with the keys. Only it and that of the values are imported.'),
-flag('--value-column <name>', 'For CSV: the column with the values.')],
+    flags: [
+      flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
+      flag('--key-column <name>', 'For CSV: the column with the keys. Only it and that of the values are imported.'),
+      flag('--value-column <name>', 'For CSV: the column with the values.'),
+    ],
     scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],
     isPatient: true,
     examples: {

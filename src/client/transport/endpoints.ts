@@ -104,9 +104,9 @@ function parseBaseUrl(text: string): URL {
 }
 
 /** Returns the URL of a route on a node. */
-export function endpointUrl({ privateUrl, publicUrl }: ParsedEndpoint, { listener, path }: Route): URL {
+export function endpointUrl({ privateUrl, publicUrl }: ParsedEndpoint, { commands, listener, path }: Route): URL {
   const url = new URL(listener === 'private' ? privateUrl : publicUrl)
-  url.pathname = url.pathname.replace(/\/$/, '') + path
+  url.pathname = url.pathname.replace(/\/$/, '') + (commands === true ? API_PREFIX : '') + path
   return url
 }
 

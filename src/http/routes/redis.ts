@@ -29,7 +29,8 @@ export function redisHandlers({ runRedis }: HttpDeps, trustedProxies: NetworkLis
       parts.push(bytes)
       sizeBytes += bytes.length
       if (sizeBytes > REDIS_REPLIES_BYTES_MAX) throw lost(`larger than ${REDIS_REPLIES_BYTES_MAX} bytes`)
-      if (ctx.state.held?.add(MEMORY_PER_REPLY_BYTE * bytes.length) === false) throw lost('too large for the free memory')
+      if (ctx.state.held?.add(MEMORY_PER_REPLY_BYTE * bytes.length) === false)
+        throw lost('too large for the free memory')
     }
     const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }
     await runRedis({ ...client, commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
@@ -61,4 +62,5 @@ const isError = (reply: JsonReply): reply is ReplyError => isObject(reply) && 'e
 
 const codeOf = ({ error }: ReplyError) => (error.startsWith(UNKNOWN.error) ? 'OUTCOME_UNKNOWN' : 'COMMAND_FAILED')
 
-const resultOf = (reply: JsonReply): unknown => (isError(reply) ? { ...reply, error_type: codeOf(reply) } : { result: reply })
+const resultOf = (reply: JsonReply): unknown =>
+  isError(reply) ? { ...reply, error_type: codeOf(reply) } : { result: reply }

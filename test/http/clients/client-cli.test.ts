@@ -103,6 +103,14 @@ test('blobs', async () => {
   expect(await printed('blob iterate photos/')).toBe('No blob keys found matching prefix.\n')
 })
 
+test('blobs are listed with their sizes', async () => {
+  const file = path.join(folder, 'five')
+  await writeFile(file, '12345')
+  for (const name of ['sized/a/1', 'sized/a/2']) await printed(`blob upload ${name} ${file}`)
+  expect(await printed('blob entries sized/')).toBe('sized/a/1\t5\nsized/a/2\t5\n')
+  expect(await printed('blob groups sized/')).toMatch(/^2\s+10\s+sized\/a\/$/m)
+})
+
 test('unfinished uploads', async () => {
   expect(await printed('blob uploads')).toBe('No unfinished uploads found.\n')
   const url = '/db/api/v1/blob/append?upload=u1&key=film&offset=0&size=5'

@@ -115,7 +115,13 @@ export class HttpNode {
     this.services = createServices(this.servicesDeps)
     state.setChangeListener(this.services.changes)
     this.services.subscriptions.start()
-    const redisDeps = { ...deps, nodeId: 'node0', services: this.services, metrics: this.metrics.redis, version: '1.2.3' }
+    const redisDeps = {
+      ...deps,
+      nodeId: 'node0',
+      services: this.services,
+      metrics: this.metrics.redis,
+      version: '1.2.3',
+    }
     this.redis = createRedisService(redisDeps, options.engineOf?.(deps.clock))
     this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({

@@ -48,7 +48,7 @@ describe.each(EXAMPLES.map((example) => [example.words.join(' '), example] as co
 test('every command that needs a client has an example here', () => {
   const tried = EXAMPLES.map(({ words }) => words.filter((word) => word !== '--root').join(' '))
   const manyKeys = ['ttl', 'expire', 'persist', 'iterate entries', 'count', 'delete-range', 'watch', 'export', 'import']
-  // Tested against a node in test/http: cli-many-keys, cli-export, client-cli, locks and entity-restore.
+  // Tested against a node in test/http: cli-many-keys, cli-export, client-cli, locks and entity-restore. See also test/redis/over-http.test.ts.
   const ofNode = [
     ...manyKeys,
     ...manyKeys.map((name) => `cache ${name}`),
@@ -57,6 +57,9 @@ test('every command that needs a client has an example here', () => {
     'blob upload',
     'blob uploads',
     'blob cancel',
+    'blob entries',
+    'blob groups',
+    'redis',
     'blob download',
     'entity restore',
     'lock',

@@ -45,7 +45,7 @@ const FAILURES: readonly Failure[] = [
     name: 'get of a collection',
     words: ['get', 'k'],
     answer: apiError('WRONG_TYPE'),
-    stderr: `${logLine('Get failed', WRONG_TYPE_TEXT, 'Use a Redis client for this key, or delete it.')}Error: ${WRONG_TYPE_TEXT}\n`,
+    stderr: `${logLine('Get failed', WRONG_TYPE_TEXT, 'Use Redis commands for this key, or delete it.')}Error: ${WRONG_TYPE_TEXT}\n`,
   },
   {
     name: 'cache get of a missing key',

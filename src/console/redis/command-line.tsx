@@ -1,0 +1,46 @@
+// A window in which the user types Redis commands for the database that the page shows.
+import { useState } from 'preact/hooks'
+import { wordsOf } from '../../base/shell-quoted.ts'
+import type { RedisReply } from '../../client/redis.ts'
+import type { Place } from '../databases.tsx'
+import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
+import { send, textOf } from './commands.ts'
+
+const SHOWN_CHARS_MAX = 100_000
+
+export function CommandLine(place: Place) {
+  const [isOpen, setOpen] = useState(false)
+  const [shown, setShown] = useState('')
+  const run = async (field: (name: string) => string): Promise<void> => {
+    setShown('')
+    const words = wordsOf(field('command'))
+    if (words === undefined) throw new Error('A quote is not closed.')
+    if (words.length === 0) return
+    const text = linesOf(await send(place, words)).join('\n')
+    setShown(text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}\n… The rest is not shown.` : text)
+  }
+  return (
+    <>
+      <Button label="Command" class="secondary outline" onClick={() => setOpen(true)} />
+      {isOpen ? (
+        <Dialog title="Run a Redis command" onClose={() => setOpen(false)}>
+          <ActionForm label="Run" action={run}>
+            <LabeledInput label="Command" name="command" placeholder="HGETALL user:1" spellcheck={false} autofocus />
+          </ActionForm>
+          <pre role="status" hidden={shown === ''}>
+            {shown}
+          </pre>
+        </Dialog>
+      ) : null}
+    </>
+  )
+}
+
+function linesOf(reply: RedisReply): string[] {
+  if (!Array.isArray(reply)) return [textOf(reply)]
+  if (reply.length === 0) return ['(empty array)']
+  return reply.flatMap((item, at) => {
+    const label = `${at + 1}) `
+    return linesOf(item).map((line, index) => (index === 0 ? label : ' '.repeat(label.length)) + line)
+  })
+}

@@ -1,0 +1,31 @@
+// Sends Redis commands to the database that a page shows, and turns bytes into text and back.
+import type { RedisCommand, RedisReply } from '../../client/redis.ts'
+import { STANDARD_DATABASE } from '../../contract/limits.ts'
+import { scopeOf, spaceOf } from '../databases.tsx'
+import type { Place } from '../databases.tsx'
+import { hexOf } from '../format.ts'
+import { insi } from '../session.ts'
+
+/** Each number has values and a cache, but commands reach only one of them. They must not change a key that the page does not show. */
+export async function send(place: Place, command: RedisCommand): Promise<RedisReply> {
+  const space = spaceOf(place.page)
+  const db = scopeOf(place).db ?? STANDARD_DATABASE[space]
+  if (!textOf(await insi.redis(['CLIENT', 'INFO'], { db })).includes(` store=${space}`)) {
+    const other = space === 'cache' ? 'durable' : 'a cache'
+    throw new Error(`Redis commands cannot reach these keys, because their database ${db} is ${other}.`)
+  }
+  return insi.redis(command, { db })
+}
+
+/** The bytes of an escaped key. */
+export function bytesOfKey(key: string): Uint8Array {
+  const parts = key === String.raw`\x` ? [] : key.split(/\\x([\da-fA-F]{2})/)
+  return Uint8Array.from(
+    parts.flatMap((part, at) => (at % 2 === 1 ? Number.parseInt(part, 16) : [...new TextEncoder().encode(part)])),
+  )
+}
+
+export function textOf(reply: RedisReply | undefined): string {
+  if (reply instanceof Uint8Array) return `(${reply.length} bytes) ${hexOf(reply.subarray(0, 256))}`
+  return Array.isArray(reply) ? reply.map(textOf).join(' ') : String(reply ?? '(nil)')
+}
