@@ -62,8 +62,8 @@ export class Blobs extends Resource {
   }
 
   /**
-   * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds: an hour by default, and at most a day. So
-   * that browsers can use their cache, it stays the same for a quarter of that time, and can work that much longer. If this
+   * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds, at most a day. Without that, it works for 60 to
+   * 75 minutes, and stays the same for 15 minutes, so that browsers can use their cache. If this
    * client has a token instead of an API key, the link contains that token, which must not allow more than `read`. A token that is about
    * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one.
    */
@@ -76,7 +76,7 @@ export class Blobs extends Resource {
     if (!SIGNED_TOKEN.test(token)) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
-      return http.linkTo(BLOBS.get, { key }, await tokenOf(http, { ...rights, ttlMs }, true))
+      return http.linkTo(BLOBS.get, { key }, await tokenOf(http, { ...rights, ttlMs }, expiresIn === undefined))
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
     const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()

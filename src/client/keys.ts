@@ -82,7 +82,7 @@ function base64UrlOf(value: string | Uint8Array): string {
   return base64Of(value).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
 
-/** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer, up to the limit. */
+/** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer. */
 export async function tokenOf(http: HttpClient, options: TokenOptions, isStable = false): Promise<string> {
   requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
   const { ttlMs, ...restrictions } = options
@@ -101,8 +101,7 @@ export async function tokenOf(http: HttpClient, options: TokenOptions, isStable 
     `ttlMs must be between 1 and ${SIGNED_TOKEN_LIFETIME_MS_MAX}`,
   )
   const stepMs = lifetimeMs / 4
-  const stableMs = Math.min(lifetimeMs + stepMs, SIGNED_TOKEN_LIFETIME_MS_MAX)
-  const nowMs = clock.nowMs()
-  const exp = (isStable ? Math.floor((nowMs + stableMs) / stepMs) * stepMs : nowMs + lifetimeMs) / 1000
+  const endMs = clock.nowMs() + lifetimeMs
+  const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
   return signToken(apiKey, { permissions, spaces, key_prefixes: keyPrefixes, topics, exp })
 }

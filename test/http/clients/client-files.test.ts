@@ -179,11 +179,13 @@ test('an upload reports its progress, is removed if it is aborted, and is listed
   client.close()
 })
 
-test('a link stays the same for a quarter of its lifetime', async () => {
+test('a link stays the same for 15 minutes, unless its lifetime is given', async () => {
   let nowMs = 0
   const client = connect(url(), key, { clock: { ...systemClock, nowMs: () => nowMs } })
   const link = await client.blobs.url('a')
+  const exact = await client.blobs.url('a', { expiresIn: 3_600 })
   nowMs = 899_999
+  expect(await client.blobs.url('a', { expiresIn: 3_600 })).not.toBe(exact)
   expect(await client.blobs.url('a')).toBe(link)
   nowMs += 1
   expect(await client.blobs.url('a')).not.toBe(link)
