@@ -2,8 +2,8 @@
 import { route } from './route.ts'
 import { anything } from './shape.ts'
 
-/** Each command has its own permissions and rate limits. */
-const GROUP = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'none', needs: [] } as const
+/** Each command has its own permissions and rate limits. That of the address also applies to wrong keys. */
+const GROUP = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'values', needs: [] } as const
 const COMMANDS = {
   commands: true,
   unreplicated: true,

@@ -25,7 +25,9 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, limit
     const bytesMax = Math.min(limits.bodySizeBytesMax, routeBodyBytesMax(route, limits.valueSizeBytesMax))
     const endpoint = { route, handle, bodyBytesMax: bytesMax }
     // The cookie of the console is only sent to paths with the prefix.
-    for (const path of route.commands === true ? [route.path, API_PREFIX + route.path] : [route.path]) {
+    for (const path of route.commands === true
+      ? [route.path, API_PREFIX + route.path.replace(/\/$/, '')]
+      : [route.path]) {
       const layer = router.register(path, [...route.methods], handle)
       // The router adds HEAD to GET, but HEAD must not change anything.
       if (route.kind === 'write') layer.methods = [...route.methods]

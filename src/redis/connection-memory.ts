@@ -35,6 +35,8 @@ export class ConnectionMemory {
   readonly #backlog: HeldBytes
   /** For the commands that are being parsed or processed. */
   readonly #commands: HeldBytes
+  /** The connection of an HTTP request. Its body is counted too, so it would wait for its own memory. */
+  isForRequest = false
   #isLoggedIn = false
   #commandCount = 0
   #lastCommandBytes = 0
@@ -92,7 +94,8 @@ export class ConnectionMemory {
     const isCovered = this.#commandCount === 0 && argumentCount <= SMALL_ARGUMENT_COUNT_MAX
     const sizeBytes = isCovered ? 0 : memoryOfCommand(argumentCount)
     // Commands can wait, but HTTP requests cannot, so some room is left for them.
-    if (!isCovered && (this.#commands.isHalfFull || !this.#commands.add(sizeBytes))) return false
+    if (!isCovered && ((this.#commands.isHalfFull && !this.isForRequest) || !this.#commands.add(sizeBytes)))
+      return false
     this.#commandCount += 1
     this.#lastCommandBytes = sizeBytes
     return true

@@ -28,8 +28,12 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
   if (isTransaction) out.list(['EXEC'])
   const socket = new MemorySocket(address, receive, signal)
   const closed = new Promise((resolve) => socket.once('close', resolve))
+  const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
+  connection.memory.isForRequest = true
   try {
-    await new RedisConnection(socket as unknown as Socket, deps.nextId(), deps).logIn(token)
+    await connection.logIn(token)
+    // The client may have left in the meantime.
+    if (socket.destroyed) connection.memory.release()
   } catch (error) {
     socket.destroy()
     if (!(error instanceof RedisError)) throw error

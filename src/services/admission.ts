@@ -74,7 +74,8 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
 }
 
 /** Null if the request is not counted. Published events are counted when they are applied. */
-function operationKindOf({ name, addressLimiter }: Route): OperationKind | null {
+function operationKindOf({ name, addressLimiter, commands }: Route): OperationKind | null {
+  if (commands === true) return null
   if (name === 'event.subscribe') return 'subscribers'
   if (name === 'event.purge' || name === 'event.shake') return 'events'
   if (name.startsWith('blob.')) return 'blobs'

@@ -3,6 +3,7 @@ import { Ratelimit } from '@upstash/ratelimit'
 import { Redis } from '@upstash/redis'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
+import { eventually } from '../support/eventually.ts'
 import { HttpNode } from '../support/nodes/http-node.ts'
 import { run } from '../unit/cli/run.ts'
 
@@ -95,6 +96,27 @@ describe('plain requests', () => {
     expect(await insi.redis(['DBSIZE'])).toBe(0)
   })
 
+  test('a pipeline that waits for its rate limit does not delay other keys', async () => {
+    const { key } = await insi.keys.create('slow', { permissions: ['write'], requestsPerSecond: 1 })
+    const body = JSON.stringify(
+      Array.from({ length: 600 }, (_, at) => ['HSET', 'slow', at, 'x'.repeat(2_000)]).flatMap((one) => [
+        one,
+        ['SET', 'begun', 1],
+      ]),
+    )
+    const leaving = new AbortController()
+    const waiting = fetch(`${url}/pipeline`, {
+      method: 'POST',
+      body,
+      headers: { authorization: key },
+      signal: leaving.signal,
+    })
+    await eventually('the pipeline has begun', () => insi.values.get('begun'))
+    expect(await post('/', ['SET', 'large', 'x'.repeat(20_000)])).toEqual([200, { result: 'OK' }])
+    leaving.abort()
+    await expect(waiting).rejects.toThrow()
+  })
+
   test('replies are limited, and the error does not claim that nothing has happened', async () => {
     await insi.redis(['SET', 'large', 'x'.repeat(1_000_000)])
     const [status, json] = await post(
@@ -163,6 +185,7 @@ test('the client runs commands, pipelines and transactions in any database', asy
 test('insic prints a line for each item, and exits with 1 after an error', async () => {
   const insic = (line: string) => run(line.split(' '), { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: new URL(url).host })
   expect(await insic('redis --db 2 RPUSH jobs a --b')).toEqual({ code: 0, stdout: '2\n', stderr: '' })
+  expect((await insic('redis DEL jobs --db 2')).stderr).toContain('write --db before')
   expect((await insic('redis --db 2 LRANGE jobs 0 -1')).stdout).toBe('a\n--b\n')
   expect((await insic('-o json redis --db 2 LRANGE jobs 0 -1')).stdout).toBe('{"result":["a","--b"]}\n')
   expect(await insic('redis --db 2 GET jobs')).toMatchObject({ code: 1, stderr: expect.stringContaining('WRONGTYPE') })

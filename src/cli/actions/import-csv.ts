@@ -9,10 +9,11 @@ const DELIMITERS = [',', ';', '\t', '|']
 const DELIMITER_LINE = /^sep=(.)[\r\n]/i
 const LINE_BREAK = /\r\n|\r|\n/g
 const ROW_BYTES_MAX = 64 * 1024 * 1024
-const NUMBERS: ReadonlySet<string> = new Set(['db', 'ttl_ms'])
+const NUMBERS = /^(db|ttl_?ms)$/
+const OPTIONAL = /^(db|ttl_?ms|expires_?at|(key_?)?encoding|revision|)$/
 const CHOOSE = 'Choose the columns with --key-column and --value-column'
 
-/** The names of the columns. If the user has chosen one, all others are ignored. */
+/** The names of the columns. If the user has chosen one, unknown ones are ignored. */
 export interface Columns {
   readonly key: string | undefined
   readonly value: string | undefined
@@ -30,6 +31,7 @@ export async function* rowsOf(
   chunks: AsyncIterable<Buffer>,
   start: string,
   columns: Columns,
+  skippedLines: number,
 ): AsyncGenerator<Row, void> {
   const declared = DELIMITER_LINE.exec(start)?.[1]
   let nextLine = 1
@@ -39,7 +41,6 @@ export async function* rowsOf(
     encoding: 'latin1',
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
-    relax_quotes: true,
     max_record_size: ROW_BYTES_MAX,
     on_record: (cells) => {
       const line = nextLine
@@ -52,13 +53,14 @@ export async function* rowsOf(
     for await (const record of pipeline(chunks, parser, () => {}) as AsyncIterable<string[] & { line: number }>) {
       const { line } = record
       if (record.join('').trim() === '' || (line === 1 && declared !== undefined)) continue
+      if (names !== undefined && line <= skippedLines) continue
       const cells = record.map((cell) => textOf(cell, line))
       if (names === undefined) names = namesOf(cells, columns, line)
       else yield { members: membersOf(names, cells, line), line }
     }
   } catch (error) {
     if (!(error instanceof CsvError)) throw error
-    throw invalidArgument(`line ${nextLine}: a quote is not closed, or the row is too long`)
+    throw invalidArgument(`line ${nextLine}: a quote is misplaced or not closed, or the row is too long`)
   }
 }
 
@@ -92,7 +94,17 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
   }
   if (key === value) throw invalidArgument('the key and the value need different columns')
   const isChosen = (columns.key ?? columns.value) !== undefined
-  const names = all.map((name) => (name === key ? 'key' : name === value ? 'value' : isChosen ? undefined : name))
+  const names = all.map((name) =>
+    name === key
+      ? 'key'
+      : name === value
+        ? 'value'
+        : OPTIONAL.test(name) && (name !== '' || !isChosen)
+          ? name
+          : undefined,
+  )
+  const unknown = isChosen ? undefined : header[names.indexOf(undefined)]
+  if (unknown !== undefined) throw invalidArgument(`line ${line}: unknown column ${JSON.stringify(unknown)}. ${CHOOSE}`)
   const twice = names.findIndex((name, at) => name !== undefined && name !== '' && names.indexOf(name) < at)
   if (twice !== -1) throw invalidArgument(`line ${line}: there are two columns "${all[twice]}"`)
   return names
@@ -100,13 +112,13 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
 
 function membersOf(names: readonly (string | undefined)[], cells: readonly string[], line: number): Row['members'] {
   if (cells.length !== names.length) {
-    const advice = 'Put quotes around a value that contains the separator'
-    throw invalidArgument(`line ${line} has ${cells.length} columns instead of ${names.length}. ${advice}`)
+    const advice = cells.length > names.length ? '. Put quotes around a value that contains the separator' : ''
+    throw invalidArgument(`line ${line} has ${cells.length} columns instead of ${names.length}${advice}`)
   }
   const members = cells.flatMap((cell, at): [string, unknown][] => {
     const name = names[at]
     if (name === undefined || (cell === '' && name !== 'key' && name !== 'value')) return []
-    return [[name, NUMBERS.has(name) && /^-?\d+$/.test(cell) ? Number(cell) : cell]]
+    return [[name, NUMBERS.test(name) && /^-?\d+$/.test(cell) ? Number(cell) : cell]]
   })
   return Object.fromEntries(members)
 }

@@ -1,8 +1,10 @@
 // Reads the entries of a file for `import`: an export, the output of `iterate entries -o json`, or JSON or CSV from another program.
 import { isUtf8 } from 'node:buffer'
+import path from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { peek } from '../../base/peek.ts'
+import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
 import {
@@ -19,6 +21,7 @@ import {
 } from '../../contract/shape.ts'
 import type { ValueOf } from '../../contract/shape.ts'
 import { invalidArgument } from '../command.ts'
+import { STDIO } from '../file-input.ts'
 import { rowsOf } from './import-csv.ts'
 import type { Columns, Row } from './import-csv.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
@@ -100,15 +103,13 @@ async function* recordsIn(
     isJson(startOf(first), 0) || startOf(first).length === START_BYTES
   const { first, all } = await peek(chunks, isEnough)
   const start = startOf(first)
-  if (RDB_START.test(start) || AOF_START.test(start)) throw invalidArgument(throughServer(RDB_START.test(start)))
+  if (RDB_START.test(start) || AOF_START.test(start)) throw new RedisFile(RDB_START.test(start))
   if ((columns.key ?? columns.value) === undefined && isJson(start, skippedLines)) {
     for await (const { bytes, line, linesBefore } of objectsOf(all, skippedLines)) {
       for (const members of parseObject(bytes, line)) yield { members, line, linesBefore }
     }
   } else {
-    for await (const row of rowsOf(all, start, columns)) {
-      if (row.line > skippedLines) yield { ...row, linesBefore: row.line - 1 }
-    }
+    for await (const row of rowsOf(all, start, columns, skippedLines)) yield { ...row, linesBefore: row.line - 1 }
   }
 }
 
@@ -116,14 +117,35 @@ async function* recordsIn(
 const isJson = (start: string, skippedLines: number): boolean =>
   /^\s*[[{]/.test(start) || /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
 
-function throughServer(isSnapshot: boolean): string {
-  const options = isSnapshot ? '--dbfilename dump.rdb' : '--appendonly yes'
-  return [
-    `this is ${isSnapshot ? 'a snapshot (RDB)' : 'an append-only file (AOF)'} of Redis. Load a copy into a server, and import from there:`,
-    `  valkey-server --port 6400 --bind 127.0.0.1 --save '' --dir DIRECTORY ${options} &`,
-    '  insic import redis://127.0.0.1:6400',
-    `DIRECTORY is the one that contains ${isSnapshot ? 'dump.rdb' : 'appendonlydir or appendonly.aof'}. redis-server works too.`,
-  ].join('\n')
+/** Only a server can read such a file. */
+export class RedisFile extends Error {
+  readonly #hasSnapshot: boolean
+
+  constructor(hasSnapshot: boolean) {
+    super('the file is from Redis')
+    this.#hasSnapshot = hasSnapshot
+  }
+
+  /** `command` is the one that the user has run. An append-only file can begin with a snapshot. */
+  advice(command: string, file: string): string[] {
+    const { base, dir } = path.parse(
+      path.resolve(file === STDIO ? (this.#hasSnapshot ? 'dump.rdb' : 'appendonly.aof') : file),
+    )
+    // Since Redis 7, the log consists of several files in a directory.
+    const [, log] = /^(.+)\.(?:manifest|\d+\.(?:base|incr)\.(?:rdb|aof))$/.exec(base) ?? []
+    const isSnapshot = this.#hasSnapshot && log === undefined && !base.includes('.aof')
+    const options = isSnapshot
+      ? `--dir ${shellQuoted(dir)} --dbfilename ${shellQuoted(base)}`
+      : log === undefined
+        ? `--dir ${shellQuoted(dir)} --appendonly yes --appendfilename ${shellQuoted(base)}`
+        : `--dir ${shellQuoted(path.dirname(dir))} --appendonly yes --appenddirname ${shellQuoted(path.basename(dir))} --appendfilename ${shellQuoted(log)}`
+    return [
+      `Error: this is ${isSnapshot ? 'a snapshot (RDB)' : 'an append-only file (AOF)'} of Redis. Load it into a server, and import from there. Use a copy, because the server can change it:`,
+      `  valkey-server --port 6400 --bind 127.0.0.1 --save '' ${options} &`,
+      `  insic ${command} redis://127.0.0.1:6400`,
+      'This imports database 0. For each other database N, append "/N --db N". redis-server works too.',
+    ]
+  }
 }
 
 /** An entry, or all entries on a page. */

@@ -6,12 +6,12 @@ import type { KeyValueStore } from '../../client/key-values.ts'
 import { Transactions } from '../../client/transactions.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
-import { CommandFailure, UsageFailure, EXIT } from '../command.ts'
+import { CommandFailure, UsageFailure, EXIT, nameOf } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
-import { entriesIn } from './import-file.ts'
+import { RedisFile, entriesIn } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
 import { LeftOut, entriesInRedis } from './import-redis.ts'
 
@@ -51,6 +51,8 @@ export async function importEntries(context: CommandContext, store: KeyValueStor
   try {
     await showingProgress(output, () => entriesText(count), work)
   } catch (error) {
+    if (error instanceof RedisFile)
+      throw new CommandFailure(error.advice(nameOf(context.command), path), { code: 'INVALID_ARGUMENT' })
     const lines = [
       // Errors about the file already start with it.
       `Error: ${signal.aborted ? 'interrupted' : errorText(error).replace(/^Error: /, '')}`,

@@ -3,9 +3,12 @@ import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { InsiClient } from '../../client/client.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import { integerFlag } from '../arguments.ts'
+import { invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 
 export async function redis(context: CommandContext): Promise<void> {
+  // It would be sent as an argument, to database 0.
+  if (context.args.some((word) => /^--db(=|$)/.test(word))) throw invalidArgument('write --db before the Redis command')
   const reply = await new InsiClient(context.http()).redis(context.args, { db: integerFlag(context, 'db') })
   context.result(linesOf(reply, context.output.isTerminal), { result: jsonOf(reply) })
 }

@@ -226,7 +226,7 @@ const VALUES = {
     ],
     flags: [
       flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
-      flag('--key-column <name>', 'For CSV: the column with the keys. Only it and that of the values are imported.'),
+      flag('--key-column <name>', 'For CSV: the column with the keys. Unknown columns are then ignored.'),
       flag('--value-column <name>', 'For CSV: the column with the values.'),
     ],
     scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],

@@ -89,7 +89,15 @@ async function collectThen(
         holdParsed(ctx)
         return next()
       }
-      return await turns.run(caller.entityId, () => paced(process), length)
+      if (ctx.state.endpoint?.route.commands !== true)
+        return await turns.run(caller.entityId, () => paced(process), length)
+      // Redis commands can wait for their rate limit, so their turn ends when they are parsed.
+      const begun = Promise.withResolvers<void>()
+      await Promise.all([
+        begun.promise,
+        turns.run(caller.entityId, () => paced(async () => begun.resolve(process())), length),
+      ])
+      return
     }
   } finally {
     held.release()

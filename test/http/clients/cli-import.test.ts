@@ -145,7 +145,7 @@ describe('CSV', () => {
   })
 
   test('columns can be chosen, and rows skipped', async () => {
-    const text = 'Name,Email,value\nAl,a@x,1\nBo 5",b@x,2\n'
+    const text = 'Name,Email,value\nAl,too,many,columns\n"Bo 5""",b@x,2\n'
     expect((await insic('import --key-column email --value-column Name --skip 2', text)).code).toBe(0)
     expect(await entries()).toBe('b@x\tBo 5"\n')
   })
@@ -158,9 +158,10 @@ test('JSON can follow skipped lines that are not JSON', async () => {
 test.each<[string | Uint8Array, string]>([
   ['key,value\r\na,"1\r\n2"\r\nuser:1,Alice, Smith\r\n', 'line 4 has 3 columns instead of 2'],
   ['user:1,Alice\n', 'line 1: not a JSON object, and not a CSV header with a column "key"'],
-  ['key,value,tll\na,1,2\n', `line 2: key "a": unknown field 'tll'`],
+  ['key,value,tll\na,1,2\n', 'line 1: unknown column "tll". Choose the columns'],
   ['key,value,Value\na,1,2\n', 'line 1: there are two columns "value"'],
-  ['key,value\na,1\nb,"2\nc,3\n', 'line 3: a quote is not closed'],
+  ['key,value\na,1\nb,"2\nc,3\n', 'line 3: a quote is misplaced or not closed'],
+  ['key,value\na,"5 inch\nb,2\nc,"3"\n', 'line 2: a quote is misplaced'],
   [Buffer.from('key,value\na,Zoë\n', 'latin1'), 'line 2 is not UTF-8. Save the file as "CSV UTF-8"'],
   [Buffer.from('REDIS0011\xfa\x09redis-ver', 'latin1'), 'this is a snapshot (RDB) of Redis'],
   ['*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n', 'this is an append-only file (AOF) of Redis'],
