@@ -76,7 +76,11 @@ export class FaultCluster {
   async watch(factor: number): Promise<void> {
     await this.#prometheus?.stop()
     this.#prometheus = await Prometheus.start({
-      rules: shortened(renderRules('machines'), factor),
+      // A change of the leader does not get faster with the rules, and the cache can wait for seconds then.
+      rules: shortened(renderRules('machines'), factor).replace(
+        /(?<=alert: InsiCacheNoLeader\n.*\n +for: )(\d+)ms/,
+        (_, ms: string) => `${Number(ms) * factor}ms`,
+      ),
       jobs: [
         {
           name: 'insi',
