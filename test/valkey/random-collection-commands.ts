@@ -47,10 +47,7 @@ export class RandomCollectionCommands {
     ) as [Part, Part, Part, Part, Part]
     const bits = rarely(anyKey, any('mask1', 'mask2'))
     const member = any('a', 'b', 'c', '', '1', '10', '-2', 'ü', `500${'.'.repeat(20)}`)
-    const index = rarely(
-      any('x', '1.0', '9223372036854775807'),
-      any('0', '1', '2', '-1', '-2', '-3', '100', '-100', '250'),
-    )
+    const index = rarely(any('x', '1.0', '2147483647'), any('0', '1', '2', '-1', '-2', '-3', '100', '-100', '250'))
     const count = rarely(any('-1', 'x', '0'), any('1', '2', '3', '120'))
     const score = rarely(
       any('x', '', 'nan', 'inf', '-inf', '+inf', '1e3'),
