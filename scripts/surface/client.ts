@@ -120,7 +120,7 @@ class TypeReader {
       if (isOurs && !isClass && !this.#outer.has(type)) return this.#members(type)
     } else if (type.isTypeReference()) {
       const [item] = checker.getTypeArguments(type)
-      // A list can contain lists of its own type.
+      // Array types can be recursive.
       const isInner = this.#outer.has(type)
       this.#outer.add(type)
       const described = item === undefined || isInner ? '' : this.#describe(item)

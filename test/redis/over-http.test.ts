@@ -38,7 +38,7 @@ describe('plain requests', () => {
     expect(await post('/', ['GET', 'h'], 'wrong')).toEqual([401, failure('Unauthorized')])
   })
 
-  test('a pipeline goes on after an error, and its database does not last', async () => {
+  test('a pipeline continues after an error, and SELECT does not affect the next request', async () => {
     const commands = [
       ['SELECT', 2],
       ['SET', 'a', 'x'],
