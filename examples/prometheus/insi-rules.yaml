@@ -509,7 +509,7 @@ groups:
         labels:
           release: insi
       - record: insi:request_latency_seconds:p99_5m
-        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_http_request_duration_seconds_bucket{namespace="insi",pod!="",route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join"}[5m])))
+        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_http_request_duration_seconds_bucket{namespace="insi",pod!="",route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join|redis[.].*"}[5m])))
         labels:
           release: insi
       - record: insi:redis_errors:ratio_rate5m

@@ -4,8 +4,8 @@ import type { RecordingRule } from './rule.ts'
 
 /** Excludes probes and scrapes. Otherwise, the probes of a node that is not ready would count as failed requests. */
 const OF_USERS = 'route!~"ops[.].*"'
-/** Also excludes streams, which last as long as the client stays connected, and membership changes. */
-const ANSWERED_AT_ONCE = 'route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join"'
+/** Also excludes streams, which last as long as the client stays connected, membership changes, and Redis commands, which can wait. */
+const ANSWERED_AT_ONCE = 'route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join|redis[.].*"'
 
 /** The metrics of the requests in one protocol: names and matchers. The names of its recording rules begin with `prefix`. */
 export interface Protocol {
