@@ -47,3 +47,12 @@ export async function runRedis(
   if (selected instanceof Error) throw selected
   return replies
 }
+
+/** Numbers the items of a reply as redis-cli does. Each item is a list of lines. */
+export function numbered(items: readonly (readonly string[])[]): string[] {
+  if (items.length === 0) return ['(empty array)']
+  return items.flatMap((lines, at) => {
+    const label = `${at + 1}) `
+    return lines.map((line, index) => (index === 0 ? label : ' '.repeat(label.length)) + line)
+  })
+}

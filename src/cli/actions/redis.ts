@@ -1,5 +1,6 @@
 // redis: runs a Redis command, and prints its reply.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
+import { numbered } from '../../client/redis.ts'
 import { InsiClient } from '../../client/client.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import { integerFlag } from '../arguments.ts'
@@ -18,12 +19,8 @@ function linesOf(reply: RedisReply | Error, isForPeople: boolean): string[] {
   if (reply instanceof Uint8Array) return [escapeBytes(Buffer.from(reply))]
   if (reply instanceof Error) return [`(error) ${reply.message}`]
   if (!Array.isArray(reply)) return [String(reply ?? (isForPeople ? '(nil)' : ''))]
-  if (!isForPeople) return reply.flatMap((item) => linesOf(item, false))
-  if (reply.length === 0) return ['(empty array)']
-  return reply.flatMap((item, at) => {
-    const label = `${at + 1}) `
-    return linesOf(item, true).map((line, index) => (index === 0 ? label : ' '.repeat(label.length)) + line)
-  })
+  const lines = reply.map((item) => linesOf(item, isForPeople))
+  return isForPeople ? numbered(lines) : lines.flat()
 }
 
 function jsonOf(reply: RedisReply | Error): unknown {

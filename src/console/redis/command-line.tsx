@@ -1,6 +1,7 @@
 // A window in which the user types Redis commands for the database that the page shows.
 import { useState } from 'preact/hooks'
 import { wordsOf } from '../../base/shell-quoted.ts'
+import { numbered } from '../../client/redis.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
 import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
@@ -37,10 +38,5 @@ export function CommandLine(place: Place) {
 }
 
 function linesOf(reply: RedisReply): string[] {
-  if (!Array.isArray(reply)) return [textOf(reply)]
-  if (reply.length === 0) return ['(empty array)']
-  return reply.flatMap((item, at) => {
-    const label = `${at + 1}) `
-    return linesOf(item).map((line, index) => (index === 0 ? label : ' '.repeat(label.length)) + line)
-  })
+  return Array.isArray(reply) ? numbered(reply.map(linesOf)) : [textOf(reply)]
 }
