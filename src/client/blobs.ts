@@ -10,7 +10,7 @@ import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
 import { tokenOf } from './keys.ts'
-import type { TokenOptions } from './keys.ts'
+import type { TokenOptions, TokenRules } from './keys.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
@@ -86,8 +86,9 @@ export class Blobs extends Resource {
       await http.ask(PING, {})
       token = await http.token()
     }
+    const claims = claimsOf(token)
     requireArgument(
-      String(claimsOf(token).permissions) === 'read',
+      (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read'),
       'a token in a link must only have the permission read',
     )
     return http.linkTo(BLOBS.get, { key }, token)
@@ -168,7 +169,7 @@ const BINARY = 'application/octet-stream'
 /** All content except text has one of these. */
 const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterator]
 
-function claimsOf(token: string): TokenOptions & { readonly exp: number } {
+function claimsOf(token: string): TokenOptions & Partial<TokenRules> & { readonly exp: number } {
   const [, claims = ''] = token.split('.')
   return JSON.parse(atob(claims.replaceAll('-', '+').replaceAll('_', '/'))) as ReturnType<typeof claimsOf>
 }

@@ -1,8 +1,11 @@
 // An entity's API keys, each with its own permissions. Requires the entity's own key, or one with the permission `manage`.
-import { ENTITY_KEYS } from '../contract/key-routes.ts'
+import type { Permission } from '../contract/grant.ts'
+import { ENTITY_KEYS, RULE } from '../contract/key-routes.ts'
 import { GENERATED_KEY } from '../contract/key-shapes.ts'
 import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
+import { programNameOf } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
+import { wireNameOf } from '../contract/shape.ts'
 import { base64Of } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import { checked } from './options.ts'
@@ -10,26 +13,44 @@ import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
 
+type Fields = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>
 /** What a new key may do, and for how long. */
-export type KeyOptions = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>
+export type KeyOptions = Omit<Fields, 'allow' | 'permissions'> & { readonly permissions: readonly Permission[] }
+/** The same with several rules. */
+export type KeyRules = Pick<Fields, 'requestsPerSecond' | 'ttlMs'> & { readonly allow: NonNullable<Fields['allow']> }
 /** `key` is only returned once. `id` is its prefix, which is not secret. */
 export type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 /** What a token may do, and for how long. */
 export type TokenOptions = Omit<KeyOptions, 'requestsPerSecond'>
+export type TokenRules = Omit<KeyRules, 'requestsPerSecond'>
 export type KeyInfo = OutputOf<typeof ENTITY_KEYS.list>['keys'][number]
+
+/** A rule in the list of keys. */
+export type RuleInfo = Omit<NonNullable<KeyInfo['allow']>[number], 'permissions' | 'spaces'> & {
+  readonly permissions: readonly string[]
+  readonly spaces?: KeyInfo['spaces'] | undefined
+}
 
 const TOKEN_TTL_MS_DEFAULT = 3_600_000
 
-/** Rejects null and undefined, for example from a misspelled variable. The server would take them for no restriction. */
-function requireSet(restrictions: object): void {
-  for (const [name, value] of Object.entries(restrictions)) {
-    requireArgument(value !== undefined && value !== null, `${name} is ${value}`)
+const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
+
+/** Rejects null and undefined, for example from a misspelled variable, and unknown names in rules. Both would mean no restriction. */
+function requireSet(restrictions: Fields): void {
+  for (const [name, value] of Object.entries<unknown>(restrictions)) {
+    requireArgument(value !== undefined && value !== null && !Number.isNaN(value), `${name} is ${String(value)}`)
+  }
+  const rules = restrictions.allow ?? []
+  requireArgument(Array.isArray(rules), 'allow must be a list of rules')
+  for (const rule of rules) {
+    requireKnown(rule, RULE_NAMES)
+    requireSet({ permissions: undefined, ...rule })
   }
 }
 
 export class Keys extends Resource {
-  /** `spaces`, `keyPrefixes` and `topics` restrict what the key can access. PERMISSION_DENIED, KEY_LIMIT_REACHED. */
-  async create(name: string, rights: KeyOptions, options: CallOptions = {}): Promise<NewKey> {
+  /** Pass `permissions` with restrictions such as `keyPrefixes`, or several such rules in `allow`. PERMISSION_DENIED, KEY_LIMIT_REACHED. */
+  async create(name: string, rights: KeyOptions | KeyRules, options: CallOptions = {}): Promise<NewKey> {
     requireSet(rights)
     return this.http.ask(ENTITY_KEYS.create, { name, ...rights }, options)
   }
@@ -38,7 +59,7 @@ export class Keys extends Resource {
    * Signs a token locally for one user, such as a visitor to a web page. It has at most the permissions of this client's key, and can never
    * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. Chosen keys and the root key cannot sign tokens.
    */
-  async createToken(options: TokenOptions): Promise<string> {
+  async createToken(options: TokenOptions | TokenRules): Promise<string> {
     return tokenOf(this.http, options)
   }
 
@@ -83,10 +104,14 @@ function base64UrlOf(value: string | Uint8Array): string {
 }
 
 /** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer. */
-export async function tokenOf(http: HttpClient, options: TokenOptions, isStable = false): Promise<string> {
-  requireKnown(options, ['permissions', 'spaces', 'keyPrefixes', 'topics', 'ttlMs'])
+export async function tokenOf(
+  http: HttpClient,
+  options: Omit<Fields, 'requestsPerSecond'>,
+  isStable = false,
+): Promise<string> {
+  requireKnown(options, [...RULE_NAMES, 'allow', 'ttlMs'])
   const { ttlMs, ...restrictions } = options
-  const { keyPrefixes, permissions, spaces, topics } = restrictions
+  const { allow, ...rule } = restrictions
   const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
   const { apiKey, clock } = http
   // A token contains the beginning of the key. Only in a generated key of an entity is that a public ID.
@@ -94,7 +119,11 @@ export async function tokenOf(http: HttpClient, options: TokenOptions, isStable 
     typeof apiKey === 'string' && GENERATED_KEY.test(apiKey),
     'tokens need a generated API key of an entity, such as one from keys.create, not the root key, a chosen key or a token',
   )
-  requireArgument(permissions !== undefined, 'permissions are missing')
+  requireArgument(allow !== undefined || rule.permissions !== undefined, 'permissions are missing')
+  requireArgument(
+    allow === undefined || Object.keys(rule).length === 0,
+    'with allow, put all restrictions in its rules',
+  )
   requireSet(restrictions)
   requireArgument(
     lifetimeMs > 0 && lifetimeMs <= SIGNED_TOKEN_LIFETIME_MS_MAX,
@@ -103,5 +132,10 @@ export async function tokenOf(http: HttpClient, options: TokenOptions, isStable 
   const stepMs = lifetimeMs / 4
   const endMs = clock.nowMs() + lifetimeMs
   const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
-  return signToken(apiKey, { permissions, spaces, key_prefixes: keyPrefixes, topics, exp })
+  // Earlier servers would ignore upload limits at the top level. They reject `allow`.
+  const rules = allow ?? ('maxUploadBytes' in rule || 'uploadTypes' in rule ? [rule] : null)
+  return signToken(apiKey, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp })
 }
+
+const claimsOf = (rule: object): object =>
+  Object.fromEntries(Object.entries(rule).map(([name, value]) => [wireNameOf(name), value]))

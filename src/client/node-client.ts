@@ -19,7 +19,7 @@ import type { CreatedEntity, LimitChanges } from './entities.ts'
 import { Insight as CurrentInsight } from './insight.ts'
 import type { KeyValueStore } from './key-values.ts'
 import { Keys as CurrentKeys } from './keys.ts'
-import type { KeyOptions, NewKey } from './keys.ts'
+import type { KeyOptions, KeyRules, NewKey } from './keys.ts'
 import { checked } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, PageOptions, ReadOptions } from './options.ts'
 import { Transactions as CurrentTransactions } from './transactions.ts'
@@ -147,14 +147,14 @@ class CarefulBlobs extends Blobs {
 
 /** With the root key, these methods create and delete entities, because earlier releases had no `entities`. */
 class Keys extends CurrentKeys {
-  override async create(name: string, rights: KeyOptions, options?: CallOptions): Promise<NewKey>
+  override async create(name: string, rights: KeyOptions | KeyRules, options?: CallOptions): Promise<NewKey>
   override async create(name: string, options?: CallOptions): Promise<CreatedEntity>
   override async create(
     name: string,
-    rights: KeyOptions | CallOptions = {},
+    rights: KeyOptions | KeyRules | CallOptions = {},
     options?: CallOptions,
   ): Promise<CreatedEntity | NewKey> {
-    if ('permissions' in rights) return super.create(name, rights, options)
+    if ('permissions' in rights || 'allow' in rights) return super.create(name, rights, options)
     return new EntitiesByKey(this.http).create(name, rights)
   }
 

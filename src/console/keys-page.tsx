@@ -1,6 +1,7 @@
 // Lists, creates and deletes an entity's API keys.
 import { useState } from 'preact/hooks'
-import type { KeyInfo } from '../client/keys.ts'
+import type { KeyInfo, RuleInfo } from '../client/keys.ts'
+import { sizeText } from '../client/monitoring.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
 import { nameText, typedDurationMs, time } from './format.ts'
 import { CopyButton, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
@@ -50,8 +51,16 @@ export function ApiKeysPage() {
                 nameText(key.name)
               )}
             </td>
-            <td>{key.permissions?.join(', ') ?? 'everything'}</td>
-            <td>{nameText([...spacesOf(key), ...(key.keyPrefixes ?? []), ...(key.topics ?? [])].join(', '))}</td>
+            <td>
+              {(key.allow ?? [key]).map((rule) => (
+                <div>{rule.permissions?.join(', ') ?? 'everything'}</div>
+              ))}
+            </td>
+            <td>
+              {(key.allow ?? [key]).map((rule) => (
+                <div>{nameText(restrictionsOf(rule).join(', ')) || '\u00a0'}</div>
+              ))}
+            </td>
             <td>{key.lastUsedAt === null ? 'never' : time(key.lastUsedAt)}</td>
             <td>{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
             <td>
@@ -74,9 +83,17 @@ export function ApiKeysPage() {
   )
 }
 
+type ListedRule = Omit<RuleInfo, 'permissions'>
+
+function restrictionsOf(rule: ListedRule): string[] {
+  const { keyPrefixes, maxUploadBytes, topics, uploadTypes } = rule
+  const sizes = typeof maxUploadBytes === 'number' ? [`files up to ${sizeText(maxUploadBytes)}`] : []
+  return [spacesOf(rule), keyPrefixes, topics, uploadTypes, sizes].flatMap((texts) => texts ?? [])
+}
+
 /** What the key may use. Empty if there is no restriction. */
-function spacesOf({ spaces }: KeyInfo): string[] {
-  if (spaces === null || spaces.length === SPACES.length) return []
+function spacesOf({ spaces }: ListedRule): string[] {
+  if (!spaces || spaces.length === SPACES.length) return []
   return spaces.length === 0 ? ['events'] : SPACES.filter((one) => spaces.includes(one)).map((one) => SPACE_NAMES[one])
 }
 

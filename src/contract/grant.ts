@@ -11,13 +11,29 @@ export type Permission = (typeof PERMISSIONS)[number]
 export const SPACES = ['value', 'cache', 'blob'] as const
 export type GrantSpace = (typeof SPACES)[number]
 
-export interface Grant {
+export interface Rule {
   readonly permissions: readonly Permission[]
   readonly spaces: readonly GrantSpace[]
   /** Only keys that start with one of these strings. Null means all keys. */
   readonly keyPrefixes: readonly string[] | null
   /** Only topics that match one of these topics or patterns. Null means all topics. */
   readonly topics: readonly string[] | null
+  /** Only uploads up to this size. Null means any size. */
+  readonly maxUploadBytes: number | null
+  /** Only uploads with one of these media types, such as `image/png` or `image/*`. Null means any type. */
+  readonly uploadTypes: readonly string[] | null
+}
+
+export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
+
+/** Whether earlier releases can store and check these rules. */
+export function isSimple([first, second]: readonly Rule[]): boolean {
+  return second === undefined && first?.maxUploadBytes === null && first.uploadTypes === null
+}
+
+export interface Grant {
+  /** Something is allowed if one of these allows it. */
+  readonly rules: readonly Rule[]
   /** This key's own rate limit. Null if only the entity's limits apply. */
   readonly requestsPerSecond: number | null
 }

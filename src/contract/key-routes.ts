@@ -1,7 +1,9 @@
 // The routes that an entity uses to manage its API keys, included in routes.ts.
-import { KEY_OVERLAP_MS_DEFAULT } from './limits.ts'
+import { GRANT_RULES_MAX, KEY_OVERLAP_MS_DEFAULT } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
-import { always, integer, listOf, nullable, object, choice, string, time } from './shape.ts'
+import type { Permission, GrantSpace } from './grant.ts'
+import { always, integer, listOf, nullable, object, optional, choice, string, time } from './shape.ts'
+import type { Shape } from './shape.ts'
 
 const GROUP = {
   listener: 'public',
@@ -15,12 +17,57 @@ const KEY_ID = string('insi_AY7qX3…')
 const NEW_KEY = object({ id: KEY_ID, key: string('insi_…') })
 const TARGET = requiredField('key', 'token', 'The API key, or its ID.')
 const TEXTS = nullable(listOf(string()))
-/** Null if there is no restriction, as for the entity's own key and its aliases. */
+const RULES = listOf(
+  object({
+    permissions: listOf(string('read') as Shape<Permission>),
+    spaces: optional(nullable(listOf(string('value') as Shape<GrantSpace>))),
+    keyPrefixes: optional(TEXTS),
+    topics: optional(TEXTS),
+    maxUploadBytes: optional(nullable(integer(5_000_000))),
+    uploadTypes: optional(TEXTS),
+  }),
+)
+/** What all rules allow together. Null if there is no restriction, as for the entity's own key and its aliases. */
 const RIGHTS = {
   permissions: nullable(listOf(string('read'))),
   spaces: nullable(listOf(string('value'))),
   keyPrefixes: TEXTS,
   topics: TEXTS,
+  allow: optional(RULES),
+} as const
+
+const PERMISSIONS_MEANING = 'A list of `read`, `write`, `publish`, `subscribe` and `manage`.'
+
+/** The fields of a rule, apart from its permissions. */
+const RESTRICTIONS = [
+  optionalField(
+    'spaces',
+    'spaces',
+    'If present, the API key can only use these kinds of data: a list of `value`, `cache` and `blob`.',
+  ),
+  optionalField(
+    'key_prefixes',
+    'prefixes',
+    'If present, the API key can only use keys that start with one of these strings.',
+  ),
+  optionalField(
+    'topics',
+    'topics',
+    'If present, the API key can only use topics that match one of these topics or patterns.',
+  ),
+  optionalField('max_upload_bytes', 'sizeLimit', 'If present, the API key can only upload files up to this size.'),
+  optionalField(
+    'upload_types',
+    'mediaTypes',
+    'If present, the API key can only upload files with one of these types, such as `image/png` or `image/*`.',
+  ),
+] as const
+
+/** An object in `allow`. */
+export const RULE = {
+  fields: [requiredField('permissions', 'permissions', PERMISSIONS_MEANING), ...RESTRICTIONS],
+  needs: [],
+  isExact: true,
 } as const
 
 export const ENTITY_KEYS = {
@@ -31,22 +78,16 @@ export const ENTITY_KEYS = {
     audited: true,
     fields: [
       requiredField('name', 'name', 'What the key is for: 1 to 128 characters.'),
-      requiredField('permissions', 'permissions', 'A list of `read`, `write`, `publish`, `subscribe` and `manage`.'),
-      optionalField(
-        'spaces',
-        'spaces',
-        'If present, the API key can only use these kinds of data: a list of `value`, `cache` and `blob`.',
-      ),
-      optionalField(
-        'key_prefixes',
-        'prefixes',
-        'If present, the API key can only use keys that start with one of these strings.',
-      ),
-      optionalField(
-        'topics',
-        'topics',
-        'If present, the API key can only use topics that match one of these topics or patterns.',
-      ),
+      optionalField('permissions', 'permissions', PERMISSIONS_MEANING),
+      ...RESTRICTIONS,
+      {
+        ...optionalField(
+          'allow',
+          'rules',
+          `Instead of the fields from \`permissions\` to \`upload_types\`: up to ${GRANT_RULES_MAX} rules, each an object with those fields. The API key can do what any of them allows.`,
+        ),
+        shape: RULES,
+      },
       optionalField(
         'requests_per_second',
         'rate',
@@ -54,6 +95,7 @@ export const ENTITY_KEYS = {
       ),
       optionalField('ttl_ms', 'ttl', 'TTL in milliseconds. By default, it never expires.'),
     ],
+    exactlyOneOf: ['permissions', 'allow'],
     output: NEW_KEY,
     errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
     meaning:
@@ -77,7 +119,7 @@ export const ENTITY_KEYS = {
       ),
     }),
     meaning:
-      "Lists the entity's keys, starting with its own. A key with permissions only sees keys with the same or fewer rights. `permissions` is null for unrestricted keys. `last_used_at` is accurate to the hour.",
+      "Lists the entity's keys, starting with its own. A key with permissions only sees keys with the same or fewer rights. `permissions` is null for unrestricted keys. Keys with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
   }),
   own: route('node', GROUP, {
     name: 'key.own',

@@ -66,11 +66,12 @@ export const NAME_CHARS_MAX = 128
 /** Keys that an entity can have in addition to its own, including aliases. */
 export const KEYS_PER_ENTITY_MAX = 1_000
 /**
- * Key prefixes and topics that a key can be restricted to: the number of each, and their total size. Every node holds them in memory, and
- * checks them for each operation in a request.
+ * Key prefixes, topics and media types that a key can be restricted to: the number of each, and their total size. Every node holds them in
+ * memory, and checks them for each operation in a request.
  */
 export const GRANT_PATTERNS_MAX = 32
 export const GRANT_PATTERNS_BYTES_MAX = 2 * 1024
+export const GRANT_RULES_MAX = 16
 /** A key's last use is recorded only to the hour, so that using a key rarely causes a write. */
 export const KEY_USE_RESOLUTION_MS = 60 * 60 * 1000
 /** How long a rotated key remains valid by default, and at most. */

@@ -1,4 +1,5 @@
 // The types of requests after the server has parsed them.
+import type { Rule } from './grant.ts'
 import type { RequestField, FieldValue, Input, ProgramName, Variants } from './route.ts'
 
 /** The types of fields that the server represents differently from the client. All others are the same in both. */
@@ -7,6 +8,7 @@ interface ParsedValues {
   readonly prefix: Buffer
   readonly value: Buffer
   readonly increment: bigint
+  readonly rules: readonly Rule[]
   readonly floor: bigint | null
   /** False if the request has null. */
   readonly secret: string | false

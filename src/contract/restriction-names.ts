@@ -8,6 +8,8 @@ const RESTRICTION_NAMES: readonly (readonly [name: string, others: RegExp])[] = 
     /^(permi(t|ssion)|perms?$|rights?$|allow(ed|s|list)?$|grants?$|acls?$|can$|den(y|ied)|restrict|(read|write)?only$)/,
   ],
   ['key_prefixes', /^((allowed)?keys$|(allowed)?(key)?(prefix|pattern)|paths$|startswith)/],
+  ['max_upload_bytes', /^(max(imum)?upload(size|bytes)?|upload(size|bytes|limit|max)+)$/],
+  ['upload_types', /^(allowed)?upload(mime|media|content|file)?types?$/],
   ['spaces', /^(allowed)?(data|key)?spaces?$/],
   ['topics', /^(allowed)?(topic(s|pattern)?|channels)/],
   [
@@ -17,7 +19,7 @@ const RESTRICTION_NAMES: readonly (readonly [name: string, others: RegExp])[] = 
 ]
 
 /**
- * What Insi calls the restriction that `name` probably means, such as `permissions` for `allow`. If such a field or claim were ignored, it
+ * What Insi calls the restriction that `name` probably means, such as `permissions` for `rights`. If such a field or claim were ignored, it
  * would allow too much.
  */
 export function restrictionNamed(name: string): string | undefined {

@@ -25,7 +25,7 @@ import {
 import type { ModifierType } from '../contract/parsed-input.ts'
 import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
-import { arePatternsSmall } from '../services/authorization/grants.ts'
+import { arePatternsSmall, isUploadType } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
 import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue } from '../services/names.ts'
 import type { RequestContext } from './context.ts'
@@ -302,6 +302,14 @@ function topicsField(fields: Fields, name: string): string[] | null {
   })
 }
 
+function mediaTypesField(fields: Fields, name: string): string[] | null {
+  return patternsField(fields, name, (element) => {
+    const type = textField(element, name) ?? ''
+    if (isUploadType(type)) return type
+    throw invalidField(fields, name, 'must only contain media types, such as image/png or image/*')
+  })
+}
+
 /** Null means no restriction, as in the list of keys. */
 function patternsField(fields: Fields, name: string, parse: (element: Fields) => string): string[] | null {
   if (fields.get(name) === null) return null
@@ -344,7 +352,7 @@ export interface TypeRules {
 }
 
 /** All types except lists of objects. */
-export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'variants'>, TypeRules>> = {
+export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'variants' | 'rules'>, TypeRules>> = {
   key: { parse: keyField },
   prefix: { parse: prefixField, absent: Buffer.alloc(0) },
   value: { parse: valueField, mayBeEmpty: true },
@@ -368,6 +376,9 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   spaces: { parse: spacesField, absent: SPACES },
   prefixes: { parse: prefixesField },
   topics: { parse: topicsField },
+  // An empty variable must not remove the restriction.
+  mediaTypes: { parse: mediaTypesField, mayBeEmpty: true },
+  sizeLimit: { parse: uint48Field, mayBeEmpty: true },
   overlap: { parse: (fields, name) => rangeField(fields, name, [0, KEY_OVERLAP_MS_MAX], ' milliseconds') },
   rate: { parse: (fields, name) => rangeField(fields, name, [1, KEY_RATE_MAX]) },
   limits: { parse: (fields, name, _valueSizeBytesMax, { shape }) => limitsField(fields, name, shape) },

@@ -4,9 +4,13 @@ import { unknownMember } from '../base/member-finder.ts'
 import { unknownName } from '../config/spelling.ts'
 import { insiError } from '../contract/errors.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
+import type { Rule } from '../contract/grant.ts'
+import { RULE } from '../contract/key-routes.ts'
+import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX, GRANT_RULES_MAX } from '../contract/limits.ts'
 import type { ModifierType, ParsedInputOf } from '../contract/parsed-input.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { RequestField, Input, Variant } from '../contract/route.ts'
+import { areRulesSmall } from '../services/authorization/grants.ts'
 import { PLAIN_TYPES } from './field-types.ts'
 import type { TypeRules } from './field-types.ts'
 import { PLAIN, keyScopeOf } from './key-scope.ts'
@@ -18,6 +22,7 @@ import type { Fields } from './request-fields.ts'
 const TYPES: Readonly<Record<Exclude<FieldType, ModifierType>, TypeRules>> = {
   ...PLAIN_TYPES,
   variants: { parse: variantsField, absent: [], mayBeEmpty: true },
+  rules: { parse: rulesField, mayBeEmpty: true },
 }
 
 /** The kind of an operation, a query parameter of every route, and labels that programs add for themselves. */
@@ -74,6 +79,33 @@ function variantsField(fields: Fields, name: string, valueSizeBytesMax: number, 
     op,
     ...locating(place, () => parseInput(source, variant, valueSizeBytesMax)),
   }))
+}
+
+function rulesField(fields: Fields, name: string): Rule[] | undefined {
+  const list = fields.get(name)
+  if (list === null) return undefined
+  if (!Array.isArray(list) || list.length === 0 || list.length > GRANT_RULES_MAX)
+    throw invalidField(
+      fields,
+      name,
+      `must be an array of 1 to ${GRANT_RULES_MAX} rules. For a list of permissions, use "permissions"`,
+    )
+  // It could be meant for all rules, or as another rule.
+  const beside = RULE.fields.find((field) => (fields.get(field.name) ?? null) !== null)
+  if (beside !== undefined)
+    throw invalidField(fields, beside.name, `cannot be combined with "${name}". Put it in a rule`)
+  const rules = list.map((element: unknown, at) => {
+    const place = `${name}[${at}]`
+    return locating(place, () =>
+      parseInput(
+        elementFields(element, () => undefined, { place, words: fields.words }),
+        RULE,
+      ),
+    )
+  })
+  if (areRulesSmall(rules)) return rules
+  const limit = `${GRANT_PATTERNS_MAX} prefixes, topics or types, and ${GRANT_PATTERNS_BYTES_MAX} bytes of each`
+  throw invalidField(fields, name, `must have at most ${limit}`)
 }
 
 /** Adds the place of an object in a list to errors about the object. */

@@ -63,9 +63,11 @@ async function pinned(
   if (part.hints.length > KEYS_MAX) throw new RedisError(`ERR a command can wait for at most ${KEYS_MAX} keys`)
   const { pinned: pin } = command
   if (pin === undefined) return part
-  const texts = await deps.services.transactions.read(caller, part.hints, (_, entries) =>
-    pin(new BriefReads(connection, caller, entries, Number.POSITIVE_INFINITY).callTo(new ReplyWriter()), textsOf(args)),
-  )
+  const texts = await deps.services.transactions.read(caller, part.hints, (_, entries) => {
+    const call = new BriefReads(connection, caller, entries, Number.POSITIVE_INFINITY).callTo(new ReplyWriter())
+    call.require(command.route)
+    return pin(call, textsOf(args))
+  })
   return collectionPartOf([...args.slice(0, 1), ...texts.map((text) => Buffer.from(text, 'latin1'))], database)
 }
 

@@ -177,9 +177,9 @@ async function stepsOf(connection: RedisConnection, caller: Caller, queued: read
       steps.push({ args, command, counted: { name, route } })
     } else if (COLLECTION_COMMANDS.has(name)) {
       const route = routesOf(context.space)[must(COLLECTION_COMMANDS.get(name), 'it is known').route]
-      requireAccess(caller, route)
+      const access = requireAccess(caller, route)
       for (const hint of collectionPartOf(args, context).hints) {
-        requireKeys(caller, hint.key)
+        requireKeys(access, hint.key)
         hints.push(hint)
       }
       steps.push({ args, command, counted: { name, route } })

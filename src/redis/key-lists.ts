@@ -3,6 +3,7 @@ import { latin1Of } from '../base/latin1.ts'
 import type { Random } from '../base/random.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
 import { permittedPrefixes } from '../services/authorization/grants.ts'
+import type { Access } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import type { KeyValueService } from '../services/key-values.ts'
 import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedPrefixesOf } from '../state/database-keys.ts'
@@ -24,6 +25,7 @@ export const ALL_KEYS = Buffer.from('*')
 export interface KeyLists {
   readonly store: KeyValueService
   readonly caller: Caller
+  readonly access: Access
   readonly database: Database
   readonly questions: ClusterQuestions
 }
@@ -32,8 +34,9 @@ export function keyListsOf(
   { questions, services }: Pick<RedisDeps, 'services'> & Pick<KeyLists, 'questions'>,
   caller: Caller,
   database: Database,
+  access: Access,
 ): KeyLists {
-  return { store: database.space === 'value' ? services.values : services.cache, caller, database, questions }
+  return { store: database.space === 'value' ? services.values : services.cache, caller, access, database, questions }
 }
 
 /** What each number means for the caller's tenant. */
@@ -53,8 +56,8 @@ interface PageOptions {
 }
 
 /** The stored prefixes of the names that begin with `start`, in order. */
-function prefixesOf({ caller, database }: KeyLists, start: Buffer = NO_BYTES): Buffer[] {
-  const prefixes = permittedPrefixes(caller, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
+function prefixesOf({ access, database }: KeyLists, start: Buffer = NO_BYTES): Buffer[] {
+  const prefixes = permittedPrefixes(access, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
   return prefixes.toSorted((one, other) => one.compare(other))
 }
 

@@ -128,11 +128,11 @@ export function typeOf(result: CommandResult | undefined): string {
 /** Throws PERMISSION_DENIED. */
 export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operations }: CommandPlan): void {
   if (caller.grants.length === 0) return
-  requireAccess(caller, route)
+  const access = requireAccess(caller, route)
   for (const operation of operations) {
-    if (operation.op === 'publish') requireTopic(caller, operation.topic)
-    else requireKeys(caller, operation.key)
-    if (operation.op === 'copy') requireKeys(caller, operation.target)
+    if (operation.op === 'publish') requireTopic(access, operation.topic)
+    else requireKeys(access, operation.key)
+    if (operation.op === 'copy') requireKeys(access, operation.target)
   }
 }
 

@@ -3,7 +3,7 @@
 import { LIMIT_ROUTES } from '../contract/entity-routes.ts'
 import { REDIS_PATTERN_EFFORT_MAX } from '../contract/limits.ts'
 import type { Route } from '../contract/route.ts'
-import { requireAccess } from '../services/authorization/grants.ts'
+import { patternsOf, requireAccess } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { DATABASE_COUNT } from '../state/database-keys.ts'
 import { integerOf, word } from './arguments.ts'
@@ -82,10 +82,16 @@ function memoryOf({ context: { space }, deps }: RedisConnection, caller: Caller)
 }
 
 async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Promise<Facts> {
-  if (caller.grants.some(({ keyPrefixes }) => keyPrefixes !== null)) return {}
   const lines = databasesOf(deps, caller).map(async (database) => {
-    const count = mayUse(caller, routesOf(database.space).count)
-      ? await tenant.keyCount(deps.clock, database, () => permittedKeyCount(keyListsOf(deps, caller, database)))
+    const route = routesOf(database.space).count
+    // The count is shared by all callers of the tenant.
+    const seesAll =
+      mayUse(caller, route) &&
+      requireAccess(caller, route).grants.every(({ rules }) => patternsOf(rules, 'keyPrefixes') === null)
+    const count = seesAll
+      ? await tenant.keyCount(deps.clock, database, () =>
+          permittedKeyCount(keyListsOf(deps, caller, database, requireAccess(caller, route))),
+        )
       : 0
     return [`db${database.number}`, count === 0 ? undefined : `keys=${count},expires=0,avg_ttl=0`] as const
   })

@@ -67,7 +67,9 @@ function list(
         return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
       })
       let failure: unknown
-      await run(connection, args, keyListsOf(deps, audited, database)).catch((error: unknown) => (failure = error))
+      await run(connection, args, keyListsOf(deps, audited, database, requireAccess(caller, route))).catch(
+        (error: unknown) => (failure = error),
+      )
       runner.note(caller, { name: route.name, route }, deps.clock.monotonicMs() - startedMs, failure)
       if (failure !== undefined) throw new RedisError(errorReplyText(failure))
     },
@@ -144,9 +146,10 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   }),
   FLUSHALL: list(-1, 'deleteRange', async ({ deps, out }, args, { caller }) => {
     checkFlushOptions(args)
-    const databases = databasesOf(deps, caller)
-    for (const { space } of databases) requireAccess(caller, routesOf(space).deleteRange)
-    for (const database of databases) await flush(keyListsOf(deps, caller, database))
+    const all = databasesOf(deps, caller).map((database) =>
+      keyListsOf(deps, caller, database, requireAccess(caller, routesOf(database.space).deleteRange)),
+    )
+    for (const lists of all) await flush(lists)
     out.status('OK')
   }),
 
@@ -247,7 +250,8 @@ async function watch(connection: RedisConnection, [, ...names]: readonly Buffer[
   const { database, deps, out, runner } = connection
   const { space } = database
   const places = names.map((name) => ({ space, key: Buffer.from(keyOf(name, database)) }))
-  for (const { key } of places) requireKeys(caller, key)
+  const access = requireAccess(caller, routesOf(space).get)
+  for (const { key } of places) requireKeys(access, key)
   if (connection.watched.length + places.length > GUARDED_COMMANDS_MAX) {
     throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`)
   }

@@ -2,7 +2,7 @@
 import { must } from '../base/assert.ts'
 import { insiError } from '../contract/errors.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
-import { mayReceive, requireTopic } from '../services/authorization/grants.ts'
+import { mayReceive, requireAccess, requireTopic } from '../services/authorization/grants.ts'
 import type { Caller } from '../services/caller.ts'
 import { bytesOfTopic, latin1OfTopic } from '../services/events/binary-topics.ts'
 import type { EventService } from '../services/events/events.ts'
@@ -57,7 +57,8 @@ export class Subscriptions {
 
   /** Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
   async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
-    if (kind === 'subscribe') for (const topic of topics) requireTopic(caller, topic)
+    const access = requireAccess(caller, { needs: ['subscribe'] })
+    if (kind === 'subscribe') for (const topic of topics) requireTopic(access, topic)
     if (this.count + topics.length > REDIS_SUBSCRIPTIONS_MAX) {
       throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions`)
     }

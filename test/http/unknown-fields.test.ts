@@ -29,7 +29,7 @@ const SET = { op: 'set', key: 'a', value: '1' }
 test.each([
   ['keys/create', { ...KEY, prefixes: ['todo:'] }, '"prefixes" is unknown. Did you mean "key_prefixes"?'],
   ['keys/create', { ...KEY, ttl: 1000 }, '"ttl" is unknown. Did you mean "ttl_ms"?'],
-  ['keys/create', { ...KEY, allow: 'read' }, '"allow" is unknown. Did you mean "permissions"?'],
+  ['keys/create', { ...KEY, allow: 'read' }, 'For a list of permissions, use "permissions"'],
   ['keys/rotate', { key: 'any', overlap: 0 }, '"overlap" is unknown. Did you mean "overlap_ms"?'],
   ['batch', { operations: [SET, { ...SET, ttl: 1000 }] }, 'operations[1]: "ttl" is unknown. Did you mean "ttl_ms"?'],
   ['txn', { then: [{ ...SET, expires_at: '2030' }] }, 'then[0]: "expires_at" is unknown. Did you mean "ttl_ms"?'],

@@ -1,5 +1,6 @@
 // Generates random operations for simulated clients. They use only a few keys of root and of short-lived tenants, so that they often
 // conflict.
+import { ANY_UPLOAD } from '../../src/contract/grant.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
 import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
 import type {
@@ -242,10 +243,15 @@ export class Workload {
   #createKey(target: Target): DirectCommand {
     const keyUuid = this.#random.uuid()
     const grant = {
-      permissions: ['read', 'write'],
-      spaces: ['value', 'cache'],
-      keyPrefixes: ['p/'],
-      topics: null,
+      rules: [
+        {
+          permissions: ['read', 'write'],
+          spaces: ['value', 'cache'],
+          keyPrefixes: ['p/'],
+          topics: null,
+          ...ANY_UPLOAD,
+        },
+      ],
       requestsPerSecond: null,
     } as const
     const isAlias = this.#random.chance(0.5)

@@ -712,10 +712,21 @@ insi-client:
     createdAt: string
     expiresAt: string | null
     lastUsedAt: string | null
+    allow?:
+      ReadonlyArray of:
+        permissions:
+          ReadonlyArray of: as Permission
+        spaces?:
+          'null': 'null'
+          ReadonlyArray of:
+            ReadonlyArray of: as Space
+        keyPrefixes?: readonly string[] | null
+        topics?: readonly string[] | null
+        maxUploadBytes?: number | null
+        uploadTypes?: readonly string[] | null
   KeyOptions:
     keyPrefixes?: readonly string[] | null
-    permissions:
-      ReadonlyArray of: as Permission
+    maxUploadBytes?: number | null
     requestsPerSecond?: number | null
     spaces?:
       'null': 'null'
@@ -723,19 +734,53 @@ insi-client:
         ReadonlyArray of: as Space
     topics?: readonly string[] | null
     ttlMs?: number | null
+    uploadTypes?: readonly string[] | null
+    permissions:
+      ReadonlyArray of: as Permission
+  KeyRules:
+    requestsPerSecond?: number | null
+    ttlMs?: number | null
+    allow:
+      ReadonlyArray of:
+        permissions:
+          ReadonlyArray of: as Permission
+        spaces?:
+          'null': 'null'
+          ReadonlyArray of:
+            ReadonlyArray of: as Space
+        keyPrefixes?: readonly string[] | null
+        topics?: readonly string[] | null
+        maxUploadBytes?: number | null
+        uploadTypes?: readonly string[] | null
+  TokenRules:
+    allow:
+      ReadonlyArray of:
+        permissions:
+          ReadonlyArray of: as Permission
+        spaces?:
+          'null': 'null'
+          ReadonlyArray of:
+            ReadonlyArray of: as Space
+        keyPrefixes?: readonly string[] | null
+        topics?: readonly string[] | null
+        maxUploadBytes?: number | null
+        uploadTypes?: readonly string[] | null
+    ttlMs?: number | null
   NewKey:
     id: string
     key: string
   TokenOptions:
-    keyPrefixes?: readonly string[] | null
     permissions:
       ReadonlyArray of: as Permission
+    keyPrefixes?: readonly string[] | null
+    maxUploadBytes?: number | null
     spaces?:
       'null': 'null'
       ReadonlyArray of:
         ReadonlyArray of: as Space
     topics?: readonly string[] | null
     ttlMs?: number | null
+    uploadTypes?: readonly string[] | null
   Permission:
     - manage
     - publish
@@ -1656,13 +1701,17 @@ insi-client:
     create:
       required arguments: '2'
       argument 1: string
-      argument 2: as KeyOptions
+      argument 2:
+        permissions: as KeyOptions
+        allow: as KeyRules
       argument 3: as CallOptions
       returns:
         Promise of: as NewKey
     createToken:
       required arguments: '1'
-      argument 1: as TokenOptions
+      argument 1:
+        permissions: as TokenOptions
+        allow: as TokenRules
       returns: Promise<string>
     own:
       required arguments: '0'
@@ -1679,6 +1728,18 @@ insi-client:
             - key
             - root
           entity: string
+          allow?:
+            ReadonlyArray of:
+              permissions:
+                ReadonlyArray of: as Permission
+              spaces?:
+                'null': 'null'
+                ReadonlyArray of:
+                  ReadonlyArray of: as Space
+              keyPrefixes?: readonly string[] | null
+              topics?: readonly string[] | null
+              maxUploadBytes?: number | null
+              uploadTypes?: readonly string[] | null
     list:
       required arguments: '0'
       argument 1: as ReadOptions
@@ -1798,6 +1859,8 @@ insi/client:
   EntityDeclaration: as in insi-client
   KeyInfo: as in insi-client
   KeyOptions: as in insi-client
+  KeyRules: as in insi-client
+  TokenRules: as in insi-client
   NewKey: as in insi-client
   TokenOptions: as in insi-client
   Permission: as in insi-client
@@ -2310,7 +2373,9 @@ insi/client:
     create:
       required arguments: '2'
       argument 1: string
-      argument 2: as KeyOptions
+      argument 2:
+        permissions: as KeyOptions
+        allow: as KeyRules
       argument 3: as CallOptions
       returns:
         Promise of: as NewKey
@@ -2321,7 +2386,9 @@ insi/client:
       returns: Promise<void>
     createToken:
       required arguments: '1'
-      argument 1: as TokenOptions
+      argument 1:
+        permissions: as TokenOptions
+        allow: as TokenRules
       returns: Promise<string>
     own:
       required arguments: '0'
@@ -2338,6 +2405,18 @@ insi/client:
             - key
             - root
           entity: string
+          allow?:
+            ReadonlyArray of:
+              permissions:
+                ReadonlyArray of: as Permission
+              spaces?:
+                'null': 'null'
+                ReadonlyArray of:
+                  ReadonlyArray of: as Space
+              keyPrefixes?: readonly string[] | null
+              topics?: readonly string[] | null
+              maxUploadBytes?: number | null
+              uploadTypes?: readonly string[] | null
     list:
       required arguments: '0'
       argument 1: as ReadOptions

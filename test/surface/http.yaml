@@ -1971,6 +1971,9 @@ routes:
     API key: any
     permissions: manage
     required fields: name, permissions
+    requires one of:
+      - permissions
+      - allow
     fields:
       name: string
       permissions:
@@ -1987,6 +1990,16 @@ routes:
           - blob
       key_prefixes: array or null of string
       topics: array or null of string
+      max_upload_bytes: integer or null
+      upload_types: array or null of string
+      allow:
+        array of:
+          permissions: array of string
+          spaces?: array of string or null
+          key_prefixes?: array of string or null
+          topics?: array of string or null
+          max_upload_bytes?: integer or null
+          upload_types?: array of string or null
       requests_per_second: integer
       ttl_ms: integer
     Idempotency-Key: accepted
@@ -2020,6 +2033,14 @@ routes:
           spaces: array of string or null
           key_prefixes: array of string or null
           topics: array of string or null
+          allow?:
+            array of:
+              permissions: array of string
+              spaces?: array of string or null
+              key_prefixes?: array of string or null
+              topics?: array of string or null
+              max_upload_bytes?: integer or null
+              upload_types?: array of string or null
           requests_per_second: integer or null
           created_at: string
           expires_at: string or null
@@ -2045,6 +2066,14 @@ routes:
       spaces: array of string or null
       key_prefixes: array of string or null
       topics: array of string or null
+      allow?:
+        array of:
+          permissions: array of string
+          spaces?: array of string or null
+          key_prefixes?: array of string or null
+          topics?: array of string or null
+          max_upload_bytes?: integer or null
+          upload_types?: array of string or null
   key.rotate:
     path: /db/api/v1/keys/rotate
     methods:

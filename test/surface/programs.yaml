@@ -386,12 +386,13 @@ insic:
     key add:
       requires: <name>
       flags:
-        --allow:
-          type: text
-          default: read,write
+        --allow: text
         --spaces: text
         --prefixes: text
         --topics: text
+        --max-upload: text
+        --upload-types: text
+        --rules: text
         --rps: integer
         --ttl: text
         --key-only: no value

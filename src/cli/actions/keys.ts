@@ -3,7 +3,8 @@
 import { buffer } from 'node:stream/consumers'
 import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
 import { Keys } from '../../client/keys.ts'
-import type { KeyInfo, KeyOptions, NewKey } from '../../client/keys.ts'
+import type { KeyInfo, KeyOptions, KeyRules, NewKey, RuleInfo } from '../../client/keys.ts'
+import { parseSizeBytes } from '../../config/amounts.ts'
 import { secretOf } from '../../config/secret-text.ts'
 import { PING, SETTING_ROUTES } from '../../contract/entity-routes.ts'
 import { SPACES } from '../../contract/grant.ts'
@@ -11,6 +12,7 @@ import type { Permission, GrantSpace } from '../../contract/grant.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { programNameOf } from '../../contract/route.ts'
 import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
 import { fixedLines, singleLine, tableLines } from '../columns.ts'
 import { argument, invalidArgument, succeed, CommandFailure } from '../command.ts'
@@ -26,12 +28,17 @@ import { pingLines } from './session.ts'
 const SCRIPT_WIDTHS = [KEY_ID_CHARS, 16, 16, 0]
 
 export async function addKey(context: CommandContext): Promise<void> {
+  const allow = rulesFlag(context)
   const rights = {
     // If one is unknown, the server lists the valid ones.
-    permissions: listFlag(context, 'allow') as readonly Permission[] | undefined,
+    permissions: (listFlag(context, 'allow') ?? (allow ? undefined : ['read', 'write'])) as
+      readonly Permission[] | undefined,
     spaces: listFlag(context, 'spaces') as readonly GrantSpace[] | undefined,
     keyPrefixes: listFlag(context, 'prefixes'),
     topics: listFlag(context, 'topics'),
+    maxUploadBytes: sizeFlag(context, 'max-upload'),
+    uploadTypes: listFlag(context, 'upload-types'),
+    allow,
     requestsPerSecond: integerFlag(context, 'rps'),
     ttlMs: durationFlag(context, 'ttl'),
   }
@@ -75,18 +82,50 @@ function listFlag(context: CommandContext, name: string): string[] | undefined {
     .map((part) => part.trim())
 }
 
+function sizeFlag(context: CommandContext, name: string): number | undefined {
+  const text = textFlag(context, name)
+  const sizeBytes = parseSizeBytes(text)
+  if (text === undefined || sizeBytes !== undefined) return sizeBytes
+  throw invalidArgument(`'${text}' is not a size. Examples: 500kB, 5MB, 1GiB.`)
+}
+
+/** The client and the server check the rules. */
+function rulesFlag(context: CommandContext): KeyRules['allow'] | undefined {
+  const text = textFlag(context, 'rules')
+  if (text === undefined) return undefined
+  try {
+    return (JSON.parse(`[${text}]`) as object[][])
+      .flat()
+      .map((rule) =>
+        Object.fromEntries(Object.entries(rule).map(([name, value]) => [programNameOf(name), value])),
+      ) as unknown as KeyRules['allow']
+  } catch {
+    throw invalidArgument('--rules must be a JSON list, such as [{"permissions":["read"]}]')
+  }
+}
+
 function timeText(time: string | null): string {
   return time === null ? 'never' : time.slice(0, 16).replace('T', ' ')
 }
 
-function rightsText({ keyPrefixes, kind, name, permissions, requestsPerSecond, spaces, topics }: KeyInfo): string {
+function rightsText({ allow, kind, name, permissions, requestsPerSecond, ...restrictions }: KeyInfo): string {
   if (permissions === null)
     return kind === 'entity' ? `${name === '' ? '' : `${name}: `}everything` : 'alias: everything except managing keys'
-  const data = spaces === null || spaces.length === SPACES.length ? '' : `, spaces ${spaces.join(' ') || '(none)'}`
-  const keys = keyPrefixes === null ? '' : `, keys ${keyPrefixes.join(' ')}`
-  const events = topics === null ? '' : `, topics ${topics.join(' ')}`
   const rate = requestsPerSecond === null ? '' : `, ${requestsPerSecond} requests/s`
-  return singleLine(`${name}: ${permissions.join(' ')}${data}${keys}${events}${rate}`)
+  return singleLine(`${name}: ${(allow ?? [{ permissions, ...restrictions }]).map(ruleText).join('; ')}${rate}`)
+}
+
+function ruleText({ keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes }: RuleInfo): string {
+  return [
+    permissions.join(' '),
+    spaces && spaces.length < SPACES.length && `spaces ${spaces.join(' ') || '(none)'}`,
+    keyPrefixes && `keys ${keyPrefixes.join(' ')}`,
+    topics && `topics ${topics.join(' ')}`,
+    uploadTypes && `uploads ${uploadTypes.join(' ') || '(none)'}`,
+    typeof maxUploadBytes === 'number' && `uploads up to ${maxUploadBytes} bytes`,
+  ]
+    .filter(Boolean)
+    .join(', ')
 }
 
 const VERIFIED: Line = { text: 'API Key Verified Successfully!', color: 'bright-green' }

@@ -128,13 +128,17 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
     args: [parameter('<name>', 'What the key is for.')],
     failure: 'Creating a key failed',
     flags: [
-      flag('--allow <list>', `Permissions, separated by commas: ${PERMISSIONS.join(', ')}.`, {
-        defaultText: 'read,write',
-        isList: true,
-      }),
+      flag(
+        '--allow <list>',
+        `Permissions, separated by commas: ${PERMISSIONS.join(', ')}. By default, read and write.`,
+        LIST,
+      ),
       flag('--spaces <list>', `Allow only these kinds of data, separated by commas: ${SPACES.join(', ')}.`, LIST),
       flag('--prefixes <list>', 'Allow only keys that start with one of these, separated by commas.', LIST),
       flag('--topics <list>', 'Allow only these topics or patterns, separated by commas.', LIST),
+      flag('--max-upload <size>', 'Allow only uploads up to this size, such as 5MB.'),
+      flag('--upload-types <list>', 'Allow only uploads of these types, such as image/*, separated by commas.', LIST),
+      flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
       flag('--rps <number>', 'Allow at most this many requests per second.', { type: 'integer' }),
       flag('--ttl <duration>', 'The key expires after this time, such as 720h. By default, it never expires.'),
       KEY_ONLY,
@@ -144,6 +148,8 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
       'insic key add page --allow read --spaces value --prefixes todo:':
         'can only read values whose keys start with todo:',
       "insic key add chat --allow publish,subscribe --topics 'chat.*'": 'can only use chat topics',
+      [`insic key add ann --rules '[{"permissions":["read"]},{"permissions":["write"],"key_prefixes":["ann/"]}]'`]:
+        'can read everything, but only write keys that start with ann/',
     },
     load: async () => (await import('../actions/keys.ts')).addKey,
   },

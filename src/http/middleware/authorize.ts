@@ -1,7 +1,8 @@
 // Rejects requests that the caller's API key does not allow. This covers every route, because it reads the same fields as the handlers, by
 // their types in the contract. Keys without a grant skip this check.
 import type { RequestField, Route } from '../../contract/route.ts'
-import { requireAccess, requireKeys, requireSpace, requireTopic } from '../../services/authorization/grants.ts'
+import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
+import type { Access } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { spaceField, topicField } from '../field-types.ts'
@@ -19,33 +20,34 @@ export const authorize: Middleware = (ctx, next) => {
 
 function check(ctx: RequestContext, caller: Caller, route: Route): void {
   const { fields, kind, stream, upload } = route
-  requireAccess(caller, route)
+  const access = requireAccess(caller, route)
   // For uploads, the key is checked when it arrives.
   if (fields.length === 0 || upload === true) return
   const source = kind === 'write' ? bodyFields(ctx, REQUEST_WORDS) : readFields(ctx, REQUEST_WORDS)
   const scope = keyScopeOf(source, route)
   for (const field of fields) {
     // Streams can have several topics or prefixes.
-    if (stream === true) eachValue(ctx, field.name, (one) => checkField(caller, one, field, scope))
-    else checkField(caller, source, field, scope)
+    if (stream === true) eachValue(ctx, field.name, (one) => checkField(access, one, field, scope))
+    else if (field.type === 'variants') checkVariants(caller, source, field)
+    else checkField(access, source, field, scope)
   }
 }
 
-function checkField(caller: Caller, source: Fields, field: RequestField, scope: KeyScope): void {
-  const { name, required, type } = field
+function checkField(access: Access, source: Fields, { name, required, type }: RequestField, scope: KeyScope): void {
   if (type === 'prefix') {
-    for (const stored of scope.storedPrefixes(scope.prefix(source, name))) requireKeys(caller, stored)
-  } else if (type === 'topic') requireTopic(caller, topicField(source, name))
-  else if (type === 'space') requireSpace(caller, spaceField(source, name))
-  else if (type === 'key') {
-    if (required || (source.get(name) ?? '') !== '') requireKeys(caller, scope.key(source, name))
-  } else if (type === 'variants' && source.get(name) !== undefined) {
-    for (const { place, source: element, variant } of eachVariant(source, field, name)) {
-      locating(place, () => {
-        requireAccess(caller, variant)
-        const own = keyScopeOf(element, variant)
-        for (const one of variant.fields) checkField(caller, element, one, own)
-      })
-    }
+    for (const stored of scope.storedPrefixes(scope.prefix(source, name))) requireKeys(access, stored)
+  } else if (type === 'topic') requireTopic(access, topicField(source, name))
+  else if (type === 'key' && (required || (source.get(name) ?? '') !== '')) requireKeys(access, scope.key(source, name))
+}
+
+function checkVariants(caller: Caller, source: Fields, field: RequestField): void {
+  if (source.get(field.name) === undefined) return
+  for (const { place, source: element, variant } of eachVariant(source, field, field.name)) {
+    locating(place, () => {
+      const space = variant.fields.find(({ type }) => type === 'space')
+      const access = requireAccess(caller, { needs: variant.needs, space: space && spaceField(element, space.name) })
+      const scope = keyScopeOf(element, variant)
+      for (const one of variant.fields) checkField(access, element, one, scope)
+    })
   }
 }

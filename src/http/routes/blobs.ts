@@ -5,7 +5,8 @@ import { BLOBS } from '../../contract/blob-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
-import { requireKeys, requirePermission } from '../../services/authorization/grants.ts'
+import { requireAccess, requireKeys, requireUpload } from '../../services/authorization/grants.ts'
+import type { KnownFile } from '../../services/authorization/grants.ts'
 import type { BlobService } from '../../services/blobs/blobs.ts'
 import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
@@ -46,6 +47,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     [BLOBS.set.name]: (ctx) => upload(ctx, deps),
     [BLOBS.append.name]: (ctx) => append(ctx, deps),
     ...routeHandler(BLOBS.received, async ({ key, overwrite, size, upload: id }, { caller }) => {
+      requireUpload(caller, { key, sizeBytes: size ?? 0 })
       const receivedBytes = await blobs.staged.receivedBytes(caller, id, key)
       if (size !== null)
         await blobs.staged.check(caller, id, { key, expected: overwrite ? 'anything' : 'nothing' }, size)
@@ -54,7 +56,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     [BLOBS.commit.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.commit)
       const { key, overwrite, upload: id } = parseInput(bodyFields(ctx, REQUEST_WORDS), BLOBS.commit)
-      const target = { key, expected: expectedOf(ctx, overwrite) }
+      const target = { key, expected: expectedOf(ctx, key, overwrite) }
       const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
@@ -72,7 +74,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const fields = bodyFields(ctx, payloadWords('blob delete'))
       requireNoIgnored(ctx, fields, BLOBS.delete)
       const key = keyField(fields)
-      const expected = expectedOf(ctx, true)
+      const expected = expectedOf(ctx, key, true)
       if (expected === 'nothing') throw insiError('BLOB_CHANGED')
       const revision = await blobs.delete(caller, key, expected)
       sendEmpty(ctx, ACCEPTED, [REVISION_HEADER.name, String(revision)])
@@ -122,13 +124,14 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
   const fields = queryFields(req)
   requireNoIgnored(ctx, fields, BLOBS.append)
   const { key, offset, overwrite, size, upload: id } = parseInput(fields, BLOBS.append)
-  requireKeys(caller, key)
+  const contentType = typeOfBody(req.headers, String(key))
+  requireUpload(caller, { key, contentType, sizeBytes: size })
   const part = {
     upload: id,
     offset,
     size,
-    contentType: typeOfBody(req.headers, String(key)),
-    target: { key, expected: expectedOf(ctx, overwrite) },
+    contentType,
+    target: { key, expected: expectedOf(ctx, key, overwrite) },
     chunks: req.iterator({ destroyOnReturn: false }),
     interrupt: () => void req.destroy(),
   } as const
@@ -151,10 +154,12 @@ async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number
     )
   }
   const target = { ...targetOf(ctx, text), contentType: typeOfBody(req.headers, text) }
+  const sizeBytes = Number(req.headers['content-length'] ?? 0)
+  requireUpload(callerOf(ctx), { ...target, sizeBytes })
   await one.check(target)
-  one.expect(Number(req.headers['content-length'] ?? 0))
+  one.expect(sizeBytes)
   // The connection is still needed for the response if the file is rejected.
-  await one.receive(req.iterator({ destroyOnReturn: false }))
+  await one.receive(new GuardedFile(ctx, target).passed(req.iterator({ destroyOnReturn: false })))
   return one.commit(target)
 }
 
@@ -164,16 +169,41 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
   const keyInQuery = queryText(req, 'key') ?? ''
   let type = ''
   let name = ''
+  let file: GuardedFile | undefined
   const fields = await readForm(req, 'blob', async ({ contentType, fileName, stream }, before) => {
     const key = before.get('key') ?? keyInQuery
     if (key !== '') await one.check(targetOf(ctx, key, before))
     one.expect(Number(req.headers['content-length'] ?? 0) - FORM_OVERHEAD_BYTES)
     type = contentType
     name = fileName
-    await one.receive(stream)
+    // The key can also follow the file.
+    file = new GuardedFile(ctx, key === '' ? {} : { key: keyBytes(key), contentType: typeOf(type, name, key) })
+    await one.receive(file.passed(stream))
   })
   const key = fields.get('key') ?? keyInQuery
-  return one.commit({ ...targetOf(ctx, key, fields), contentType: typeOf(type, name, key) })
+  const target = { ...targetOf(ctx, key, fields), contentType: typeOf(type, name, key) }
+  requireUpload(callerOf(ctx), { ...target, sizeBytes: file?.sizeBytes ?? 0 })
+  return one.commit(target)
+}
+
+/** Ends an upload as soon as it is larger than the caller's rules allow. */
+class GuardedFile {
+  sizeBytes = 0
+  readonly #check: (sizeBytes: number) => number
+  readonly #bytesMax: number
+
+  constructor(ctx: RequestContext, known: KnownFile) {
+    this.#check = (sizeBytes) => requireUpload(callerOf(ctx), { ...known, sizeBytes })
+    this.#bytesMax = this.#check(0)
+  }
+
+  async *passed(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+    for await (const chunk of chunks) {
+      this.sizeBytes += chunk.length
+      if (this.sizeBytes > this.#bytesMax) this.#check(this.sizeBytes)
+      yield chunk
+    }
+  }
 }
 
 /** Throws MISSING_FIELD, or PERMISSION_DENIED if the caller cannot write the key. */
@@ -184,12 +214,12 @@ function targetOf(
 ): Omit<UploadTarget, 'contentType'> {
   if (key === '') throw insiError('MISSING_FIELD', PARAMETER_WORDS.missing('key'))
   const bytes = keyBytes(key)
-  requireKeys(callerOf(ctx), bytes)
+  requireUpload(callerOf(ctx), { key: bytes })
   const query = queryFields(ctx.req)
   const fields: Fields = { ...query, get: (name) => form.get(name) ?? query.get(name), names: () => [...form.keys()] }
   requireEffects(fields, BLOBS.set)
   const overwrites = booleanField(fields, 'overwrite')
-  return { key: bytes, expected: expectedOf(ctx, overwrites) }
+  return { key: bytes, expected: expectedOf(ctx, bytes, overwrites) }
 }
 
 /** Rejects a partial upload, because it would replace the whole file (RFC 9110 §14.5). */
@@ -209,7 +239,7 @@ async function withConditions<Result>({ req }: RequestContext, work: () => Promi
 }
 
 /** The blob that a request may replace or delete. Throws BLOB_CHANGED for conditions that cannot be checked together with the change. */
-function expectedOf(ctx: RequestContext, overwrites: boolean): UploadTarget['expected'] {
+function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): UploadTarget['expected'] {
   const { req } = ctx
   const { 'if-none-match': ifNoneMatch, 'if-unmodified-since': date } = req.headers
   const header = req.headers['if-match']
@@ -223,7 +253,7 @@ function expectedOf(ctx: RequestContext, overwrites: boolean): UploadTarget['exp
   const sha256 = /^"([\da-f]{64})"$/.exec(header.trim())?.[1]
   if (sha256 === undefined) throw insiError('BLOB_CHANGED', 'If-Match must be * or one ETag of a blob')
   // Otherwise, the caller could guess the content.
-  requirePermission(callerOf(ctx), 'read')
+  requireKeys(requireAccess(callerOf(ctx), BLOBS.get), key)
   return Buffer.from(sha256, 'hex')
 }
 

@@ -56,8 +56,12 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       )
     }),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
-    ...routeHandler(ENTITY_KEYS.create, ({ name, ttlMs, ...grant }, { caller }) =>
-      apiKeys.create(caller, name.trim(), grant, ttlMs),
+    ...routeHandler(
+      ENTITY_KEYS.create,
+      ({ allow, name, permissions, requestsPerSecond, ttlMs, ...rule }, { caller }) => {
+        const rules = allow ?? [{ ...rule, permissions: permissions ?? [] }]
+        return apiKeys.create(caller, name.trim(), { rules, requestsPerSecond }, ttlMs)
+      },
     ),
     ...routeHandler(ENTITY_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
     ...routeHandler(ENTITY_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),

@@ -1,6 +1,7 @@
 // Runs a batch once against the state of this node, and finds out whether what it has read still holds.
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
@@ -137,7 +138,7 @@ export class Attempt {
         'ERR this script or transaction cannot list keys, because it is too large or the nodes are being upgraded',
       )
     await this.#leading.claimAll(database.space)
-    const lists = keyListsOf(this.#deps, { ...this.#caller, grants }, database)
+    const lists = keyListsOf(this.#deps, this.#caller, database, accessOf({ grants }))
     if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
     const { after, cursor } = question
     if (cursor !== null) return { type: 'page', ...(await scanPage(lists, { ...question, cursor })) }

@@ -3,7 +3,7 @@ import { latin1Of } from '../../base/latin1.ts'
 import type { Grant } from '../../contract/grant.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
-import { permittedPrefixes } from '../../services/authorization/grants.ts'
+import { accessOf, permittedPrefixes } from '../../services/authorization/grants.ts'
 import { DATABASE_COUNT, databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { globOf } from '../glob.ts'
@@ -17,6 +17,7 @@ const NO_BYTES = Buffer.alloc(0)
 interface Lists {
   readonly overlay: Overlay
   readonly database: Database
+  /** Narrowed to the command. See requireAccess(). */
   readonly grants: readonly Grant[]
   readonly seed: number
 }
@@ -111,7 +112,7 @@ function pageOf(
 /** Those that match, and that the caller may see. */
 function changedKeys({ database, grants, overlay }: Lists, pattern: Buffer): Buffer[] {
   const matches = globOf(latin1Of(pattern))
-  const prefixes = permittedPrefixes({ grants }, NO_BYTES).map(latin1Of)
+  const prefixes = permittedPrefixes(accessOf({ grants }), NO_BYTES).map(latin1Of)
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   return overlay.changedKeys(database.space).filter((key) => {
     if (databaseOfKey(database.space, key).number !== database.number) return false

@@ -1,11 +1,12 @@
 // Runs a command for collections against an overlay. It checks each key that the command uses, and stores its changes at the end.
+import { assert } from '../../base/assert.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { mix } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
-import { requireAccess, requireKeys } from '../../services/authorization/grants.ts'
+import { accessOf, requireAccess, requireKeys } from '../../services/authorization/grants.ts'
 import { keyOf } from '../arguments.ts'
 import type { Call, CollectionCommand } from '../collections/call.ts'
 import { Collection, copyOf, emptyState } from '../collections/collection.ts'
@@ -44,6 +45,10 @@ export class CollectionCall implements Call {
   readonly #opened = new Map<string, Opened>()
   /** The keys that have been counted as reads. Null for a command that writes. */
   #counted: Set<string> | null = null
+  /** For all kinds of access that the command has asked for. */
+  #grants: readonly Grant[] = []
+  /** Those that have been checked against #grants. */
+  readonly #checkedKeys: Buffer[] = []
   #randomState: number
   #replyBytes = 0
 
@@ -72,7 +77,10 @@ export class CollectionCall implements Call {
   }
 
   require(route: CollectionCommand['route']): void {
-    requireAccess(this.#parts, routesOf(this.#parts.context.space)[route])
+    if (this.#parts.grants.length === 0) return
+    const access = requireAccess(this.#parts, routesOf(this.#parts.context.space)[route])
+    for (const key of this.#checkedKeys) requireKeys(access, key)
+    this.#grants = [...this.#grants, ...access.grants]
   }
 
   random(count: number): number {
@@ -164,7 +172,10 @@ export class CollectionCall implements Call {
 
   #keyOf(name: string, database: Parameters<typeof keyOf>[1] = this.#parts.context): Buffer {
     const key = keyOf(Buffer.from(name, 'latin1'), database)
-    requireKeys(this.#parts, key)
+    if (this.#parts.grants.length === 0) return key
+    assert(this.#grants.length > 0, 'access is checked before keys')
+    requireKeys(accessOf({ grants: this.#grants }), key)
+    this.#checkedKeys.push(key)
     return key
   }
 

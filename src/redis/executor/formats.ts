@@ -14,8 +14,8 @@ import {
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { insiError, isErrorCode } from '../../contract/errors.ts'
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
-import type { Grant } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { RedisError, errorReplyText } from '../errors.ts'
@@ -31,7 +31,7 @@ export type Place = ValueOf<typeof place>
 const seen = struct({ ...place.fields, revision: uint })
 export type Seen = ValueOf<typeof seen>
 
-const grants: Field<readonly Grant[]> = list(
+const ruleList = list(
   struct({
     permissions: list(choice(PERMISSIONS)),
     spaces: list(choice(SPACES)),
@@ -40,6 +40,28 @@ const grants: Field<readonly Grant[]> = list(
     requestsPerSecond: nullable(double),
   }),
 )
+
+/** Instead of a rate, for a rule that belongs to the same grant as the previous one. */
+const SAME_GRANT = -1
+
+/** Jobs have no uploads. A release with one rule per grant requires all rules to match, so it allows less. */
+const grants: Field<readonly Grant[]> = {
+  write: (writer, all) =>
+    ruleList.write(
+      writer,
+      all.flatMap(({ requestsPerSecond, rules }) =>
+        rules.map((rule, at) => ({ ...rule, requestsPerSecond: at === 0 ? requestsPerSecond : SAME_GRANT })),
+      ),
+    ),
+  read: (reader) => {
+    const all: { rules: Rule[]; requestsPerSecond: number | null }[] = []
+    for (const { requestsPerSecond, ...rule } of ruleList.read(reader)) {
+      if (requestsPerSecond !== SAME_GRANT || all.length === 0) all.push({ rules: [], requestsPerSecond })
+      all.at(-1)?.rules.push({ ...rule, ...ANY_UPLOAD })
+    }
+    return all
+  },
+}
 
 /** A command as the client has sent it. That of a script has the script's text, also if the client has sent its hash. */
 export interface JobCommand {

@@ -3,7 +3,8 @@
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import type { Grant } from '../../contract/grant.ts'
 import {
   UnexpectedShape,
   anything,
@@ -142,7 +143,7 @@ export class LegacyScripts {
     if (all[0] === undefined || scripts.length === 0) return undefined
     // This node has just checked the token, and its clock means nothing to others.
     const request: ValueOf<typeof REQUEST> = {
-      caller: { ...all[0].caller, endsAtMs: null },
+      caller: { ...all[0].caller, grants: legacyGrantsOf(all[0].caller.grants), endsAtMs: null },
       scripts,
       term: replicator.term,
     }
@@ -173,7 +174,12 @@ export class LegacyScripts {
     // Each outcome becomes text at once, because all of them together could fill the heap.
     const texts = scripts.map(async (script) => {
       const hints = script.keys.map((key) => ({ space: script.space, key }))
-      const one = await run({ caller, job: jobOf(script), hints, isWanted }).then(
+      const one = await run({
+        caller: { ...caller, grants: grantsOf(caller.grants) },
+        job: jobOf(script),
+        hints,
+        isWanted,
+      }).then(
         ({ operationCount, replies }) =>
           jsonOf({ reply: valueOfReply(replies?.[0] ?? Buffer.alloc(0)), operationCount }),
         (error: unknown) => jsonOf({ error: errorReplyText(error) }),
@@ -201,14 +207,23 @@ function scriptOf({ commands: [command, more], grants, number, watched }: Job): 
     args: others.slice(integerOf(keyCount)),
     isReadOnly,
     space,
-    grants,
+    grants: legacyGrantsOf(grants),
   }
+}
+
+/** Earlier releases require all of these rules to match, so they allow less. */
+function legacyGrantsOf(grants: readonly Grant[]): ValueOf<typeof GRANTS> {
+  return grants.flatMap(({ requestsPerSecond, rules }) => rules.map((rule) => ({ ...rule, requestsPerSecond })))
+}
+
+function grantsOf(legacy: ValueOf<typeof GRANTS>): Grant[] {
+  return legacy.map(({ requestsPerSecond, ...rule }) => ({ rules: [{ ...rule, ...ANY_UPLOAD }], requestsPerSecond }))
 }
 
 function jobOf({ args, grants, isReadOnly, keys, space, text }: Script): Job {
   const start = [isReadOnly ? 'EVAL_RO' : 'EVAL', '', String(keys.length)].map((one) => Buffer.from(one))
   const commands = [{ args: [...start, ...keys, ...args], text }]
-  return { grants, version: 2, number: STANDARD_DATABASES[space].number, watched: [], commands }
+  return { grants: grantsOf(grants), version: 2, number: STANDARD_DATABASES[space].number, watched: [], commands }
 }
 
 /** Reverses writeValue(). */

@@ -263,13 +263,13 @@ class JobRun {
     if (command === undefined || !isArityMet(command.arity, args)) throw new RedisError(WRONG_COUNT)
     if (scope.number === null) throw new RedisError(NO_DATABASE)
     if (scope.isReadOnly && command.route === 'deleteRange') throw new RedisError(READ_ONLY)
-    const databases = (command.numbers ?? [scope.number]).map((number) => ({
-      number,
-      space: spaces[number] ?? 'value',
-    }))
-    for (const { space } of databases) requireAccess(job, routesOf(space)[command.route])
-    const lists = { overlay, grants: job.grants, seed: this.#nextSeed() }
-    const replies = databases.map((database) => command.run({ ...lists, database }, args))
+    const seed = this.#nextSeed()
+    const lists = (command.numbers ?? [scope.number]).map((number) => {
+      const space = spaces[number] ?? 'value'
+      const { grants } = requireAccess(job, routesOf(space)[command.route])
+      return { overlay, grants, seed, database: { number, space } }
+    })
+    const replies = lists.map((one) => command.run(one, args))
     replies.at(-1)?.(out)
     return 1
   }

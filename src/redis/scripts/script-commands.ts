@@ -1,5 +1,5 @@
 // Finds the scripts that EVAL and its relatives run. SCRIPT loads them, so that clients do not have to send them each time.
-import { requirePermission } from '../../services/authorization/grants.ts'
+import { requireAccess } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { integerOf, placesOf, word } from '../arguments.ts'
@@ -61,7 +61,7 @@ async function manage(
     out.array(found.length)
     for (const isFound of found) out.integer(isFound ? 1 : 0)
   } else if (name === 'FLUSH' && args.length < 2 && ['', 'ASYNC', 'SYNC'].includes(word(first))) {
-    requirePermission(caller, 'write')
+    requireAccess(caller, { needs: ['write'] })
     await deps.questions.forgetScripts(entityId)
     out.status('OK')
   } else if (name === 'KILL') throw new RedisError('NOTBUSY No scripts in execution right now.')

@@ -1,102 +1,216 @@
 // Decides what a caller may do, and whether a grant is covered by another.
 import { insiError } from '../../contract/errors.ts'
-import type { Grant, Permission, GrantSpace } from '../../contract/grant.ts'
+import { PERMISSIONS } from '../../contract/grant.ts'
+import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.ts'
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
-import type { Input, Route } from '../../contract/route.ts'
+import type { Input } from '../../contract/route.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import type { Caller } from '../caller.ts'
 import { coversTopics } from '../events/topics.ts'
 
-/** Throws PERMISSION_DENIED if the caller's key does not allow requests of this kind. */
+type Granted = Pick<Caller, 'grants'>
+
+/** Whether a pattern allows everything that another one does. */
+const COVERS = {
+  keyPrefixes: (allowed: string, prefix: string) => prefix.startsWith(allowed),
+  topics: coversTopics,
+  uploadTypes: (allowed: string, type: string) => hasType([allowed], type),
+} as const
+type PatternName = keyof typeof COVERS
+
+declare const narrowed: unique symbol
+
+/** The rules that apply to one kind of request. A key or topic needs a rule in each of the grants. */
+export type Access = Granted & { readonly [narrowed]: true }
+
+/** For grants that are already narrowed, and for requests that neither read nor write. */
+export const accessOf = (caller: Granted): Access => caller as Access
+
+/** Throws PERMISSION_DENIED if the caller may not send requests of this kind. Check their keys and topics with the result. */
 export function requireAccess(
-  caller: Pick<Caller, 'grants'>,
-  { needs, space }: Pick<Input, 'needs'> & Pick<Route, 'space'>,
-): void {
-  if (caller.grants.length === 0) return
+  caller: Granted,
+  { needs, space }: Pick<Input, 'needs'> & { readonly space?: GrantSpace | undefined },
+): Access {
+  if (caller.grants.length === 0) return accessOf(caller)
   if (needs === null) throw insiError('PERMISSION_DENIED', "This needs the entity's own key or an alias")
-  for (const permission of needs) requirePermission(caller, permission)
-  if (space !== undefined) requireSpace(caller, space)
+  if (needs.length === 0 && space === undefined) return accessOf(caller)
+  const grants: Grant[] = []
+  for (const { rules } of caller.grants) {
+    // Each permission can come from a different rule.
+    for (const permitted of needs.length === 0 ? [rules] : needs.map((one) => withPermission(rules, one)))
+      grants.push({ rules: space === undefined ? permitted : withSpace(permitted, space), requestsPerSecond: null })
+  }
+  return accessOf({ grants })
 }
 
-/** Throws PERMISSION_DENIED. */
-export function requirePermission({ grants }: Pick<Caller, 'grants'>, permission: Permission): void {
-  if (grants.every(({ permissions }) => permissions.includes(permission))) return
+function withPermission(rules: readonly Rule[], permission: Permission): readonly Rule[] {
+  const found = rules.filter(({ permissions }) => permissions.includes(permission))
+  if (found.length > 0) return found
   throw insiError('PERMISSION_DENIED', `This API key does not have the permission "${permission}"`)
 }
 
-/** Throws PERMISSION_DENIED. */
-export function requireSpace({ grants }: Pick<Caller, 'grants'>, space: GrantSpace): void {
-  for (const { spaces } of grants) {
-    if (spaces.includes(space)) continue
-    throw insiError('PERMISSION_DENIED', `This API key can only use the spaces ${listOf(spaces)}`)
-  }
+function withSpace(rules: readonly Rule[], space: GrantSpace): readonly Rule[] {
+  const found = rules.filter(({ spaces }) => spaces.includes(space))
+  if (found.length > 0) return found
+  throw refusal('use the spaces', rules, 'spaces')
 }
 
 /** `start` is a stored key, or a stored prefix for access to all keys that start with it. Throws PERMISSION_DENIED. */
-export function requireKeys({ grants }: Pick<Caller, 'grants'>, start: Uint8Array): void {
-  for (const { keyPrefixes } of grants) {
-    if (keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(nameOf(start), prefix))) continue
-    throw insiError('PERMISSION_DENIED', `This API key can only use keys that start with ${listOf(keyPrefixes)}`)
+export function requireKeys({ grants }: Access, start: Uint8Array): void {
+  for (const { rules } of grants) {
+    if (!rules.some((rule) => hasKeys(rule, start))) throw refusal('use keys that start with', rules, 'keyPrefixes')
   }
 }
 
 /** The parts of the keys with `prefix` that the caller may use, as prefixes in order. None is contained in another. */
-export function permittedPrefixes({ grants }: Pick<Caller, 'grants'>, prefix: Buffer): readonly Buffer[] {
+export function permittedPrefixes({ grants }: Access, prefix: Buffer): readonly Buffer[] {
   let permitted = [prefix]
-  for (const { keyPrefixes } of grants) {
-    if (keyPrefixes === null) continue
-    const allowed = keyPrefixes.map((text) => Buffer.from(text))
-    permitted = permitted.flatMap((one) =>
-      allowed.flatMap((other) => {
-        const [short, long] = one.length < other.length ? [one, other] : [other, one]
-        return long.subarray(0, short.length).equals(short) ? [long] : []
-      }),
+  for (const { rules } of grants) {
+    const allowed = patternsOf(rules, 'keyPrefixes')?.map((text) => Buffer.from(text))
+    if (allowed === undefined) continue
+    permitted = outermost(
+      permitted.flatMap((one) =>
+        allowed.flatMap((other) => {
+          const [short, long] = one.length < other.length ? [one, other] : [other, one]
+          return long.subarray(0, short.length).equals(short) ? [long] : []
+        }),
+      ),
     )
   }
-  const sorted = permitted.toSorted((one, other) => one.compare(other))
+  return permitted
+}
+
+function outermost(prefixes: readonly Buffer[]): Buffer[] {
+  const sorted = prefixes.toSorted((one, other) => one.compare(other))
   return sorted.filter((one, at) => !sorted.slice(0, at).some((other) => one.subarray(0, other.length).equals(other)))
 }
 
 /** Whether the caller may receive an event with this topic. */
-export function mayReceive({ grants }: Pick<Caller, 'grants'>, topic: string): boolean {
-  return grants.every(({ topics }) => topics === null || topics.some((allowed) => coversTopics(allowed, topic)))
-}
-
-/** `topic` can be a pattern. Throws PERMISSION_DENIED. */
-export function requireTopic({ grants }: Pick<Caller, 'grants'>, topic: string): void {
-  for (const { topics } of grants) {
-    if (topics === null || topics.some((allowed) => coversTopics(allowed, topic))) continue
-    throw insiError('PERMISSION_DENIED', `This API key can only use the topics ${listOf(topics)}`)
-  }
-}
-
-/** Whether the caller may do everything that `grant` allows. */
-export function mayGrant(
-  { grants }: Pick<Caller, 'grants'>,
-  { keyPrefixes, permissions, requestsPerSecond, spaces, topics }: Grant,
-): boolean {
-  return grants.every(
-    (own) =>
-      permissions.every((permission) => own.permissions.includes(permission)) &&
-      spaces.every((space) => own.spaces.includes(space)) &&
-      isWithin(keyPrefixes, own.keyPrefixes, (prefix, allowed) => prefix.startsWith(allowed)) &&
-      isWithin(topics, own.topics, (topic, allowed) => coversTopics(allowed, topic)) &&
-      (requestsPerSecond ?? Infinity) <= (own.requestsPerSecond ?? Infinity),
+export function mayReceive({ grants }: Granted, topic: string): boolean {
+  return grants.every(({ rules }) =>
+    rules.some((rule) => rule.permissions.includes('subscribe') && hasTopic(rule, topic)),
   )
 }
 
-/** Whether a grant can have these prefixes or topics. */
+/** `topic` can be a pattern. Throws PERMISSION_DENIED. */
+export function requireTopic({ grants }: Access, topic: string): void {
+  for (const { rules } of grants) {
+    if (!rules.some((rule) => hasTopic(rule, topic))) throw refusal('use the topics', rules, 'topics')
+  }
+}
+
+/** What is known about a file so far. */
+export interface KnownFile {
+  readonly key?: Uint8Array | undefined
+  /** Empty if the file has none. */
+  readonly contentType?: string | undefined
+  readonly sizeBytes?: number
+}
+
+/** Returns the size that the file can have. Throws PERMISSION_DENIED if the caller may not upload it. */
+export function requireUpload(caller: Granted, { contentType, key, sizeBytes = 0 }: KnownFile): number {
+  const access = requireAccess(caller, { needs: ['write'], space: 'blob' })
+  if (key !== undefined) requireKeys(access, key)
+  let bytesMax = Infinity
+  for (const { rules } of access.grants) {
+    const withKey = rules.filter((rule) => key === undefined || hasKeys(rule, key))
+    const withType = withKey.filter(({ uploadTypes }) => contentType === undefined || hasType(uploadTypes, contentType))
+    if (withType.length === 0) throw refusal('upload files of the type', withKey, 'uploadTypes')
+    bytesMax = Math.min(bytesMax, Math.max(...withType.map(({ maxUploadBytes }) => maxUploadBytes ?? Infinity)))
+  }
+  if (sizeBytes <= bytesMax) return bytesMax
+  // No message can contain 404, see docs/ARCHITECTURE.md.
+  const limit = String(bytesMax).includes('404') ? 'a smaller size' : `up to ${bytesMax} bytes`
+  throw insiError('PERMISSION_DENIED', `The file is too large. This API key can only upload files of ${limit}`)
+}
+
+/** Whether the caller may do everything that `grant` allows. */
+export function mayGrant({ grants }: Granted, { requestsPerSecond, rules }: Grant): boolean {
+  return grants.every(
+    (own) =>
+      (requestsPerSecond ?? Infinity) <= (own.requestsPerSecond ?? Infinity) &&
+      rules.every((rule) =>
+        rule.permissions.every((permission) => own.rules.some((ownRule) => covers(ownRule, rule, permission))),
+      ),
+  )
+}
+
+/** Whether `own` allows everything that `rule` allows with this permission. */
+function covers(own: Rule, rule: Rule, permission: Permission): boolean {
+  const uploads = permission === 'write' && rule.spaces.includes('blob')
+  return (
+    own.permissions.includes(permission) &&
+    rule.spaces.every((space) => own.spaces.includes(space)) &&
+    isWithin('keyPrefixes', rule.keyPrefixes, own.keyPrefixes) &&
+    isWithin('topics', rule.topics, own.topics) &&
+    (!uploads || isWithin('uploadTypes', rule.uploadTypes, own.uploadTypes)) &&
+    (!uploads || (rule.maxUploadBytes ?? Infinity) <= (own.maxUploadBytes ?? Infinity))
+  )
+}
+
+/** Rules that allow what both lists allow. For display: patterns that only overlap are left out. */
+export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rule[] {
+  const rules = ones.flatMap((one) =>
+    others.map((other) => {
+      const sizes = [one.maxUploadBytes, other.maxUploadBytes].filter((size) => size !== null)
+      const common = (name: PatternName): readonly string[] | null => {
+        const [own, their] = [one[name], other[name]]
+        if (own === null || their === null) return own ?? their
+        const within = (texts: readonly string[], allowed: readonly string[]): string[] =>
+          texts.filter((text) => isWithin(name, [text], allowed))
+        return [...new Set([...within(own, their), ...within(their, own)])]
+      }
+      return {
+        permissions: one.permissions.filter((permission) => other.permissions.includes(permission)),
+        spaces: one.spaces.filter((space) => other.spaces.includes(space)),
+        keyPrefixes: common('keyPrefixes'),
+        topics: common('topics'),
+        maxUploadBytes: sizes.length === 0 ? null : Math.min(...sizes),
+        uploadTypes: common('uploadTypes'),
+      }
+    }),
+  )
+  return rules.filter(({ permissions }) => permissions.length > 0)
+}
+
+export const permissionsOf = (rules: readonly Rule[]): Permission[] =>
+  PERMISSIONS.filter((one) => rules.some(({ permissions }) => permissions.includes(one)))
+
+/** The prefixes, topics or types of all rules. Null if one of them has no such restriction. */
+export function patternsOf(rules: readonly Rule[], name: PatternName): string[] | null {
+  return rules.some((rule) => rule[name] === null) ? null : [...new Set(rules.flatMap((rule) => rule[name] ?? []))]
+}
+
+/** Whether a grant can have these prefixes, topics or types. */
 export function arePatternsSmall(texts: readonly string[]): boolean {
   const sizeBytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
   return texts.length <= GRANT_PATTERNS_MAX && sizeBytes <= GRANT_PATTERNS_BYTES_MAX
 }
 
-function isWithin(
-  texts: readonly string[] | null,
-  allowed: readonly string[] | null,
-  covers: (text: string, allowed: string) => boolean,
-): boolean {
-  return allowed === null || (texts !== null && texts.every((text) => allowed.some((one) => covers(text, one))))
+/** The limits for patterns apply to all rules together. */
+export const areRulesSmall = (rules: readonly Rule[]): boolean =>
+  (['keyPrefixes', 'topics', 'uploadTypes'] as const).every((name) =>
+    arePatternsSmall(rules.flatMap((rule) => rule[name] ?? [])),
+  )
+
+/** Whether a rule can list this media type: `image/png` or `image/*`. */
+export const isUploadType = (text: string): boolean => /^[a-z\d][\w!#$&^.+-]*\/(\*|[a-z\d][\w!#$&^.+-]*)$/i.test(text)
+
+function hasKeys({ keyPrefixes }: Rule, start: Uint8Array): boolean {
+  return keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(nameOf(start), prefix))
+}
+
+function hasTopic({ topics }: Rule, topic: string): boolean {
+  return topics === null || topics.some((allowed) => coversTopics(allowed, topic))
+}
+
+function hasType(allowed: readonly string[] | null, contentType: string): boolean {
+  const type = contentType.split(';')[0]?.trim().toLowerCase() ?? ''
+  return allowed?.some((one) => [type, type.replace(/\/.*/, '/*')].includes(one.toLowerCase())) ?? true
+}
+
+function isWithin(name: PatternName, texts: readonly string[] | null, allowed: readonly string[] | null): boolean {
+  return allowed === null || (texts !== null && texts.every((text) => allowed.some((one) => COVERS[name](one, text))))
 }
 
 function startsWith(bytes: Uint8Array, prefix: string): boolean {
@@ -104,6 +218,7 @@ function startsWith(bytes: Uint8Array, prefix: string): boolean {
   return start.equals(bytes.subarray(0, start.length))
 }
 
-function listOf(texts: readonly string[]): string {
-  return texts.length === 0 ? '(none)' : texts.map((text) => JSON.stringify(text)).join(' or ')
+function refusal(action: string, rules: readonly Rule[], name: Exclude<keyof Rule, 'maxUploadBytes'>): Error {
+  const texts = [...new Set(rules.flatMap((rule) => rule[name] ?? []))].map((text) => JSON.stringify(text))
+  return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}`)
 }

@@ -2,18 +2,24 @@
 // HS256 and an API key as the secret.
 //
 //   header  alg: HS256, kid: ID of the API key
-//   claims  exp (at most SIGNED_TOKEN_LIFETIME_MS_MAX ahead), permissions, spaces, key_prefixes, topics, and others, such as those of an
-//           identity provider, which have no effect
+//   claims  exp (at most SIGNED_TOKEN_LIFETIME_MS_MAX ahead), the fields of a rule or a list of rules in `allow`, and others, such as
+//           those of an identity provider, which have no effect
 //
 // A token never allows more than its key does, and never allows managing keys. It becomes invalid when its key does.
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { meantName } from '../../config/spelling.ts'
 import { insiError } from '../../contract/errors.ts'
-import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX, SIGNED_TOKEN_LIFETIME_MS_MAX } from '../../contract/limits.ts'
+import {
+  GRANT_PATTERNS_BYTES_MAX,
+  GRANT_PATTERNS_MAX,
+  GRANT_RULES_MAX,
+  SIGNED_TOKEN_LIFETIME_MS_MAX,
+} from '../../contract/limits.ts'
 import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
-import { restrictionNamed } from '../../contract/restriction-names.ts'
-import type { Grant } from '../../contract/grant.ts'
-import { arePatternsSmall } from './grants.ts'
+import { plainName, restrictionNamed } from '../../contract/restriction-names.ts'
+import type { Grant, Rule } from '../../contract/grant.ts'
+import { RULE } from '../../contract/key-routes.ts'
+import { arePatternsSmall, areRulesSmall, isUploadType } from './grants.ts'
 import { parseKeyId } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
@@ -21,7 +27,11 @@ import type { TokenContent } from './tokens.ts'
 const CLOCK_TOLERANCE_MS = 60_000
 
 /** The claims that restrict a token. */
-const RIGHTS = ['permissions', 'spaces', 'key_prefixes', 'topics'] as const
+const RIGHTS = RULE.fields.map(({ name }) => name)
+/** Parts of the other names, such as `type`, are common claims. */
+const OFTEN_MISSPELLED = RIGHTS.filter((name) => !name.includes('upload'))
+/** Earlier releases reject this claim, and would ignore one with a name such as `rules`. */
+const ALLOW = 'allow'
 /** RFC 7519 §4.1. */
 const REGISTERED = ['iss', 'sub', 'aud', 'exp', 'nbf', 'iat', 'jti'] as const
 /** Identity providers use these for their own purposes. They only look like a restriction if they contain a permission. */
@@ -30,6 +40,8 @@ const RIGHTS_ELSEWHERE = /^(scopes?|scp|roles?|access|modes?|actions?|methods?|o
 const NAMESPACE = /^(.*[/:.#])?((x-)?insi[_-]?(?=.))?/i
 /** The year 5138. A larger number is in milliseconds. */
 const SECONDS_MAX = 1e11
+
+const PATTERNS_LIMIT = `${GRANT_PATTERNS_MAX} elements and ${GRANT_PATTERNS_BYTES_MAX} bytes`
 
 export interface SignedToken {
   /** The key that signed the token. */
@@ -83,7 +95,9 @@ export function expiredToken(expiresAtMs: number): Error {
 function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): Omit<SignedToken, 'content'> {
   const claim = memberFinder(claims)
   for (const [name, value] of Object.entries(claims)) {
-    if (unknownMember([name], RIGHTS) === undefined) continue
+    if (unknownMember([name], [...RIGHTS, ALLOW]) === undefined) continue
+    if (Array.isArray(value) && /^(rules|grants)$/i.test(name) && nestedRestriction([name], value) !== undefined)
+      throw refusedToken(`The claim "${name}" is unknown. Did you mean "${ALLOW}"?`)
     // Applications can add claims of their own, but one that was meant as a restriction would allow too much.
     const nested = nestedRestriction([name], value)
     // A token with permissions at the top level shows that its author knows where they belong.
@@ -109,20 +123,57 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): O
   if (expiresAtMs > nowMs + SIGNED_TOKEN_LIFETIME_MS_MAX + CLOCK_TOLERANCE_MS) {
     throw refusedToken('The token must expire within 24 hours')
   }
-  const permissions = choicesOf(claim('permissions'), 'permissions', PERMISSIONS)
-  const grant = {
-    permissions: permissions.filter((permission) => permission !== 'manage'),
+  const rules = claim(ALLOW) === undefined ? [ruleOf(claim)] : rulesOf(claim)
+  return { grant: { rules, requestsPerSecond: null }, expiresAtMs }
+}
+
+type Claims = (name: string) => unknown
+
+function rulesOf(claim: Claims): Rule[] {
+  const list = claim(ALLOW)
+  const isRule = (one: unknown): one is Readonly<Record<string, unknown>> =>
+    typeof one === 'object' && one !== null && !Array.isArray(one)
+  if (!Array.isArray(list) || list.length === 0 || list.length > GRANT_RULES_MAX || !list.every(isRule)) {
+    throw refusedToken(
+      `The claim "${ALLOW}" must be a list of 1 to ${GRANT_RULES_MAX} rules. For a list of permissions, use "permissions"`,
+    )
+  }
+  const beside = RIGHTS.find((name) => claim(name) !== undefined)
+  if (beside !== undefined)
+    throw refusedToken(`The claim "${beside}" cannot be combined with "${ALLOW}". Put it in a rule`)
+  const rules = list.map((members) => {
+    const unknown = unknownMember(Object.keys(members), RIGHTS)
+    if (unknown !== undefined) throw refusedToken(`A rule cannot have "${unknown}", only ${RIGHTS.join(', ')}`)
+    const member = memberFinder(members)
+    if (member('permissions') === undefined) throw refusedToken('Each rule needs "permissions"')
+    return ruleOf(member)
+  })
+  if (areRulesSmall(rules)) return rules
+  throw refusedToken(`All rules together can have at most ${PATTERNS_LIMIT} in each kind of list`)
+}
+
+function ruleOf(claim: Claims): Rule {
+  const maxUploadBytes = claim('max_upload_bytes')
+  if (maxUploadBytes !== undefined && !(Number.isSafeInteger(maxUploadBytes) && Number(maxUploadBytes) >= 0))
+    throw refusedToken('The claim "max_upload_bytes" must be a number of bytes')
+  const uploadTypes = textsOf(claim('upload_types'), 'upload_types')
+  if (uploadTypes?.every(isUploadType) === false)
+    throw refusedToken('The claim "upload_types" must only contain media types, such as image/png or image/*')
+  return {
+    permissions: choicesOf(claim('permissions'), 'permissions', PERMISSIONS).filter((one) => one !== 'manage'),
     spaces: choicesOf(claim('spaces'), 'spaces', SPACES),
     keyPrefixes: textsOf(claim('key_prefixes'), 'key_prefixes'),
     topics: textsOf(claim('topics'), 'topics'),
-    requestsPerSecond: null,
+    maxUploadBytes: maxUploadBytes === undefined ? null : Number(maxUploadBytes),
+    uploadTypes,
   }
-  return { grant, expiresAtMs }
 }
 
 /** The claim that an unknown one was probably meant to be. */
 function restrictionMeant(name: string, value: unknown): string | undefined {
-  const restriction = meantName(name, RIGHTS) ?? restrictionNamed(name)
+  if (/^max(file|blob)?(size|bytes)+$/.test(plainName(name))) return 'max_upload_bytes'
+  if (/^(allowed)?(allowed|file|mime|media|content)types$/.test(plainName(name))) return 'upload_types'
+  const restriction = meantName(name, OFTEN_MISSPELLED) ?? restrictionNamed(name)
   return restriction === 'ttl_ms' ? 'exp' : (restriction ?? rightMeant(name, value))
 }
 
@@ -190,6 +241,5 @@ function textsOf(claim: unknown, name: string): readonly string[] | null {
   // An empty prefix matches every key, so an empty variable would remove the restriction.
   if (claim.includes('')) throw refusedToken(`The claim "${name}" contains an empty string`)
   if (arePatternsSmall(claim)) return claim
-  const limit = `${GRANT_PATTERNS_MAX} elements and ${GRANT_PATTERNS_BYTES_MAX} bytes`
-  throw refusedToken(`The claim "${name}" must have at most ${limit}`)
+  throw refusedToken(`The claim "${name}" must have at most ${PATTERNS_LIMIT}`)
 }

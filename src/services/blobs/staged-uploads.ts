@@ -18,6 +18,7 @@ import {
 } from '../../contract/limits.ts'
 import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../peers/service-messages.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { isRepeated } from '../idempotency.ts'
@@ -188,6 +189,8 @@ export class StagedUploads {
   async append(caller: Caller, sent: FilePart): Promise<number> {
     const part = { ...sent, upload: ownUpload(caller, sent.upload, sent.target.key) }
     const staged = this.#staged.get(idOf(caller.entityId, part.upload)) ?? this.#begin(caller, part)
+    // The file keeps the type of its first part.
+    requireUpload(caller, { key: staged.key, contentType: staged.contentType, sizeBytes: part.size })
     if (staged.commitId !== null) return staged.upload.receivedBytes
     const work = pause(staged).then(() => this.#receive(staged, part))
     staged.work = work
@@ -222,6 +225,8 @@ export class StagedUploads {
     let revision: number
     try {
       const content = isKnown ? null : await this.#contentFor(caller, upload, commitId)
+      // Another token of the same API key may have sent it.
+      if (content !== null) requireUpload(caller, { ...content, key: target.key })
       // An earlier attempt may have been applied or may be in flight. Only the state machine can tell.
       revision = await putBlob(this.#deps, caller, { ...target, contentType: '' }, content ?? NO_CONTENT)
     } catch (error) {
@@ -319,10 +324,10 @@ export class StagedUploads {
     await requireRoom(upload, target, size)
     if (offset > 0 && upload.receivedBytes === 0) await this.#takeOver(caller.entityId, id, upload)
     if (upload.isComplete) return
-    if (offset === upload.receivedBytes) await upload.append(untilInterrupted(chunks))
+    if (offset === upload.receivedBytes) await upload.append(upTo(untilInterrupted(chunks), size - offset))
     // If the other node had everything, this part is not needed.
     else if (upload.receivedBytes !== size || size === 0) return
-    if (upload.receivedBytes > size) throw insiError('INVALID_UPLOAD', 'The file is larger than `size`')
+    if (upload.receivedBytes > size) throw tooLarge()
     if (upload.receivedBytes < size) return
     await upload.finish()
     await upload.copied()
@@ -470,6 +475,17 @@ async function pause(staged: Staged): Promise<number> {
   staged.interrupt()
   await staged.work.catch(() => {})
   return staged.upload.receivedBytes
+}
+
+const tooLarge = (): InsiError => insiError('INVALID_UPLOAD', 'The file is larger than `size`')
+
+async function* upTo(chunks: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
+  let sizeBytes = 0
+  for await (const chunk of chunks) {
+    sizeBytes += chunk.length
+    if (sizeBytes > bytesMax) throw tooLarge()
+    yield chunk
+  }
 }
 
 /** What arrives before a connection is lost. */

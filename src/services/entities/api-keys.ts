@@ -1,15 +1,15 @@
 // Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
 import { expiryOf } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
-import type { Grant } from '../../contract/grant.ts'
+import { SPACES, isSimple } from '../../contract/grant.ts'
+import type { Grant, Permission, Rule } from '../../contract/grant.ts'
 import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
 import { isChosen } from '../../state/tables/entity-table.ts'
 import type { Authenticator } from '../authorization/authenticator.ts'
-import { mayGrant } from '../authorization/grants.ts'
+import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { keyIdOf, tokenDigest } from '../authorization/tokens.ts'
@@ -49,17 +49,8 @@ export function createApiKeys(deps: ApiKeyParts) {
 
     /** What the caller may do. */
     own({ entityId, grants, kind }: Caller): OutputOf<typeof ENTITY_KEYS.own> {
-      const permissions = PERMISSIONS.filter((one) => grants.every((grant) => grant.permissions.includes(one)))
-      // The last grant is the signed token's, which is never broader than its key's.
-      const patterns = (of: 'keyPrefixes' | 'topics') => grants.findLast((grant) => grant[of] !== null)?.[of] ?? null
-      return {
-        kind,
-        entity: kind === 'root' ? 'root' : (reader.entity(entityId)?.name ?? ''),
-        permissions: grants.length === 0 ? null : permissions,
-        spaces: grants.length === 0 ? null : SPACES.filter((one) => grants.every(({ spaces }) => spaces.includes(one))),
-        keyPrefixes: patterns('keyPrefixes'),
-        topics: patterns('topics'),
-      }
+      const entity = kind === 'root' ? 'root' : (reader.entity(entityId)?.name ?? '')
+      return { kind, entity, ...rightsOf(grants) }
     },
 
     /** The keys of the entity that the caller may change: its own first, then the others from oldest to newest. */
@@ -223,16 +214,30 @@ function requireManager({ kind }: Caller): void {
   if (kind === 'alias') throw insiError('PERMISSION_DENIED', 'An alias cannot manage keys. Use the key of the entity')
 }
 
+/** What a key, or a token and its key, allow. With several rules, `keyPrefixes` are those that can be read, if any. */
+function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof ENTITY_KEYS.own>, 'kind' | 'entity'> {
+  if (first === undefined) return { permissions: null, spaces: null, keyPrefixes: null, topics: null }
+  const rules = others.reduce((common, grant) => commonRules(common, grant.rules), first.rules)
+  const having = (...permissions: readonly Permission[]): readonly Rule[] => {
+    const found = rules.filter((rule) => permissions.some((one) => rule.permissions.includes(one)))
+    return found.length > 0 ? found : rules
+  }
+  return {
+    permissions: permissionsOf(rules),
+    spaces: SPACES.filter((one) => rules.some(({ spaces }) => spaces.includes(one))),
+    keyPrefixes: patternsOf(having('read'), 'keyPrefixes'),
+    topics: patternsOf(having('publish', 'subscribe'), 'topics'),
+    ...(!isSimple(rules) && { allow: rules }),
+  }
+}
+
 function described(record: KeyRecord): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),
     kind,
     name,
-    permissions: grant?.permissions ?? null,
-    spaces: grant?.spaces ?? null,
-    keyPrefixes: grant?.keyPrefixes ?? null,
-    topics: grant?.topics ?? null,
+    ...rightsOf(grant === null ? [] : [grant]),
     requestsPerSecond: grant?.requestsPerSecond ?? null,
     createdAt: new Date(createdAtMs).toISOString(),
     expiresAt: expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString(),

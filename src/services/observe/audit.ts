@@ -14,6 +14,7 @@ import type { DirectCommand, EntityId } from '../../state/commands/commands.ts'
 import { databaseOfKey, databasesInBits, isMarked } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
+import { permissionsOf } from '../authorization/grants.ts'
 import { keyIdOf } from '../authorization/tokens.ts'
 import type { Caller } from '../caller.ts'
 import type { CommonParts } from '../parts.ts'
@@ -169,7 +170,11 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
     case 'key.create': {
       const { grant, name, ttlMs } = command
       const keyId = keyIdOf({ ...command, kind: grant === null ? 'alias' : 'key' })
-      const details = { key_id: keyId, permissions: grant?.permissions ?? null, ttl_ms: ttlMs === 0 ? null : ttlMs }
+      const details = {
+        key_id: keyId,
+        permissions: grant && permissionsOf(grant.rules),
+        ttl_ms: ttlMs === 0 ? null : ttlMs,
+      }
       return { ...change, target: name === '' ? keyId : name, details }
     }
     case 'key.rotate': {

@@ -14,6 +14,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
+import { isSimple } from '../../contract/grant.ts'
 import { isMarked } from '../database-keys.ts'
 import { readOutdated } from '../legacy/outdated-commands.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
@@ -82,8 +83,11 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
 export const DATABASES_VERSION = 5
 const GUARDED_COMMANDS_MAX_BEFORE = 16_384
 
+/** The version that added API keys with several rules or with upload limits. */
+const RULES_VERSION = 6
+
 /** The newest version that this release supports. */
-export const COMMAND_VERSION = Math.max(FIRST_COMMAND_VERSION, ...Object.values(SINCE))
+export const COMMAND_VERSION = Math.max(RULES_VERSION, ...Object.values(SINCE))
 
 /** After the version and the type. */
 const TIME_OFFSET = 2
@@ -119,6 +123,7 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 
 /** The version that a release must support to execute `command`. */
 function versionOf(command: Command): number {
+  if (command.type === 'key.create' && command.grant !== null && !isSimple(command.grant.rules)) return RULES_VERSION
   const version = Math.max(
     SINCE[command.type] ?? FIRST_COMMAND_VERSION,
     isSinceDatabases(command) ? DATABASES_VERSION : 0,

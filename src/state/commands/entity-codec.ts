@@ -1,9 +1,10 @@
 // How commands and records store what an entity and its API keys may do: limits and grants.
+import { nullable, uint } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import type { ByteReader } from '../../base/byte-codec.ts'
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
-import type { Grant } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES, isSimple } from '../../contract/grant.ts'
+import type { Grant, Rule } from '../../contract/grant.ts'
 
 // The binary format of an entity's limits:
 //
@@ -65,13 +66,18 @@ export const allLimits: Field<EntityLimits> = {
 
 // The binary format of a key's grant:
 //
-//   permissions u8 | keyPrefixes | topics | requestsPerSecond u32
+//   simple  permissions u8 | keyPrefixes | topics | requestsPerSecond u32
+//   others  count u8 | RULES_FOLLOW u16 | rules | requestsPerSecond u32
+//   rule    permissions u8 | keyPrefixes | topics | uploadTypes | maxUploadBytes as a nullable varint
 //
 // The `permissions` byte has one bit per permission, in the order of PERMISSIONS, followed by one for each of the SPACES that the key
-// cannot use. All bits are taken. 0 means that there is no grant, and nothing follows. Lists start with their length as u16, or NO_LIST. A
-// rate of 0 means that there is no limit.
+// cannot use. All bits are taken. If the first byte is 0, there is no grant, and nothing follows. Lists start with their length as u16, or
+// NO_LIST. A rate of 0 means that there is no limit.
 
 const NO_LIST = 0xffff
+/** Earlier releases take this for the length of a list, and reject the data. */
+const RULES_FOLLOW = 0xfffe
+const sizeOrNull = nullable(uint)
 
 export const grantOrNull: Field<Grant | null> = {
   write: (writer, grant) => {
@@ -79,31 +85,48 @@ export const grantOrNull: Field<Grant | null> = {
       writer.uint8(0)
       return
     }
-    const bits = [
-      ...PERMISSIONS.map((permission) => grant.permissions.includes(permission)),
-      ...SPACES.map((space) => !grant.spaces.includes(space)),
-    ]
-    writer.uint8(bits.reduce((byte, isSet, at) => (isSet ? byte | (1 << at) : byte), 0))
-    for (const texts of [grant.keyPrefixes, grant.topics]) {
-      writer.uint16(texts?.length ?? NO_LIST)
-      for (const text of texts ?? []) writer.text(text)
+    const isLong = !isSimple(grant.rules)
+    if (isLong) writer.uint8(grant.rules.length).uint16(RULES_FOLLOW)
+    for (const { keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes } of grant.rules) {
+      const bits = [
+        ...PERMISSIONS.map((one) => permissions.includes(one)),
+        ...SPACES.map((one) => !spaces.includes(one)),
+      ]
+      writer.uint8(bits.reduce((byte, isSet, at) => (isSet ? byte | (1 << at) : byte), 0))
+      for (const texts of [keyPrefixes, topics, ...(isLong ? [uploadTypes] : [])]) {
+        writer.uint16(texts?.length ?? NO_LIST)
+        for (const text of texts ?? []) writer.text(text)
+      }
+      if (isLong) sizeOrNull.write(writer, maxUploadBytes)
     }
     writer.uint32(grant.requestsPerSecond ?? 0)
   },
   read: (reader) => {
-    const bits = reader.uint8()
-    if (bits === 0) return null
-    return {
-      permissions: PERMISSIONS.filter((_, at) => (bits & (1 << at)) !== 0),
-      spaces: SPACES.filter((_, at) => (bits & (1 << (PERMISSIONS.length + at))) === 0),
-      keyPrefixes: readTexts(reader),
-      topics: readTexts(reader),
-      requestsPerSecond: reader.uint32() || null,
-    }
+    const first = reader.uint8()
+    if (first === 0) return null
+    const second = reader.uint16()
+    const rules =
+      second === RULES_FOLLOW
+        ? Array.from({ length: first }, () => ({
+            ...readRule(reader, reader.uint8(), reader.uint16()),
+            uploadTypes: readTexts(reader),
+            maxUploadBytes: sizeOrNull.read(reader),
+          }))
+        : [readRule(reader, first, second)]
+    return { rules, requestsPerSecond: reader.uint32() || null }
   },
 }
 
-function readTexts(reader: ByteReader): string[] | null {
-  const length = reader.uint16()
+function readRule(reader: ByteReader, bits: number, prefixCount: number): Rule {
+  return {
+    permissions: PERMISSIONS.filter((_, at) => (bits & (1 << at)) !== 0),
+    spaces: SPACES.filter((_, at) => (bits & (1 << (PERMISSIONS.length + at))) === 0),
+    keyPrefixes: readTexts(reader, prefixCount),
+    topics: readTexts(reader),
+    ...ANY_UPLOAD,
+  }
+}
+
+function readTexts(reader: ByteReader, length = reader.uint16()): string[] | null {
   return length === NO_LIST ? null : Array.from({ length }, () => reader.text())
 }

@@ -1,7 +1,7 @@
-import { decodeCommand } from '../../src/state/commands/command-codec.ts'
-import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
-import type { Answer } from '../support/nodes/http-node.ts'
-import { eventually } from '../support/eventually.ts'
+import { decodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import type { Answer } from '../../support/nodes/http-node.ts'
+import { eventually } from '../../support/eventually.ts'
 
 interface Entity {
   readonly root_api_key: string

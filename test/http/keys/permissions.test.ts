@@ -3,14 +3,14 @@
 import { createHash } from 'node:crypto'
 import { SignJWT } from 'jose'
 import type { JWTPayload } from 'jose'
-import { PERMISSIONS } from '../../src/contract/grant.ts'
-import type { Permission } from '../../src/contract/grant.ts'
-import type { Route } from '../../src/contract/route.ts'
-import { ROUTES } from '../../src/contract/routes.ts'
-import { GOOD } from '../support/good-fields.ts'
-import { eventually } from '../support/eventually.ts'
-import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
-import type { Answer } from '../support/nodes/http-node.ts'
+import { PERMISSIONS } from '../../../src/contract/grant.ts'
+import type { Permission } from '../../../src/contract/grant.ts'
+import type { Route } from '../../../src/contract/route.ts'
+import { ROUTES } from '../../../src/contract/routes.ts'
+import { GOOD } from '../../support/good-fields.ts'
+import { eventually } from '../../support/eventually.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import type { Answer } from '../../support/nodes/http-node.ts'
 
 interface KeyRequest {
   readonly permissions?: readonly Permission[]
@@ -397,7 +397,10 @@ describe('a token signed with a key', () => {
     [{ exp: SOON, key_prefix: ['a'] }, 'The claim "key_prefix" is unknown. Did you mean "key_prefixes"?'],
     [{ exp: SOON, prefixes: ['a'] }, 'The claim "prefixes" is unknown. Did you mean "key_prefixes"?'],
     [{ exp: SOON, Permision: ['read'] }, 'The claim "Permision" is unknown. Did you mean "permissions"?'],
-    [{ exp: SOON, allow: ['get'] }, 'The claim "allow" is unknown. Did you mean "permissions"?'],
+    [
+      { exp: SOON, allow: ['get'] },
+      'The claim "allow" must be a list of 1 to 16 rules. For a list of permissions, use',
+    ],
     [{ exp: SOON, readOnly: true }, 'The claim "readOnly" is unknown. Did you mean "permissions"?'],
     [{ exp: SOON, prefixs: ['a'] }, 'The claim "prefixs" is unknown. Did you mean "key_prefixes"?'],
     [{ exp: SOON, keys: ['a'] }, 'The claim "keys" is unknown. Did you mean "key_prefixes"?'],
@@ -491,6 +494,8 @@ describe('a token signed with a key', () => {
       firebase: {},
       org_id: 'o',
       plan: 'free',
+      type: 'user',
+      upload: true,
     }
     const claims = { ...person, ...contact, ...session, ...oauth, ...groups, ...keycloak, ...others, ...more }
     const answer = await call('count', await sign(claims))

@@ -1,4 +1,5 @@
 // What happens to keys over time: their use is recorded, expired ones are deleted, and their secret follows the instance secret.
+import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import { EXPIRY_POLL_INTERVAL_MS, KEY_USE_RESOLUTION_MS } from '../../../src/contract/limits.ts'
 import { KEY_USE_REPORT_INTERVAL_MS } from '../../../src/services/authorization/api-key-keeper.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
@@ -8,7 +9,10 @@ import { serviceNode } from '../../support/nodes/service-node.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
-const READ = { permissions: ['read'], spaces: [], keyPrefixes: null, topics: null, requestsPerSecond: null } as const
+const READ = {
+  rules: [{ permissions: ['read'], spaces: [], keyPrefixes: null, topics: null, ...ANY_UPLOAD }],
+  requestsPerSecond: null,
+} as const
 const OLD_SECRET = 'an-old-secret-for-tests-0123456789-abcdefghij'
 const NEW_SECRET = 'a-new-secret-for-tests-0123456789-abcdefghij'
 

@@ -109,12 +109,17 @@ const operationsOf = (whole: { entityId: number; timeMs: number }) =>
 const whole = fc.record({ entityId, timeMs: uint48 })
 
 const texts = fc.option(fc.array(text, { maxLength: 3 }))
+const rule = fc.record({
+  permissions: fc.subarray([...PERMISSIONS], { minLength: 1 }),
+  spaces: fc.subarray([...SPACES]),
+  keyPrefixes: texts,
+  topics: texts,
+  uploadTypes: fc.oneof(fc.constant(null), texts),
+  maxUploadBytes: fc.oneof(fc.constant(null), uint48),
+})
 const grant = fc.option(
   fc.record({
-    permissions: fc.subarray([...PERMISSIONS], { minLength: 1 }),
-    spaces: fc.subarray([...SPACES]),
-    keyPrefixes: texts,
-    topics: texts,
+    rules: fc.array(rule, { minLength: 1, maxLength: 2 }),
     requestsPerSecond: fc.option(fc.integer({ min: 1, max: 1_000_000 }), { nil: null }),
   }),
 )

@@ -1,5 +1,6 @@
 // The bytes of commands, records and the handshake never change, because logs and databases contain them, and nodes of different releases
 // must agree on them. The order of the fields in the source is their order in the bytes.
+import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { PERMISSIONS, SPACES } from '../../../src/contract/grant.ts'
 import { membership } from '../../../src/replication/transport/codec-raft.ts'
@@ -22,10 +23,15 @@ const tokenDigest = Buffer.from('digest')
 const sha256 = Buffer.alloc(32, 5)
 const content = { contentId: Buffer.alloc(16, 4), sizeBytes: 6, sha256, contentType: 'type' }
 const grant = {
-  permissions: ['read'],
-  spaces: ['value'],
-  keyPrefixes: ['a'],
-  topics: null,
+  rules: [
+    {
+      permissions: ['read'],
+      spaces: ['value'],
+      keyPrefixes: ['a'],
+      topics: null,
+      ...ANY_UPLOAD,
+    },
+  ],
   requestsPerSecond: 7,
 } as const
 const record = { space: 'cache', evict: true, expiresAtMs: 8, key, value: Buffer.from('value') } as const

@@ -1,3 +1,4 @@
+import { ANY_UPLOAD } from '../../../../src/contract/grant.ts'
 import { ALIASES_PER_ENTITY_MAX } from '../../../../src/state/apply/api-keys.ts'
 import {
   StateDriver,
@@ -166,7 +167,10 @@ describe('aliases', () => {
 
 test('a replaced key that expires has the original lifetime, however often the old one is replaced', async () => {
   await state.apply(createEntity('u1'))
-  const grant = { permissions: ['read'], spaces: [], keyPrefixes: null, topics: null, requestsPerSecond: 5 } as const
+  const grant = {
+    rules: [{ permissions: ['read'], spaces: [], keyPrefixes: null, topics: null, ...ANY_UPLOAD }],
+    requestsPerSecond: 5,
+  } as const
   await state.apply({ ...createAlias(1, 'k'), name: 'k', grant, ttlMs: 50_000 } as Command)
   for (const newKeyUuid of ['k2', 'k3']) {
     const tokenDigest = Buffer.from(newKeyUuid)

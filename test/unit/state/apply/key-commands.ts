@@ -1,5 +1,6 @@
 // Random commands for keys.
 import * as fc from 'fast-check'
+import { ANY_UPLOAD } from '../../../../src/contract/grant.ts'
 import type { DescribedCommand } from '../../../../src/state/commands/command-kinds.ts'
 
 interface Parts {
@@ -11,10 +12,15 @@ interface Parts {
 export function keyCommands({ timeMs, entityId, keyUuid }: Parts): fc.Arbitrary<DescribedCommand> {
   const tokenDigest = fc.constant(Buffer.alloc(32, 9))
   const grant = fc.constantFrom(null, {
-    permissions: ['read'] as const,
-    spaces: ['value', 'blob'] as const,
-    keyPrefixes: ['a'],
-    topics: null,
+    rules: [
+      {
+        permissions: ['read'] as const,
+        spaces: ['value', 'blob'] as const,
+        keyPrefixes: ['a'],
+        topics: null,
+        ...ANY_UPLOAD,
+      },
+    ],
     requestsPerSecond: 7,
   })
   const durationMs = fc.constantFrom(0, 10)
