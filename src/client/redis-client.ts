@@ -14,6 +14,11 @@ const LINE_BYTES_MAX = 64 * 1024
 /** Longest string in a response, and most items in a list. */
 const SIZE_MAX = 4 * 1024 * 1024
 
+/** The most that the replies of `tryAsk` can have together, and the longest string that a server can send. */
+const REPLIES_BYTES_MAX = 32 * 1024 * 1024
+const SKIPPED_BYTES_MAX = 512 * 1024 * 1024
+const TOO_LARGE = 'the response is too large'
+
 /** What to do about an error, by its code. */
 const ADVICE: Readonly<Record<string, string>> = {
   NOAUTH: '. Write redis://:PASSWORD@HOST, or set REDISCLI_AUTH',
@@ -26,6 +31,8 @@ const MISMATCH = /ECONNRESET|closed|no response|wrong version/
 /** Null if the key does not exist, or if the command does not support its type. */
 export type Reply = Buffer | number | null | readonly Reply[]
 
+type Command = readonly (string | Uint8Array)[]
+
 /** The server has answered a command with an error. */
 export class RedisReplyError extends Error {}
 
@@ -34,6 +41,8 @@ export class RedisClient {
   readonly #socket: net.Socket
   readonly #chunks: AsyncIterator<Buffer, undefined>
   #unread: Buffer = Buffer.alloc(0)
+  /** How much `tryAsk` can still keep. Undefined during `ask`. */
+  #leftBytes: number | undefined
 
   private constructor(url: URL, signal: AbortSignal, skipVerify: boolean) {
     this.#url = url
@@ -72,8 +81,18 @@ export class RedisClient {
   }
 
   /** Sends all commands at once, and returns their replies. After an error, the client is closed. Its cause can be a RedisReplyError. */
-  async ask(commands: readonly (readonly (string | Buffer)[])[]): Promise<Reply[]> {
-    const replies: Reply[] = []
+  async ask(commands: readonly Command[]): Promise<Reply[]> {
+    return (await this.#exchange(commands, undefined)) as Reply[]
+  }
+
+  /** Like `ask`, but returns the errors of commands and stays open. Replies that are too large become errors, too. */
+  async tryAsk(commands: readonly Command[]): Promise<(Reply | RedisReplyError)[]> {
+    return this.#exchange(commands, REPLIES_BYTES_MAX)
+  }
+
+  async #exchange(commands: readonly Command[], leftBytes: number | undefined): Promise<(Reply | RedisReplyError)[]> {
+    const replies: (Reply | RedisReplyError)[] = []
+    this.#leftBytes = leftBytes
     try {
       this.#socket.setTimeout(SILENCE_MS_MAX)
       this.#socket.write(commands.map(encodeCommand).join(''), 'latin1')
@@ -111,20 +130,34 @@ export class RedisClient {
     this.#socket.destroy()
   }
 
-  async #reply(): Promise<Reply> {
+  async #reply(): Promise<Reply | RedisReplyError> {
     const line = await this.#line()
     const [type = '', rest] = [line[0], line.slice(1)]
     if (type === '+') return Buffer.from(rest)
-    if (type === '-') return refuse(rest)
+    if (type === '-') {
+      if (this.#leftBytes !== undefined) return errorOf(rest)
+      if (rest.startsWith('WRONGTYPE')) return null
+      throw errorOf(rest)
+    }
     if (!/^[:$*]-?\d+$/.test(line)) throw new Error('it is not a Redis server')
     const size = Number(rest)
     if (type === ':') return size
     if (size < 0) return null
-    if (size > SIZE_MAX) throw new Error('the response is too large')
-    if (type === '$') return (await this.#take(size + 2)).subarray(0, size)
+    if (size > (this.#leftBytes === undefined ? SIZE_MAX : SKIPPED_BYTES_MAX)) throw new Error(TOO_LARGE)
+    if (type === '$') {
+      if (this.#leftBytes === undefined || (size <= SIZE_MAX && (this.#leftBytes -= size) >= 0))
+        return (await this.#take(size + 2)).subarray(0, size)
+      for (let left = size + 2; left > 0; left -= SIZE_MAX) await this.#take(Math.min(left, SIZE_MAX))
+      return new RedisReplyError(TOO_LARGE)
+    }
     const items: Reply[] = []
-    while (items.length < size) items.push(await this.#reply())
-    return items
+    let error: RedisReplyError | undefined
+    for (let at = 0; at < size; at += 1) {
+      const item = await this.#reply()
+      if (item instanceof RedisReplyError) error = item
+      else if (error === undefined) items.push(item)
+    }
+    return error ?? items
   }
 
   async #line(): Promise<string> {
@@ -158,14 +191,13 @@ export class RedisClient {
 }
 
 /** With one character for each byte. */
-function encodeCommand(words: readonly (string | Buffer)[]): string {
+function encodeCommand(words: Command): string {
   const texts = words.map((word) => Buffer.from(word).toString('latin1'))
   return `*${texts.length}\r\n${texts.map((text) => `$${text.length}\r\n${text}\r\n`).join('')}`
 }
 
-function refuse(message: string): null {
+function errorOf(message: string): RedisReplyError {
   const [code = ''] = message.split(' ', 1)
-  if (code === 'WRONGTYPE') return null
   // A server that does not know a command repeats its arguments. The arguments of AUTH are secret.
-  throw new RedisReplyError(message.replace(/\.?$|, with args.*/s, '') + (ADVICE[code] ?? ''))
+  return new RedisReplyError(message.replace(/\.?$|, with args.*/s, '') + (ADVICE[code] ?? ''))
 }

@@ -74,7 +74,9 @@ export function BulkAction({ field, finish, hint, label, onDone, step, ...props 
         <p>
           <strong>This cannot be undone.</strong> {hint}
         </p>
-      ) : null}
+      ) : hint === undefined ? null : (
+        <p>{hint}</p>
+      )}
       {field === undefined ? null : <LabeledInput {...field} required />}
     </FormButton>
   )
@@ -108,6 +110,7 @@ interface StoreActionsProps extends BulkProps, Place {
 /** What can be done with many values or cache entries. */
 export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps) {
   const scope = { ...scopeOf({ page, db }), space: spaceOf(page) } as const
+  const exportCommand = scope.space === 'cache' ? 'insic cache export' : 'insic export'
   const [lines] = useState<string[]>([])
   const counts = useRef({ deleted: 0, skipped: 0, collections: 0 }).current
   const revisions = new Map(
@@ -164,6 +167,7 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
       <BulkAction
         {...props}
         label="Export"
+        hint={`The file has only strings. To include hashes, lists, sets, sorted sets and streams, use ${exportCommand}.`}
         step={async (keys) => {
           const store = storeOf({ page, db })
           const found = await Promise.all(
@@ -176,7 +180,10 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
         finish={() => {
           saveFile(`${page}.ndjson`, ...lines.splice(0))
           if (counts.collections > 0)
-            announce(`The file leaves out ${counted(counts.collections, 'collection')}. Backups include them.`)
+            announce(
+              `The file leaves out ${counted(counts.collections, 'collection')}. To include collections, use ${exportCommand}.`,
+            )
+          counts.collections = 0
         }}
       />
     </>

@@ -20,6 +20,7 @@ export class RedisServer {
   /** Replies to send instead of the usual ones, by complete command. An empty one closes the connection. */
   readonly replies = new Map<string, string>()
   readonly commands: string[] = []
+  #db = '0'
   readonly #server = createServer((socket) => this.#serve(socket))
 
   /** Returns the port. */
@@ -51,6 +52,7 @@ export class RedisServer {
   }
 
   #replyTo([command = '', word = '']: readonly string[]): string {
+    if (command === 'SELECT') this.#db = word
     const { type = 'string', value, ttlMs = -1 } = this.keys.get(word) ?? { type: 'none', value: '', ttlMs: -2 }
     const isOther = type !== 'string' && type !== 'none'
     switch (command) {
@@ -59,6 +61,8 @@ export class RedisServer {
         const end = Number(word) + KEYS_PER_PAGE
         return list([bulk(end < keys.length ? String(end) : '0'), list(keys.slice(Number(word), end))])
       }
+      case 'DBSIZE':
+        return `:${this.#db === '0' ? this.keys.size : 0}\r\n`
       case 'TYPE':
         return `+${type}\r\n`
       case 'STRLEN':

@@ -4,6 +4,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { InsiClient } from '../../client/client.ts'
 import { ClientError } from '../../client/errors.ts'
 import type { KeyValueStore } from '../../client/key-values.ts'
 import { Keys } from '../../client/keys.ts'
@@ -17,12 +18,16 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
-import { LeftOut } from './import-redis.ts'
+import { fieldsOfPart } from './collection-parts.ts'
+import { readCollections } from './collection-reader.ts'
+import { LeftOut } from './left-out.ts'
+import { RedisDatabases } from './redis-databases.ts'
 
 const NEWLINE = 0x0a
 /** An export contains the data of a tenant, so only its owner can read it. */
 const FILE_MODE = 0o600
 const TAIL_BYTES = 64 * 1024
+const WRITE_CHARS = 1024 * 1024
 const LINE_START = '{"key":"'
 
 /** A key, and its database unless that is the one that the export begins with. */
@@ -38,13 +43,50 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   const { db: onlyDb, keyEncoding = null } = scopeFlags(context)
   const written = keyOf(textFlag(context, 'prefix')?.replace(/\*$/, ''), keyEncoding)
   const after = keyOf(textFlag(context, 'after') || undefined, keyEncoding)
-  const standard = STANDARD_DATABASE[context.command.path[0] === 'cache' ? 'cache' : 'value']
+  const space = context.command.path[0] === 'cache' ? 'cache' : 'value'
+  const standard = STANDARD_DATABASE[space]
   const file = path === STDIO ? undefined : await openTarget(path, isResumed)
   const afterDb = integerFlag(context, 'after-db')
   let last = file?.last ?? (after && { db: afterDb === standard ? undefined : afterDb, key: after })
   let count = 0
   const leftOut = new LeftOut()
   const signal = context.interruption()
+  const databases = new RedisDatabases(context.http())
+  const writePage = async (entries: readonly StoredEntry[], db: number | undefined, listedAs: KeyEncoding | null) => {
+    const number = db ?? onlyDb ?? standard
+    const bytesOfKey = (entry: StoredEntry): Buffer => must(keyOf(entry.key, listedAs), 'an entry has a key')
+    const keys = entries.flatMap((one) => (one.type === undefined ? [] : [{ key: bytesOfKey(one), type: one.type }]))
+    const obstacle = keys.length === 0 ? undefined : await databases.obstacle(number, space, signal)
+    const collections = readCollections({ ask: (commands) => databases.ask(number, commands, signal), leftOut }, keys)
+    let unwritten = { text: '', count: 0, last }
+    const flush = async (): Promise<void> => {
+      const lines = Buffer.from(unwritten.text)
+      if (file === undefined) output.write(lines)
+      else await file.handle.appendFile(lines)
+      await output.drained()
+      count += unwritten.count
+      last = unwritten.last
+      unwritten = { text: '', count: 0, last }
+    }
+    for (const entry of entries) {
+      const key = bytesOfKey(entry)
+      const add = (content: object, isLast: boolean): void => {
+        unwritten.text += lineOf(key, db, content, isLast ? entry.expiresAt : null)
+        unwritten.count += Number(isLast)
+      }
+      if (entry.type === undefined) add({ value: entry.value, encoding: entry.encoding }, true)
+      else if (obstacle !== undefined) leftOut.add(obstacle, key)
+      else {
+        const [, parts] = must((await collections.next()).value, 'each collection is read')
+        for await (const part of parts) {
+          if (unwritten.text.length > WRITE_CHARS) await flush()
+          add(fieldsOfPart(part), part.isLast)
+        }
+      }
+      unwritten.last = { db, key }
+    }
+    await flush()
+  }
   const writeAll = async (db: number | undefined, prefix: Buffer, encoding: KeyEncoding | null): Promise<void> => {
     const keys = store.in({ db: db ?? onlyDb, keyEncoding: encoding ?? undefined })
     for (;;) {
@@ -52,15 +94,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
       const from = last !== undefined && last.db === db && startsWith(last.key, prefix) ? last.key : undefined
       const options = { after: from && encodeKey(from, encoding), limit: ITERATE_LIMIT_MAX, signal }
       const page = await keys.entries(`${encodeKey(prefix, encoding)}*`, options)
-      for (const { key, type } of page.entries) if (type !== undefined) leftOut.add(type, key)
-      const values = page.entries.filter(({ type }) => type === undefined)
-      const lines = Buffer.from(values.map((entry) => lineOf(entry, db, encoding)).join(''))
-      if (file === undefined) output.write(lines)
-      else await file.handle.appendFile(lines)
-      await output.drained()
-      count += values.length
-      const key = keyOf(page.entries.at(-1)?.key, encoding)
-      if (key !== undefined) last = { db, key }
+      await writePage(page.entries, db, encoding)
       if (page.next === null) return
     }
   }
@@ -77,6 +111,11 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
         if (!isDone(db, prefix, last)) await writeAll(db, prefix, numbers === null ? null : 'escaped')
       }
     }
+    if (space === 'cache' || onlyDb !== undefined) return
+    // Not every API key can read the cache.
+    const cached = await databasesOf(new InsiClient(context.http()).cache, prefixes, signal).catch(() => null)
+    if (cached !== null && cached.length > 0)
+      context.inform('The cache also has keys. To export them, run insic cache export', { db: cached.join(' ') })
   }
   try {
     await showingProgress(output, () => entriesText(count), work)
@@ -88,16 +127,16 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
     }
     const rest = file === undefined ? flagsAfter(last, keyEncoding) : '--resume'
     const reason = signal.aborted ? 'interrupted' : errorText(error)
-    const lines = [`Error: ${reason}`, `Exported ${entriesText(count)}. To continue, run the same command with ${rest}`]
+    const lines = [
+      `Error: ${reason}`,
+      `Exported ${entriesText(count)}. To continue, run the same command with ${rest}`,
+      ...leftOut.lines('Not exported:'),
+    ]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
   } finally {
     await file?.handle.close()
   }
-  if (!leftOut.isEmpty)
-    throw new CommandFailure([
-      `Exported ${entriesText(count)}. Collections were skipped. Use a backup to copy them.`,
-      ...leftOut.lines().slice(1),
-    ])
+  if (!leftOut.isEmpty) throw new CommandFailure([`Exported ${entriesText(count)}.`, ...leftOut.lines('Not exported:')])
   if (file === undefined) return
   context.result([{ text: `Exported ${entriesText(count)} to ${path}.`, color: 'bright-green' }], { entries: count })
 }
@@ -164,10 +203,9 @@ async function readablePrefixes(context: CommandContext, signal: AbortSignal): P
     .toSorted(Buffer.compare)
 }
 
-function lineOf(entry: StoredEntry, db: number | undefined, listedAs: KeyEncoding | null): string {
-  const { value, encoding, expiresAt } = entry
-  const { key, keyEncoding } = keyFields(must(keyOf(entry.key, listedAs), 'an entry has a key'))
-  return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, expires_at: expiresAt ?? undefined })}\n`
+function lineOf(bytes: Buffer, db: number | undefined, content: object, expiresAt: string | null): string {
+  const { key, keyEncoding } = keyFields(bytes)
+  return `${JSON.stringify({ key, key_encoding: keyEncoding, db, ...content, expires_at: expiresAt ?? undefined })}\n`
 }
 
 interface Target {
@@ -188,25 +226,28 @@ async function openTarget(path: string, isResumed: boolean): Promise<Target> {
   }
 }
 
-/** The last key in an earlier export. Deletes an incomplete line after it, but nothing from any other file. */
+/** The last key in an earlier export. Deletes an incomplete line or collection after it, but nothing from any other file. */
 async function lastKeyOf(path: string): Promise<Place | undefined> {
   const handle = await open(path, 'r+')
   try {
-    const { line, end, rest } = await lastLine(handle)
-    const isExport = line === '' || line.startsWith(LINE_START)
-    if (!isExport || !LINE_START.startsWith(rest)) throw new Error('it is not an export')
-    const last = JSON.parse(line || '{}') as { key?: string; key_encoding?: KeyEncoding; db?: number }
-    const key = keyOf(last.key, last.key_encoding ?? null)
-    await handle.truncate(end)
-    return key && { db: last.db, key }
+    for (let { size } = await handle.stat(); ;) {
+      const { line, end, rest } = await lastLine(handle, size)
+      const isExport = line === '' || line.startsWith(LINE_START)
+      if (!isExport || !LINE_START.startsWith(rest)) throw new Error('it is not an export')
+      const last = JSON.parse(line || '{}') as { key?: string; key_encoding?: KeyEncoding; db?: number; more?: true }
+      size = end - Buffer.byteLength(line) - 1
+      if (last.more === true) continue
+      const key = keyOf(last.key, last.key_encoding ?? null)
+      await handle.truncate(end)
+      return key && { db: last.db, key }
+    }
   } finally {
     await handle.close()
   }
 }
 
-/** The last complete line, where it ends, and how the incomplete line after it begins. */
-async function lastLine(handle: FileHandle): Promise<{ line: string; end: number; rest: string }> {
-  const { size } = await handle.stat()
+/** The last complete line in the first `size` bytes, where it ends, and how the incomplete line after it begins. */
+async function lastLine(handle: FileHandle, size: number): Promise<{ line: string; end: number; rest: string }> {
   for (let tailBytes = TAIL_BYTES; ; tailBytes *= 2) {
     const start = Math.max(0, size - tailBytes)
     const tail = Buffer.alloc(size - start)

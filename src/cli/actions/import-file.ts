@@ -5,6 +5,7 @@ import { messageOf } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { peek } from '../../base/peek.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { decodeKey } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
 import {
@@ -22,13 +23,14 @@ import {
 import type { ValueOf } from '../../contract/shape.ts'
 import { invalidArgument } from '../command.ts'
 import { STDIO } from '../file-input.ts'
+import { SECTIONS, parsePart } from './collection-parts.ts'
+import type { Part } from './collection-parts.ts'
 import { rowsOf } from './import-csv.ts'
 import type { Columns, Row } from './import-csv.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
 import type { ObjectText } from './json-objects.ts'
-
-/** Keys can be long. */
-const SHOWN_KEY_CHARS_MAX = 100
+import { shortKey } from './left-out.ts'
+import type { Space } from './redis-databases.ts'
 
 /** Redis reports this TTL for keys that do not expire. */
 export const REDIS_NEVER_MS = -1
@@ -49,6 +51,8 @@ const ENTRY = object({
   revision: optional(anything),
 })
 const MEMBERS = Object.keys(ENTRY.schema['properties'] ?? {})
+/** What a line with a part of a collection has instead of a value. */
+const PART_MEMBERS: ReadonlySet<string> = new Set(['type', 'part', 'more', ...SECTIONS])
 
 /** The entries that `iterate entries` prints. */
 const PAGE = listOf(mapOf(anything))
@@ -62,6 +66,10 @@ export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
   readonly key: string
   readonly keyEncoding?: KeyEncoding | undefined
   readonly db?: number | undefined
+  /** By default, that of the command. */
+  readonly space?: Space
+  /** Present if the key is a collection. Its value is empty then. */
+  readonly part?: Part
   readonly value: string
   readonly encoding: 'base64' | undefined
   readonly ttlMs: number | undefined
@@ -69,16 +77,13 @@ export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
   readonly leaveOut?: () => void
 }
 
-/** The start of a key, for messages. */
-export const shortKey = (key: string): string => key.slice(0, SHOWN_KEY_CHARS_MAX)
-
 /** Enough to recognize a format. */
 const START_BYTES = 4096
 /** How a snapshot of Redis or Valkey begins, and how an append-only file or its manifest does. */
 const RDB_START = /^(REDIS\d{4}|VALKEY\d{3})/
 const AOF_START = /^(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|^file \S+ seq \d+/
 
-/** Leaves out expired entries. */
+/** Leaves out expired strings. */
 export async function* entriesIn(
   chunks: AsyncIterable<Buffer>,
   skippedLines: number,
@@ -143,7 +148,7 @@ export class RedisFile extends Error {
       `Error: this is ${isSnapshot ? 'a snapshot (RDB)' : 'an append-only file (AOF)'} of Redis. Load it into a server, and import from there. Use a copy, because the server can change it:`,
       `  valkey-server --port 6400 --bind 127.0.0.1 --save '' ${options} &`,
       `  insic ${command} redis://127.0.0.1:6400`,
-      'This imports database 0. For each other database N, append "/N --db N". redis-server works too.',
+      `${command === 'import' ? 'This imports all databases.' : 'This imports database 0. For each other database N, append "/N --db N".'} redis-server works too.`,
     ]
   }
 }
@@ -162,11 +167,18 @@ function parseObject(bytes: Buffer, line: number): readonly Members[] {
   }
 }
 
-/** Undefined if the entry has expired. */
+/** Undefined for a string that has expired. A collection is still returned, because its earlier parts must be discarded. */
 function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' | 'linesBefore'> | undefined {
   try {
-    const { key, keyEncoding, db, value, encoding, ttlMs, expiresAt } = parseMembers(json)
+    const part = json['type'] === undefined ? undefined : parsePart(json)
+    const others = (): Members => Object.fromEntries(Object.entries(json).filter(([name]) => !PART_MEMBERS.has(name)))
+    const { key, keyEncoding, db, value, encoding, ttlMs, expiresAt } = parseMembers(
+      part === undefined ? json : { ...others(), value: '' },
+    )
+    if (part !== undefined && decodeKey(key, keyEncoding ?? null) === undefined) throw new Error('key is not base64')
+    if (part !== undefined && (ttlMs ?? 1) <= 0 && ttlMs !== REDIS_NEVER_MS) throw new Error('ttl_ms must be positive')
     const entry = {
+      ...(part && { part }),
       key,
       keyEncoding: keyEncoding ?? undefined,
       db: db ?? undefined,
@@ -176,7 +188,7 @@ function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' |
     if (typeof expiresAt !== 'string')
       return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : (ttlMs ?? undefined) }
     const leftMs = leftUntil(expiresAt)
-    return leftMs > 0 ? { ...entry, ttlMs: leftMs } : undefined
+    return leftMs > 0 || part !== undefined ? { ...entry, ttlMs: leftMs } : undefined
   } catch (error) {
     throw invalidArgument(`${place}: ${messageOf(error)}`)
   }

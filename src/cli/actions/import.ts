@@ -1,9 +1,8 @@
 // import: stores entries from an export, another program or a Redis server, in batches. Memory usage does not depend on their number.
 import { bytesOf } from '../../client/bytes.ts'
+import { InsiClient } from '../../client/client.ts'
 import { SettingsClient } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
-import type { KeyValueStore } from '../../client/key-values.ts'
-import { Transactions } from '../../client/transactions.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, EXIT, nameOf } from '../command.ts'
@@ -11,9 +10,15 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
+import { sizeOf } from './collection-parts.ts'
+import { CollectionWriter } from './collection-writer.ts'
+import { Evictions } from './import-evictions.ts'
 import { RedisFile, entriesIn } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
-import { LeftOut, entriesInRedis } from './import-redis.ts'
+import { entriesInRedis, isWholeServer } from './import-redis.ts'
+import { LeftOut } from './left-out.ts'
+import { RedisDatabases } from './redis-databases.ts'
+import type { Space } from './redis-databases.ts'
 
 /** Length of the keys and values in a batch. Well below the limits of the API, because a character can take six bytes of JSON. */
 const BATCH_CHARS_MAX = 1024 * 1024
@@ -21,47 +26,78 @@ const BATCH_CHARS_MAX = 1024 * 1024
 /** The HTTP status or code of errors that a single entry can cause. */
 const ENTRY_ERRORS: ReadonlySet<number | string> = new Set([400, 403, 413, 'INVALID_ARGUMENT'])
 
+type PlacedEntry = ImportedEntry & { readonly space: Space }
+
 interface Batch {
   readonly entries: readonly ImportedEntry[]
   /** To continue after this batch, skip this many lines. Undefined if it is the last one. */
   readonly skip?: number
 }
 
-export async function importEntries(context: CommandContext, store: KeyValueStore): Promise<void> {
+export async function importEntries(context: CommandContext): Promise<void> {
   const { output } = context
   const [path = STDIO, ...prefixes] = context.args
   const isAddress = /^\w+:\/\//.test(path)
   if (prefixes.length > 0 && !isAddress) throw new UsageFailure('import: takes one file, and prefixes only for Redis')
-  if (isAddress) await warnIfHidden(context)
+  if (isAddress && !isWholeServer(context)) await warnIfHidden(context)
   const leftOut = new LeftOut()
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
   let skip = Number(context.flags.skip)
   const columns = { key: textFlag(context, 'key-column'), value: textFlag(context, 'value-column') }
-  let count = 0
+  const insi = new InsiClient(context.http())
+  const databases = new RedisDatabases(context.http())
+  const collections = new CollectionWriter(databases, leftOut)
+  const evictions = new Evictions()
+  const [space, db] = [context.command.path[0] === 'cache' ? 'cache' : 'value', integerFlag(context, 'db')] as const
+  let [count, expectedCount, evictedCount] = [0, 0, 0]
   const work = async (): Promise<void> => {
     const entries = isAddress
-      ? entriesInRedis(context, interruption(), leftOut)
+      ? entriesInRedis(context, interruption(), leftOut, databases, (number) => (expectedCount = number))
       : entriesIn(readText(context, path, 'JSON', interruption), skip, columns)
     for await (const batch of batchesOf(entries)) {
-      count += await send(context, store, batch.entries, signal)
-      skip = batch.skip ?? skip
+      const sentMs = Date.now()
+      const placed = batch.entries.map((entry): PlacedEntry => ({ space, ...entry, db: entry.db ?? db }))
+      const strings = placed.filter(({ part }) => part === undefined)
+      const parts = placed.flatMap(({ part, ...entry }) =>
+        part === undefined ? [] : [{ ...entry, part, db: entry.db ?? STANDARD_DATABASE[entry.space] }],
+      )
+      const stored = await send(insi, strings, signal)
+      stored.push(...(await collections.write(parts, batch.skip === undefined, signal)))
+      count += stored.length
+      evictions.remember(
+        stored.filter((entry) => entry.space === 'cache'),
+        sentMs,
+      )
+      skip = collections.unfinished?.linesBefore ?? batch.skip ?? skip
     }
+    evictedCount = await evictions.count(insi.transactions, leftOut, signal).catch((error: unknown) => {
+      if (!(error instanceof ClientError) || error.facts.status !== 403) throw error
+      output.complain({ text: 'Warning: The API key cannot read, so evictions were not checked.', color: 'yellow' })
+      return 0
+    })
   }
   try {
-    await showingProgress(output, () => entriesText(count), work)
+    await showingProgress(output, () => entriesText(count) + (expectedCount > 0 ? ` of ${expectedCount}` : ''), work)
   } catch (error) {
+    await collections.cleanUp()
     if (error instanceof RedisFile)
       throw new CommandFailure(error.advice(nameOf(context.command), path), { code: 'INVALID_ARGUMENT' })
     const lines = [
       // Errors about the file already start with it.
       `Error: ${signal.aborted ? 'interrupted' : errorText(error).replace(/^Error: /, '')}`,
       `Imported ${entriesText(count)}. To continue, run the same command ${isAddress ? 'again' : `with --skip ${skip}`}`,
+      ...leftOut.lines('Not imported:'),
     ]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
   }
-  const lines = [{ text: `Imported ${entriesText(count)}.`, color: 'bright-green' } as const, ...leftOut.lines()]
-  context.result(lines, { entries: count, ...(leftOut.isEmpty ? {} : { left_out: leftOut }) })
+  const remaining = count - evictedCount
+  const text = `Imported ${entriesText(count)}${evictedCount === 0 ? '' : `, but the cache is full. Remaining: ${remaining}`}.`
+  context.result([{ text, color: evictedCount === 0 ? 'bright-green' : 'yellow' }, ...leftOut.lines('Not imported:')], {
+    entries: count,
+    ...(evictedCount === 0 ? {} : { remaining }),
+    ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
+  })
   if (!leftOut.isEmpty) context.exitWith(EXIT.failure)
 }
 
@@ -77,69 +113,78 @@ async function warnIfHidden(context: CommandContext): Promise<void> {
   context.output.complain({ text, color: 'yellow' })
 }
 
-/** Returns how many entries were stored. Storing one twice is harmless, so an interrupted import can repeat a whole batch. */
-async function send(
-  context: CommandContext,
-  store: KeyValueStore,
-  entries: readonly ImportedEntry[],
-  signal: AbortSignal,
-): Promise<number> {
+/** Returns the entries that were stored. Storing one twice is harmless, so an interrupted import can repeat a whole batch. */
+async function send(insi: InsiClient, entries: readonly PlacedEntry[], signal: AbortSignal): Promise<PlacedEntry[]> {
   const [first, ...others] = entries
-  if (first === undefined) return 0
+  if (first === undefined) return []
   try {
-    const { key, keyEncoding, db = integerFlag(context, 'db'), value, encoding, ttlMs } = first
     // A value can be too large for a batch. But older nodes would ignore the database and the encoding, which they reject in a batch.
-    if (others.length > 0 || (isSmall(first) && (db ?? keyEncoding) !== undefined))
-      await sendBatch(context, entries, signal)
-    else
-      await store.in({ db, keyEncoding }).set(key, encoding === undefined ? value : bytesOf(first), { signal, ttlMs })
-    return entries.length
+    if (others.length > 0 || (isSmall(first) && (first.db ?? first.keyEncoding) !== undefined))
+      await sendBatch(insi, entries, signal)
+    else await sendOne(insi, first, signal)
+    return [...entries]
   } catch (error) {
     if (!(error instanceof ClientError) || !ENTRY_ERRORS.has(error.facts.status ?? error.code)) throw error
     if (others.length === 0) {
       if (first.leaveOut !== undefined && (error.code === 'VALUE_TOO_LARGE' || error.facts.status === 413)) {
         first.leaveOut()
-        return 0
+        return []
       }
       error.message = `${first.place}: ${error.message}`
       throw error
     }
     // The response does not always say which entry is invalid.
     const half = Math.ceil(entries.length / 2)
-    const count = await send(context, store, entries.slice(0, half), signal)
-    return count + (await send(context, store, entries.slice(half), signal))
+    const stored = await send(insi, entries.slice(0, half), signal)
+    return [...stored, ...(await send(insi, entries.slice(half), signal))]
   }
 }
 
 const isSmall = ({ key, value }: ImportedEntry): boolean => key.length + value.length <= BATCH_CHARS_MAX
 
-async function sendBatch(
-  context: CommandContext,
-  entries: readonly ImportedEntry[],
-  signal: AbortSignal,
-): Promise<void> {
-  const space = context.command.path[0] === 'cache' ? 'cache' : 'value'
+async function sendOne(insi: InsiClient, entry: PlacedEntry, signal: AbortSignal): Promise<void> {
+  const { db, encoding, key, keyEncoding, space, ttlMs, value } = entry
+  const store = (space === 'cache' ? insi.cache : insi.values).in({ db, keyEncoding })
+  const set = (): Promise<unknown> => store.set(key, encoding === undefined ? value : bytesOf(entry), { signal, ttlMs })
+  await set().catch(async (error: unknown) => {
+    // Over HTTP, a string does not replace a collection.
+    if (!(error instanceof ClientError) || error.code !== 'WRONG_TYPE') throw error
+    await store.delete(key, { signal })
+    await set()
+  })
+}
+
+async function sendBatch(insi: InsiClient, entries: readonly PlacedEntry[], signal: AbortSignal): Promise<void> {
   const operations = entries.map(
-    ({ key, keyEncoding, db = integerFlag(context, 'db'), value, encoding, ttlMs }) =>
+    ({ space, key, keyEncoding, db, value, encoding, ttlMs }) =>
       ({ op: 'set', space, db, key, keyEncoding, value, encoding, ttlMs }) as const,
   )
-  const results = await new Transactions(context.http()).batch(operations, { signal })
-  const at = results.findIndex(({ ok }) => !ok)
-  if (at !== -1) throw new Error(`${entries[at]?.place} was rejected: ${results[at]?.message}`)
+  const results = await insi.transactions.batch(operations, { signal })
+  for (const [at, entry] of entries.entries()) {
+    if (results[at]?.errorType === 'WRONG_TYPE') await sendOne(insi, entry, signal)
+    else if (results[at]?.ok === false) throw new Error(`${entry.place} was rejected: ${results[at].message}`)
+  }
 }
 
 async function* batchesOf(all: AsyncIterable<ImportedEntry>): AsyncGenerator<Batch, void> {
   let entries: ImportedEntry[] = []
   let size = 0
+  const collectionKeys = new Set<string>()
   for await (const entry of all) {
-    const entrySize = entry.key.length + entry.value.length
-    if (entries.length === BATCH_COMMANDS_MAX || (entries.length > 0 && size + entrySize > BATCH_CHARS_MAX)) {
+    const { key, part, space, value } = entry
+    const entrySize = key.length + (part?.rows.reduce((sum, row) => sum + sizeOf(row), 0) ?? value.length)
+    const isFull = entries.length === BATCH_COMMANDS_MAX || size + entrySize > BATCH_CHARS_MAX
+    // The strings of a batch are stored first, but the later line of a key must win.
+    const isApart = space !== entries[0]?.space || (part === undefined && collectionKeys.has(key))
+    if (entries.length > 0 && (isFull || isApart)) {
       yield { entries, skip: entry.linesBefore }
       entries = []
       size = 0
+      collectionKeys.clear()
     }
     entries.push(entry)
     size += entrySize
+    if (part !== undefined) collectionKeys.add(key)
   }
   yield { entries }
 }

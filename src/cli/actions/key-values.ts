@@ -68,7 +68,7 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   groups: printGroups,
   watch: watchKeys,
   export: async (context, store) => (await import('./export.ts')).exportEntries(context, store),
-  import: async (context, store) => (await import('./import.ts')).importEntries(context, store),
+  import: async (context) => (await import('./import.ts')).importEntries(context),
 }
 
 /** Returns a function that looks up a command. Commands that are not listed above call the route with the same name. */

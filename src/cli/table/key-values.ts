@@ -198,7 +198,7 @@ const VALUES = {
   export: {
     summary: 'Write all keys, values and expirations to a file.',
     details:
-      'Each line is a JSON object with key, value and, if needed, encoding, expires_at, db and key_encoding. If a key changes during the export, the file may contain its old or its new state.',
+      'Each line is a JSON object with key, value and, if needed, encoding, expires_at, db and key_encoding. A hash, list, set, sorted set or stream has type and members instead of value, and can take several lines. If a key changes during the export, the file may contain its old or its new state, or for a large collection a mix of both.',
     args: [parameter('[file]', 'The file to create. Writes to stdout if omitted or -.', { content: 'path' })],
     flags: [
       flag('--prefix <text>', 'Only keys with this prefix.'),
@@ -217,7 +217,7 @@ const VALUES = {
   import: {
     summary: 'Import keys and values from an export or another database.',
     details:
-      'The file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy the strings of a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. Other keys are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The file is an export, or contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all its databases, unless the address or --db has a number. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
@@ -234,7 +234,7 @@ const VALUES = {
     examples: {
       'import app.ndjson': 'prints how many entries were imported',
       'import app.ndjson --skip 1': 'continues after the first line',
-      'import redis://localhost user: team:': 'copies strings with these prefixes from Redis',
+      'import redis://localhost user: team:': 'copies keys with these prefixes from Redis',
     },
   },
 } satisfies Readonly<Record<string, StoreDefinition>>

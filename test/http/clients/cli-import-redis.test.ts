@@ -55,12 +55,13 @@ test('strings arrive with all their bytes and their remaining TTL', async () => 
 
 test('keys can be selected by prefix, and imported into the cache', async () => {
   for (const key of ['user:1', 'user:2', 'team:1', 'other']) redis.keys.set(key, { value: key })
-  redis.keys.set('hash', { value: '', type: 'hash' })
+  redis.keys.set('json', { value: '', type: 'ReJSON-RL' })
   expect(await insic(`cache import redis://${host}/3 user:* team:`)).toMatchObject({
     code: 0,
     stdout: 'Imported 3 entries.\n',
   })
   expect(redis.commands[0]).toBe('SELECT 3')
+  expect(redis.commands[redis.commands.indexOf('SCAN 0 COUNT 1000') - 1]).toBe('SELECT 3')
   expect((await insic('cache iterate prefix *')).stdout).toBe('team:1\nuser:1\nuser:2\n')
   expect((await insic('count *')).stdout).toBe('0\n')
 })
@@ -78,14 +79,14 @@ test('whatever cannot be imported is listed', async () => {
   redis.keys.set('a', { value: '1' })
   for (const size of [1_100_000, 4_000_000]) redis.keys.set(`size${size}`, { value: 'x'.repeat(size) })
   for (const key of ['', 'caf\xe9', 'x'.repeat(40_000)]) redis.keys.set(key, { value: '1' })
-  for (const at of [1, 2, 3, 4]) redis.keys.set(`hash${at}`, { value: '', type: 'hash' })
+  for (const at of [1, 2, 3, 4]) redis.keys.set(`json${at}`, { value: '', type: 'ReJSON-RL' })
   const slotsOf = (port: number, id: string): string => `*3\r\n:0\r\n:9\r\n*3\r\n$1\r\nh\r\n:${port}\r\n$1\r\n${id}\r\n`
   redis.replies.set('CLUSTER SLOTS', `*2\r\n${slotsOf(1, 'a')}${slotsOf(2, 'b')}`).set('CLUSTER MYID', '$1\r\na\r\n')
   const { code, stdout } = await insic(`import redis://${host}`)
   expect(code).toBe(1)
   expect(stdout.split('\n').toSorted()).toEqual([
     '',
-    '  hash: 4 ("hash1", "hash2", "hash3", ...)',
+    '  ReJSON-RL: 4 ("json1", "json2", "json3", ...)',
     `  invalid key: 1 ("${'x'.repeat(100)}")`,
     '  other cluster node: 1 ("h:2")',
     '  value too large: 2 ("size4000000", "size1100000")',
@@ -95,7 +96,7 @@ test('whatever cannot be imported is listed', async () => {
   expect((await insic('iterate prefix * --key-encoding escaped')).stdout).toBe('\\x\na\ncaf\\xe9\n')
   expect(JSON.parse((await insic(`-o json import redis://${host}`)).stdout)).toMatchObject({
     entries: 3,
-    left_out: { hash: { count: 4, examples: ['hash1', 'hash2', 'hash3'] } },
+    left_out: { 'ReJSON-RL': { count: 4, examples: ['json1', 'json2', 'json3'] } },
   })
 })
 
@@ -124,6 +125,7 @@ describe('an error names the cause, but never the password', () => {
     ["unknown command 'AUTH'", AUTH, "-ERR unknown command 'AUTH', with args beginning with: 'me' 'hunter2'\r\n"],
     ['If the server uses TLS, write rediss://', AUTH, ''],
   ])('%s', async (reason, command, reply) => {
+    redis.keys.set('a', { value: '1' })
     redis.replies.set(command, reply)
     const { code, stderr } = await insic(`import redis://me:hunter2@${host}`)
     expect(code).toBe(1)
@@ -152,6 +154,7 @@ describe('an error names the cause, but never the password', () => {
 })
 
 test('an import can be interrupted while the server is silent', async () => {
+  redis.keys.set('a', { value: '1' })
   redis.replies.set('SCAN 0 COUNT 1000', '*2\r\n')
   const interruption = AbortSignal.timeout(100)
   expect(await run(['import', `redis://${host}`], environment, { interruption })).toMatchObject({

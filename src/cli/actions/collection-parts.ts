@@ -1,0 +1,88 @@
+// The parts into which `export` and `import` split a collection, and how a part is written in a file.
+import { decodeBase64 } from '../../contract/encoded-value.ts'
+
+export const COLLECTION_TYPES = ['hash', 'list', 'set', 'zset', 'stream'] as const
+export type CollectionType = (typeof COLLECTION_TYPES)[number]
+
+/** Only streams have more than members. */
+export const SECTIONS = ['members', 'ids', 'groups', 'consumers', 'pending'] as const
+export type Section = (typeof SECTIONS)[number]
+
+/** Bytes, if it is not text. */
+export type Word = string | Uint8Array
+export type Row = readonly Word[]
+
+export interface Part {
+  readonly type: CollectionType
+  /** Counts from 0. */
+  readonly number: number
+  readonly isLast: boolean
+  readonly section: Section
+  readonly rows: readonly Row[]
+}
+
+/** Each word counts this much more, which also limits the number of words in a request. */
+const WORD_OVERHEAD = 50
+const PART_SIZE_MAX = 256 * 1024
+/** Each member can be on another page, and a command can only change so many pages. */
+const PART_ROWS_MAX = 256
+
+export const sizeOf = (row: Row): number => row.reduce((sum, word) => sum + word.length + WORD_OVERHEAD, 0)
+
+/** Splits items into runs of at most `sizeMax`. A larger item is alone in its run. */
+export function runsOf<Item>(items: readonly Item[], sizeMax: number, measure: (item: Item) => number): Item[][] {
+  const runs: Item[][] = []
+  let size = Infinity
+  for (const item of items) {
+    const itemSize = measure(item)
+    size += itemSize
+    if (size > sizeMax) {
+      runs.push([])
+      size = itemSize
+    }
+    runs.at(-1)?.push(item)
+  }
+  return runs
+}
+
+/** Splits rows into as many as fit into one command. */
+export const chunksOf = (rows: readonly Row[]): Row[][] =>
+  runsOf(rows, PART_SIZE_MAX, (row) => Math.max(sizeOf(row), PART_SIZE_MAX / PART_ROWS_MAX))
+
+/** The fields of a line in an export. */
+export function fieldsOfPart({ isLast, number, rows, section, type }: Part): Record<string, unknown> {
+  const jsonOf = (word: Word): unknown =>
+    typeof word === 'string' ? word : { base64: Buffer.from(word).toString('base64') }
+  return { type, part: number || undefined, more: !isLast || undefined, [section]: rows.map((row) => row.map(jsonOf)) }
+}
+
+type PartFields = { readonly [_ in Section | 'type' | 'part' | 'more']?: unknown }
+
+const MEMBER_WIDTHS = { hash: 2, list: 1, set: 1, zset: 2 } as const
+const STREAM_WIDTHS = { ids: 3, groups: 3, consumers: 2, pending: 5 } as const
+
+export function parsePart(fields: PartFields): Part {
+  const { more = false, part: number = 0 } = fields
+  const type = COLLECTION_TYPES.find((one) => one === fields.type)
+  if (type === undefined) throw new Error(`type must be one of ${COLLECTION_TYPES.join(', ')}`)
+  if (typeof number !== 'number' || typeof more !== 'boolean')
+    throw new Error('part must be a number, and more a boolean')
+  const allowed = type === 'stream' ? SECTIONS : SECTIONS.slice(0, 1)
+  const [section, ...others] = SECTIONS.filter((one) => fields[one] !== undefined)
+  if (section === undefined || others.length > 0 || !allowed.includes(section))
+    throw new Error(`a ${type} needs exactly one list: ${allowed.join(', ')}. "insic export" writes it`)
+  const rows = fields[section]
+  const width = section === 'members' ? (type === 'stream' ? undefined : MEMBER_WIDTHS[type]) : STREAM_WIDTHS[section]
+  const isRow = (row: unknown): row is unknown[] => Array.isArray(row) && row.length === (width ?? row.length)
+  if (!Array.isArray(rows) || rows.length === 0 || !rows.every(isRow))
+    throw new Error(`${section} must be a list of one or more lists${width === undefined ? '' : ` of length ${width}`}`)
+  return { type, number, isLast: !more, section, rows: rows.map((row) => row.map(parseWord)) }
+}
+
+function parseWord(json: unknown): Word {
+  if (typeof json === 'number' || (typeof json === 'string' && json.isWellFormed())) return String(json)
+  const base64 = (json as { base64?: unknown } | null)?.base64
+  const bytes = typeof base64 === 'string' ? decodeBase64(base64) : undefined
+  if (bytes === undefined) throw new Error('a member must consist of text, numbers or {"base64":"…"}')
+  return bytes
+}

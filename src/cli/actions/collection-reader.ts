@@ -1,0 +1,209 @@
+// Reads collections page by page with Redis commands, from Insi for `export` or from another server for `import`.
+import { setImmediate } from 'node:timers/promises'
+import { chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import type { CollectionType, Part, Row, Section, Word } from './collection-parts.ts'
+import type { LeftOut } from './left-out.ts'
+
+/** Collections are read at the same time as long as they have this size together. */
+const TOGETHER_BYTES_MAX = 1024 * 1024
+const TOGETHER_KEYS_MAX = 250
+/** The number of members in a page adapts to their size. */
+const PAGE_BYTES = 2 * 1024 * 1024
+const PAGE_ROWS_FIRST = 128
+const PAGE_ROWS_MAX = 4096
+/** What PTTL returns for a missing key. */
+const MISSING = -2
+
+const TOO_LARGE = /too large|replies are larger/
+const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
+
+export type SourceReply = Word | number | null | Error | readonly SourceReply[]
+
+export interface Source {
+  /** Returns a reply or an error for each command. */
+  readonly ask: (commands: readonly Row[]) => Promise<readonly SourceReply[]>
+  readonly leftOut: LeftOut
+  /** Whether the fields of a hash can expire there. */
+  readonly hasFieldTtls?: boolean
+}
+
+export interface CollectionKey {
+  readonly key: Buffer
+  readonly type: CollectionType
+}
+
+/** The last part has the reply to PTTL. */
+type ReadPart = Part & { readonly ttlMs?: number }
+type Page = readonly [Section, readonly Row[]]
+type Ask = <Reply extends SourceReply>(...command: Row) => Promise<Reply>
+
+/** Yields the parts of each key, in order. If a key cannot be read to its end, its last part is missing. */
+export async function* readCollections(
+  source: Source,
+  keys: readonly CollectionKey[],
+): AsyncGenerator<readonly [CollectionKey, AsyncIterable<ReadPart> | Iterable<ReadPart>], undefined> {
+  const ask = pipelined(source)
+  const weightMin = TOGETHER_BYTES_MAX / TOGETHER_KEYS_MAX
+  for (const some of runsOf(keys, TOGETHER_BYTES_MAX, ({ key }) => Math.max(key.length, weightMin / 4))) {
+    const sizes = await source.ask(some.map(({ key }) => ['MEMORY', 'USAGE', key]))
+    const sized = some.map((one, at) => ({ one, size: typeof sizes[at] === 'number' ? sizes[at] : Infinity }))
+    for (const run of runsOf(sized, TOGETHER_BYTES_MAX, ({ one, size }) => Math.max(size, one.key.length, weightMin))) {
+      yield* await Promise.all(
+        run.map(async ({ one }) => {
+          const parts = partsOf(source, ask, one)
+          return [one, run.length === 1 ? parts : await collected(parts)] as const
+        }),
+      )
+    }
+  }
+}
+
+async function collected(parts: AsyncIterable<ReadPart>): Promise<ReadPart[]> {
+  const all: ReadPart[] = []
+  for await (const part of parts) all.push(part)
+  return all
+}
+
+/** Sends the commands of all keys that are being read in one request. */
+function pipelined(source: Source): Ask {
+  let waiting: Row[] = []
+  let replies: Promise<readonly SourceReply[]>
+  const send = async (): Promise<readonly SourceReply[]> => {
+    await setImmediate()
+    const commands = waiting
+    waiting = []
+    return source.ask(commands)
+  }
+  return async <Reply>(...command: Row) => {
+    const at = waiting.push(command) - 1
+    if (at === 0) replies = send()
+    const reply = (await replies)[at]
+    if (reply instanceof Error) throw reply
+    return reply as Reply
+  }
+}
+
+async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey): AsyncGenerator<ReadPart, void> {
+  const pages = type === 'stream' ? streamPages(ask, key) : type === 'list' ? listPages(ask, key) : scan(ask, key, type)
+  let needsTtlCheck = type === 'hash' && source.hasFieldTtls === true
+  let part: Part | undefined
+  try {
+    for await (const [section, page] of pages) {
+      for (const rows of chunksOf(page)) {
+        if (part !== undefined) yield part
+        part = { type, number: (part?.number ?? -1) + 1, isLast: false, section, rows }
+        if (!needsTtlCheck) continue
+        const fields = rows.map(([field = '']) => field)
+        const ttls = await ask<number[]>('HTTL', key, 'FIELDS', String(fields.length), ...fields)
+        needsTtlCheck = ttls.every((ttl) => ttl < 0)
+        if (!needsTtlCheck) source.leftOut.add('ttls_of_hash_fields', key)
+      }
+    }
+    const ttlMs = await ask<number>('PTTL', key)
+    if (ttlMs !== MISSING && part !== undefined) yield { ...part, isLast: true, ttlMs }
+    else if (ttlMs !== MISSING || (part?.number ?? 0) > 0) source.leftOut.add('changed_while_reading', key)
+  } catch (error) {
+    if (!matches(error, TOO_LARGE) && !matches(error, CHANGED)) throw error
+    source.leftOut.add(matches(error, CHANGED) ? 'changed_while_reading' : 'value_too_large', key)
+  }
+}
+
+const matches = (error: unknown, pattern: RegExp): boolean => error instanceof Error && pattern.test(error.message)
+
+/** Calls `read` until it says that there is no more. After a reply that is too large, it asks for less. */
+async function* paged(
+  section: Section,
+  read: (count: number) => Promise<{ readonly rows: readonly Row[]; readonly hasMore: boolean }>,
+): AsyncGenerator<Page, void> {
+  for (let count = PAGE_ROWS_FIRST; ;) {
+    const page = await read(count).catch((error: unknown) => {
+      if (count === 1 || !matches(error, TOO_LARGE)) throw error
+    })
+    if (page === undefined) count = Math.ceil(count / 16)
+    else {
+      yield [section, page.rows]
+      if (!page.hasMore) return
+      const size = page.rows.reduce((sum, row) => sum + sizeOf(row), 1)
+      count = Math.max(1, Math.min(4 * count, PAGE_ROWS_MAX, Math.floor((PAGE_BYTES * page.rows.length) / size)))
+    }
+  }
+}
+
+async function* scan(ask: Ask, key: Buffer, type: 'hash' | 'set' | 'zset'): AsyncGenerator<Page, void> {
+  const command = { hash: 'HSCAN', set: 'SSCAN', zset: 'ZSCAN' }[type]
+  const width = type === 'set' ? 1 : 2
+  let cursor = '0'
+  try {
+    yield* paged('members', async (count) => {
+      const [next, words] = await ask<[string, Word[]]>(command, key, cursor, 'COUNT', String(count))
+      cursor = next
+      return { rows: runsOf(words, width, () => 1), hasMore: next !== '0' }
+    })
+  } catch (error) {
+    if (type !== 'hash' || !matches(error, TOO_LARGE)) throw error
+    // A scan can return more than it was asked for. Fields that are read twice do no harm.
+    const left = await ask<Word[]>('HKEYS', key)
+    yield* paged('members', async (count) => {
+      const values = await ask<(Word | null)[]>('HMGET', key, ...left.slice(-count))
+      const rows = left.splice(-count).map((field, at) => [field, values[at]])
+      return { rows: rows.filter((row): row is Word[] => row[1] !== null), hasMore: left.length > 0 }
+    })
+  }
+}
+
+/** Each page begins with the last member of the one before. If that differs, the members have moved. */
+function listPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
+  let next = 0
+  let last: Word | undefined
+  return paged('members', async (count) => {
+    const words = await ask<Word[]>('LRANGE', key, String(Math.max(0, next - 1)), String(next + count - 1))
+    const repeated = last === undefined ? undefined : words.shift()
+    if (last !== undefined && (repeated === undefined || !Buffer.from(last).equals(Buffer.from(repeated))))
+      throw new Error('ERR no such key, or it has changed')
+    next += words.length
+    last = words.at(-1)
+    return { rows: words.map((word) => [word]), hasMore: words.length === count }
+  })
+}
+
+async function* streamPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
+  const stream = factsOf(await ask('XINFO', 'STREAM', key))
+  const lastId = stream('last-generated-id')
+  yield* range('members', async (start, count) => {
+    const entries = await ask<[string, Word[]][]>('XRANGE', key, start, lastId, 'COUNT', count)
+    return { rows: entries.map((entry) => entry.flat()), lastId: entries.at(-1)?.[0] }
+  })
+  // Before version 7, Redis does not have these counters.
+  yield ['ids', [[lastId, stream('entries-added', stream('length')), stream('max-deleted-entry-id', '0-0')]]]
+  for (const group of (await ask<SourceReply[][]>('XINFO', 'GROUPS', key)).map(factsOf)) {
+    const name = group('name')
+    yield ['groups', [[name, group('last-delivered-id'), group('entries-read', '-1')]]]
+    const consumers = await ask<SourceReply[][]>('XINFO', 'CONSUMERS', key, name)
+    yield ['consumers', consumers.map((one) => [name, factsOf(one)('name')])]
+    yield* range('pending', async (start, count) => {
+      const all = await ask<[string, Word, number, number][]>('XPENDING', key, name, start, lastId, count)
+      const rows = all.map(([id, owner, idleMs, times]) => [name, owner, id, `${Date.now() - idleMs}`, `${times}`])
+      return { rows, lastId: all.at(-1)?.[0] }
+    })
+  }
+
+  function range(
+    section: Section,
+    read: (start: string, count: string) => Promise<{ readonly rows: Row[]; readonly lastId: string | undefined }>,
+  ): AsyncGenerator<Page, void> {
+    let start = '-'
+    return paged(section, async (count) => {
+      const page = await read(start, String(count))
+      start = `(${page.lastId}`
+      return { rows: page.rows, hasMore: page.rows.length === count && page.lastId !== lastId }
+    })
+  }
+}
+
+/** Looks up the facts in a reply of XINFO by name. */
+function factsOf(reply: readonly SourceReply[]): (name: string, otherwise?: Word) => Word {
+  return (name, otherwise = '') => {
+    const fact = reply.find((_, at) => at % 2 === 1 && reply[at - 1] === name) as Word | number | null | undefined
+    return typeof fact === 'number' ? String(fact) : (fact ?? otherwise)
+  }
+}

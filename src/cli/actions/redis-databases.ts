@@ -1,0 +1,54 @@
+// The databases of an entity as Redis commands reach them over HTTP. Each number is either durable or a cache.
+import { ClientError } from '../../client/errors.ts'
+import { runRedis } from '../../client/redis.ts'
+import type { HttpClient } from '../../client/transport/http.ts'
+import type { Row, Word } from './collection-parts.ts'
+import type { SourceReply } from './collection-reader.ts'
+
+export type Space = 'value' | 'cache'
+
+/** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
+const TEXT_CHARS_MAX = 256 * 1024
+
+export class RedisDatabases {
+  readonly #http: HttpClient
+  readonly #spaces = new Map<number, Space | undefined>()
+
+  constructor(http: HttpClient) {
+    this.#http = http
+  }
+
+  /** Returns a reply or an error for each command. If the request or its replies are too large, all commands fail. */
+  async ask(db: number, commands: readonly Row[], signal: AbortSignal): Promise<readonly SourceReply[]> {
+    const fitting = (word: Word): Word => (word.length > TEXT_CHARS_MAX ? Buffer.from(word) : word)
+    const all = commands.map((command) => command.map(fitting))
+    try {
+      return await runRedis(this.#http, all, { db, signal })
+    } catch (error) {
+      const isTooLarge =
+        error instanceof ClientError && (error.facts.status === 413 || /The replies are/.test(error.message))
+      if (!isTooLarge) throw error
+      return commands.map(() => new Error('too large'))
+    }
+  }
+
+  /** What Redis clients see in a database. Undefined if the server is too old to run their commands over HTTP. */
+  async spaceOf(db: number, signal: AbortSignal): Promise<Space | undefined> {
+    if (!this.#spaces.has(db)) {
+      const [info] = await this.ask(db, [['CLIENT', 'INFO']], signal).catch((error: unknown) => {
+        if (error instanceof ClientError && error.facts.status === 404) return []
+        throw error
+      })
+      if (info instanceof Error) throw info
+      this.#spaces.set(db, typeof info === 'string' ? (info.includes('store=cache') ? 'cache' : 'value') : undefined)
+    }
+    return this.#spaces.get(db)
+  }
+
+  /** Why commands cannot reach the collections there. Undefined if they can. */
+  async obstacle(db: number, space: Space, signal: AbortSignal): Promise<string | undefined> {
+    const actual = await this.spaceOf(db, signal)
+    if (actual === undefined) return 'server_too_old_for_collections'
+    return actual === space ? undefined : `collection_in_a_${actual === 'cache' ? 'cache' : 'durable'}_database`
+  }
+}

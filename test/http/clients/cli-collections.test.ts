@@ -1,0 +1,130 @@
+// insic export and import with collections that take several lines, and with a cache that is too small, against a real node.
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { run } from '../../unit/cli/run.ts'
+import type { Ran } from '../../unit/cli/run.ts'
+
+let node: HttpNode
+let token: string
+beforeAll(async () => {
+  node = await HttpNode.start()
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  token = await node.createKey()
+})
+
+const insic = (line: string, stdin = ''): Promise<Ran> =>
+  run(line.split(' '), { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.port('public')}` }, { stdin })
+const fileOf = (...lines: object[]): string => lines.map((line) => `${JSON.stringify(line)}\n`).join('')
+const list = (key: string, member: string, rest: object = {}): object => ({
+  key,
+  type: 'list',
+  members: [[member]],
+  ...rest,
+})
+
+async function limit(limits: object): Promise<void> {
+  const body = { api_key: token, limits }
+  expect((await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })).status).toBe(200)
+}
+
+test('an export that ends inside a collection can be resumed', async () => {
+  const members = Array.from({ length: 600 }, (_, at) => [String(at)])
+  await insic('import', fileOf(list('a', '1'), { key: 'b', type: 'list', members }, { key: 'c', value: '1' }))
+  const { stdout } = await insic('export')
+  const lines = stdout.split(/(?<=\n)/)
+  expect(lines.length).toBeGreaterThan(4)
+  const folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
+  const file = path.join(folder, 'export')
+  for (const start of [...lines.map((_, at) => lines.slice(0, at).join('')), stdout.slice(0, 3000)]) {
+    await writeFile(file, start)
+    expect(await insic(`export ${file} --resume`)).toMatchObject({ code: 0 })
+    expect(await readFile(file, 'utf8')).toBe(stdout)
+  }
+  await rm(folder, { recursive: true })
+})
+
+test('only a complete collection replaces a key, and the last line for a key wins', async () => {
+  await insic('import', fileOf(list('cut', 'old')))
+  const more = { more: true }
+  const file = fileOf(
+    list('cut', '1', more),
+    list('headless', '2', { part: 1 }),
+    list('gap', '1', more),
+    list('gap', '3', { part: 2 }),
+    list('repeated', '1', more),
+    list('repeated', '1', more),
+    list('repeated', '2', { part: 1 }),
+    list('expired', '1', more),
+    list('expired', '2', { part: 1, expires_at: '2001-01-01T00:00:00Z' }),
+    list('string', '1'),
+    { key: 'string', value: '1' },
+    list('hidden', '1', { db: 1 }),
+    list('end', '1', more),
+  )
+  const { code, stdout } = await insic('-o json import', file)
+  expect([code, JSON.parse(stdout)]).toMatchObject([
+    1,
+    { left_out: { incomplete: { count: 4 }, collection_in_a_cache_database: { examples: ['hidden'] } } },
+  ])
+  expect((await insic('export')).stdout).toBe(
+    fileOf(list('cut', 'old'), list('repeated', '', { members: [['1'], ['2']] }), { key: 'string', value: '1' }),
+  )
+})
+
+test('an import that reaches the quota continues with the first line of the collection', async () => {
+  await limit({ bytes_on_disk: 2_000_000 })
+  const parts = [0, 1, 2, 3].map((part) => list('b', 'x'.repeat(800_000), { part, more: part < 3 }))
+  const file = fileOf({ key: 'a', value: '1' }, ...parts)
+  const { code, stderr } = await insic('import', file)
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/line 2: key "b": OOM[^]*--skip 1\n/)])
+  expect((await insic('iterate prefix *')).stdout).toBe('a\n')
+  await limit({ bytes_on_disk: 20_000_000 })
+  expect(await insic('import --skip 1', file)).toMatchObject({ code: 0 })
+  expect((await insic('redis LLEN b')).stdout).toBe('4\n')
+})
+
+test('a hash that is larger than any response is exported', async () => {
+  const value = 'x'.repeat(1_000_000)
+  const parts = Array.from({ length: 34 }, (_, part) => ({ part, more: part < 33, members: [[`${part}`, value]] }))
+  await insic('import', fileOf(...parts.map((part) => ({ key: 'a', type: 'hash', ...part }))))
+  const { code, stdout } = await insic('export')
+  const members = stdout.split(/(?<=\n)/).flatMap((line) => (JSON.parse(line) as { members: string[][] }).members)
+  expect([code, new Set(members.filter((one) => one[1] === value).map(([field]) => field)).size]).toEqual([0, 34])
+})
+
+test('an export lists the collections that Redis commands cannot reach', async () => {
+  await insic('import', fileOf(list('a', '1')))
+  await insic('settings set --cache-databases 0')
+  expect(await insic('export')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Not exported:\n  collection in a cache database: 1 ("a")'),
+  })
+})
+
+test.each([
+  [{ type: 'list', value: '' }, 'a list needs exactly one list: members'],
+  [{ type: 'json', members: [['a']] }, 'type must be one of'],
+  [{ type: 'hash', members: [['a']] }, 'members must be a list of one or more lists of length 2'],
+  [{ type: 'set', members: [[{ base64: '!' }]] }, 'a member must consist of'],
+  [{ type: 'zset', members: [['a', 'high']] }, 'ERR value is not a valid float'],
+])('%j is rejected', async (fields, reason) => {
+  expect((await insic('import', fileOf({ key: 'a', ...fields }))).stderr).toContain(`line 1: key "a": ${reason}`)
+})
+
+test.each<[string, (key: string, value: string) => object]>([
+  ['strings', (key, value) => ({ key, value })],
+  ['lists', list],
+])('an import of 5 MB of %s into a cache of 1 MB says how many remain', async (_name, lineOf) => {
+  await limit({ bytes_in_memory: 1_000_000 })
+  const lines = Array.from({ length: 500 }, (_, at) => lineOf(`key${at}`, 'x'.repeat(10_000)))
+  const { code, stdout } = await insic('cache import', fileOf(...lines))
+  const remaining = Number((await insic('cache count *')).stdout)
+  expect([code, remaining > 0]).toEqual([1, true])
+  expect(stdout).toContain(
+    `the cache is full. Remaining: ${remaining}.\nNot imported:\n  evicted: ${500 - remaining} (`,
+  )
+})

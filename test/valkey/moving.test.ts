@@ -1,0 +1,173 @@
+// Imports a real Valkey, exports it, imports that into another entity, and compares the result with the original.
+import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { freePorts } from '../support/connections/ports.ts'
+import { RedisClient } from '../support/connections/redis-client.ts'
+import type { Reply } from '../support/connections/redis-client.ts'
+import { eventually } from '../support/eventually.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+import { run } from '../unit/cli/run.ts'
+import type { Ran } from '../unit/cli/run.ts'
+
+type Word = string | number | Buffer
+
+const BINARY = Buffer.from('\xff\0\r\n', 'latin1')
+const DAY_MS = 86_400_000
+const DATABASES = [0, 1, 5]
+
+let node: RedisNode
+let server: ChildProcess
+let valkey: RedisClient
+let address: string
+beforeAll(async () => {
+  node = await RedisNode.start()
+  const port = (await freePorts(1))[0]!
+  address = `redis://127.0.0.1:${port}`
+  const options = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--databases', '32']
+  server = spawn('valkey-server', options, { stdio: 'ignore' })
+  await once(server, 'spawn')
+  await eventually('Valkey has started', async () => (valkey = await RedisClient.open(port)))
+})
+afterAll(async () => {
+  server.kill()
+  await node.stop()
+})
+beforeEach(() => fill(['FLUSHALL'], ['SELECT', 0]))
+
+const insic = (key: string, line: string, stdin = ''): Promise<Ran> =>
+  run(line.split(' '), { INSI_API_KEY: key, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.http.port('public')}` }, { stdin })
+
+async function fill(...commands: Word[][]): Promise<void> {
+  expect((await valkey.sendAll(commands)).filter((reply) => reply instanceof Error)).toEqual([])
+}
+
+const times = <Item>(length: number, item: (at: number) => Item): Item[] => Array.from({ length }, (_, at) => item(at))
+const hex = (reply: Reply | undefined): string => Buffer.from(reply as string).toString('hex')
+const pairs = (list: Reply[]): Reply[][] => times(list.length / 2, (at) => list.slice(2 * at, 2 * at + 2))
+const facts = (reply: Reply, ...names: string[]): Reply[][] =>
+  pairs(reply as Reply[]).filter(([name]) => names.includes(name as string))
+
+/** Everything in the databases, with TTLs in days. */
+async function contentOf(client: RedisClient): Promise<Record<string, unknown>> {
+  const list = async (...words: Word[]): Promise<Reply[]> => (await client.send(...words)) as Reply[]
+  const readers: Record<string, (key: Word) => Promise<unknown>> = {
+    string: (key) => client.send('GET', key),
+    hash: async (key) => Object.fromEntries(pairs(await list('HGETALL', key)).map(([name, one]) => [hex(name), one])),
+    list: (key) => list('LRANGE', key, 0, -1),
+    set: async (key) => (await list('SMEMBERS', key)).map(hex).toSorted(),
+    zset: (key) => list('ZRANGE', key, 0, -1, 'WITHSCORES'),
+    stream: async (key) => {
+      const info = await list('XINFO', 'STREAM', key)
+      const all: unknown[] = [facts(info, 'last-generated-id', 'entries-added', 'max-deleted-entry-id')]
+      for (const group of (await list('XINFO', 'GROUPS', key)) as Reply[][]) {
+        const name = group[1] as Word
+        const pending = (await list('XPENDING', key, name, '-', '+', 10_000)) as [string, string, number, number][]
+        all.push(
+          facts(group, 'name', 'last-delivered-id', 'entries-read'),
+          (await list('XINFO', 'CONSUMERS', key, name)).map((one) => facts(one, 'name', 'pending')),
+          pending.map(([id, consumer, idleMs, count]) => [id, consumer, Math.round(idleMs / DAY_MS), count]),
+        )
+      }
+      return [all, await list('XRANGE', key, '-', '+')]
+    },
+  }
+  const content: Record<string, unknown> = {}
+  for (const db of DATABASES) {
+    await client.send('SELECT', db)
+    for (const key of (await list('KEYS', '*')) as (string | Buffer)[]) {
+      const [type, ttlMs] = [(await client.send('TYPE', key)) as string, Number(await client.send('PTTL', key))]
+      content[`${db} ${hex(key)}`] = [type, ttlMs < 0 ? ttlMs : Math.round(ttlMs / DAY_MS), await readers[type]?.(key)]
+    }
+  }
+  return content
+}
+
+test('all types in three databases are the same after an import, an export and another import', async () => {
+  for (const db of DATABASES) {
+    const count = db === 5 ? 700 : 3
+    const members = [BINARY, '', 'ü😀', ...times(count, (at) => `${db}:${at}`)]
+    await fill(
+      ['SELECT', db],
+      ['SET', 'string', BINARY, 'PX', 2 * DAY_MS],
+      ['SET', 'text', db],
+      ['HSET', BINARY, ...members.flatMap((one) => [one, one])],
+      ['RPUSH', 'list', ...members, ...members],
+      ['SADD', '', ...members],
+      ['ZADD', 'zset', ...members.flatMap((one, at) => [at / 8, one]), '-inf', 'lowest', 0.1, 'tenth'],
+      ...members.map((one, at) => ['XADD', 'stream', `${at + 1}-1`, 'field', one, one, BINARY]),
+      ['XDEL', 'stream', '2-1', `${members.length}-1`],
+      ['XGROUP', 'CREATE', 'stream', BINARY, 0],
+      ['XGROUP', 'CREATE', 'stream', 'late', '$'],
+      ['XGROUP', 'CREATECONSUMER', 'stream', 'late', 'idle'],
+      ['XREADGROUP', 'GROUP', BINARY, 'first', 'COUNT', count, 'STREAMS', 'stream', '>'],
+      ['XCLAIM', 'stream', BINARY, BINARY, 0, '3-1', 'IDLE', 3 * DAY_MS, 'RETRYCOUNT', 7],
+      ['XGROUP', 'CREATE', 'new', 'group', '$', 'MKSTREAM'],
+      ['XADD', 'trimmed', 'MAXLEN', 0, '5-5', 'a', 'b'],
+      ...[BINARY, 'list', 'stream'].map((key) => ['PEXPIRE', key, 4 * DAY_MS]),
+    )
+  }
+  const original = await contentOf(valkey)
+  const [first, second] = [await node.http.createKey(), await node.http.createKey()]
+  const copy = await node.connect(second)
+  await copy.sendAll([
+    ['RPUSH', 'text', 'old'],
+    ['SET', 'zset', 'old', 'EX', 1000],
+    ['SADD', '', 'old'],
+  ])
+  const imported = await insic(first, `import ${address}`)
+  expect(imported).toMatchObject({ code: 0, stdout: 'Imported 27 entries.\n' })
+  expect(imported.stderr).toMatch(/db=0 keys=9\n.*db=1 keys=9\n.*Database 1 is a cache.*\n.*db=5 keys=9\n/)
+  for (const store of ['', 'cache ']) {
+    const { code, stderr, stdout } = await insic(first, `${store}export`)
+    expect([code, stderr]).toEqual([0, store === '' ? expect.stringContaining('insic cache export') : ''])
+    // The second import must not add anything.
+    for (let round = 0; round < 2; round++)
+      expect(await insic(second, `${store}import`, stdout)).toMatchObject({ code: 0, stderr: '' })
+  }
+  expect(await contentOf(copy)).toEqual(original)
+})
+
+test('an address with a number copies that database, and names the others', async () => {
+  for (const db of [0, 2, 20]) await fill(['SELECT', db], ['RPUSH', 'list', db])
+  const key = await node.http.createKey()
+  expect(await insic(key, `import ${address}/2`)).toEqual({
+    code: 0,
+    stdout: 'Imported 1 entry.\n',
+    stderr: 'Warning: Only database 2 is imported. These databases also have keys: 0, 20.\n',
+  })
+  expect((await insic(key, 'export')).stdout).toBe('{"key":"list","type":"list","members":[["2"]]}\n')
+})
+
+test('whatever cannot be copied is listed, and leaves nothing behind', async () => {
+  await fill(
+    ['RPUSH', 'large', ...times(300, String), 'x'.repeat(1_100_000)],
+    ['RPUSH', 'huge', ...times(600, String), 'x'.repeat(5_000_000)],
+    ['XADD', 'stream', '1-1', 'a', 'b'],
+    ['XGROUP', 'CREATE', 'stream', 'group', 0],
+    ['XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', 'stream', '>'],
+    ['XDEL', 'stream', '1-1'],
+    ['HSET', 'hash', 'a', 'b'],
+    ['HEXPIRE', 'hash', 100_000, 'FIELDS', 1, 'a'],
+    ['SELECT', 20],
+    ['SET', 'a', 'b'],
+  )
+  const key = await node.http.createKey()
+  const client = await node.connect(key)
+  await client.line('RPUSH large old')
+  const { code, stdout } = await insic(key, `-o json import ${address}`)
+  expect([code, JSON.parse(stdout)]).toEqual([
+    1,
+    {
+      entries: 2,
+      left_out: {
+        value_too_large: { count: 2, examples: expect.arrayContaining(['large', 'huge']) },
+        pending_but_deleted_stream_entry: { count: 1, examples: ['stream'] },
+        ttls_of_hash_fields: { count: 1, examples: ['hash'] },
+        database_above_15: { count: 1, examples: ['20'] },
+      },
+    },
+  ])
+  expect(await client.line('KEYS *')).toEqual(['hash', 'large', 'stream'])
+  expect(await client.line('LRANGE large 0 -1')).toEqual(['old'])
+})
