@@ -1,6 +1,6 @@
 // Stores the parts of collections for `import`. Each is built under a temporary name, and replaces its key only when it is complete.
-import { randomUUID } from 'node:crypto'
 import { must } from '../../base/assert.ts'
+import { systemRandom } from '../../base/random.ts'
 import { ClientError } from '../../client/errors.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
@@ -11,7 +11,7 @@ import type { LeftOut } from './left-out.ts'
 import type { RedisDatabases, Space } from './redis-databases.ts'
 
 /** If the import is killed, its temporary keys expire this long after their last part. */
-const DRAFT_TTL_MS = '3600000'
+const DRAFT_TTL_SECONDS = '3600'
 const CLEANUP_MS_MAX = 5_000
 const REQUEST_SIZE_MAX = 1024 * 1024
 
@@ -24,7 +24,7 @@ interface Draft {
   readonly key: Buffer
   readonly name: Buffer
   latest: PlacedPart
-  /** Why it is left out. */
+  /** Why it is left out. Empty if that need not be reported. */
   problem: string | undefined
 }
 
@@ -85,7 +85,7 @@ export class CollectionWriter {
     }
     this.#giveUp()
     // The name begins with the key, because the API key may be limited to a prefix.
-    const suffix = Buffer.from(`.insic-import-${randomUUID()}`)
+    const suffix = Buffer.from(`.insic-import-${systemRandom.uuid()}`)
     const name = Buffer.concat([key.subarray(0, KEY_BYTES_MAX - suffix.length), suffix])
     const problem = (await this.#databases.obstacle(db, space, signal)) ?? (part.number > 0 ? 'incomplete' : undefined)
     const draft = { first: entry, latest: entry, key, name, problem }
@@ -105,7 +105,7 @@ export class CollectionWriter {
         const steps = run.filter(([draft]) => draft.problem === undefined)
         const startMs = Date.now()
         const commands = steps.map(([, command]) => command)
-        const replies = await this.#databases.ask(db, commands, signal)
+        const replies = await this.#ask(db, commands, signal)
         for (const [at, [draft, [command]]] of steps.entries()) {
           const reply = replies[at]
           const message = reply instanceof Error ? reply.message : undefined
@@ -118,6 +118,19 @@ export class CollectionWriter {
             this.#leftOut.add('pending_but_deleted_stream_entry', draft.key)
         }
       }
+    }
+  }
+
+  /** After an interruption, the request gets time to finish. Otherwise, its commands could run after the cleanup. */
+  async #ask(db: number, commands: readonly Row[], signal: AbortSignal): Promise<readonly unknown[]> {
+    signal.throwIfAborted()
+    const late = new AbortController()
+    const stop = (): unknown => setTimeout(() => late.abort(), CLEANUP_MS_MAX).unref()
+    signal.addEventListener('abort', stop)
+    try {
+      return await this.#databases.ask(db, commands, late.signal)
+    } finally {
+      signal.removeEventListener('abort', stop)
     }
   }
 
@@ -140,19 +153,17 @@ function replacingSteps(draft: Draft): Step[] {
   ]
 }
 
-/** EXISTS and XX notice if the cache has evicted the earlier parts. */
 function commandsOf(name: Word, part: Part): Row[] {
-  if (part.number > 0) return [['EXISTS', name], ...additionsOf(name, part), ['PEXPIRE', name, DRAFT_TTL_MS, 'XX']]
+  const expire = ['EXPIRE', name, DRAFT_TTL_SECONDS]
+  // If the cache has evicted the earlier parts, the key is missing, or is created again without a TTL. The reply is 0 then.
+  const check = ['PEXPIRE', name, `${DRAFT_TTL_SECONDS}000`, 'XX']
+  if (part.number > 0) return [['EXISTS', name], ...additionsOf(name, part), check, expire]
   // Only a group can create a stream that has no entries.
   const emptyStream = [
     ['XGROUP', 'CREATE', name, 'group', '0', 'MKSTREAM'],
     ['XGROUP', 'DESTROY', name, 'group'],
   ]
-  return [
-    ...(part.section === 'members' ? [] : emptyStream),
-    ...additionsOf(name, part),
-    ['PEXPIRE', name, DRAFT_TTL_MS],
-  ]
+  return [...(part.section === 'members' ? [] : emptyStream), ...additionsOf(name, part), expire]
 }
 
 function additionsOf(name: Word, { rows, section, type }: Part): Row[] {

@@ -50,7 +50,8 @@ export async function* entriesInRedis(
     }
     const isWhole = isWholeServer(context)
     const only = databaseIn(address) ?? 0
-    const { counts, canSelect } = await databasesOf(redis)
+    const { counts, canSelect, isForbidden } = await databasesOf(redis)
+    if (isWhole && isForbidden) warn('This user may not run SELECT, so other databases than 0 cannot be read.')
     const numbers = isWhole ? [...counts.keys()] : [only]
     const others = [...counts.keys()].filter((db) => !numbers.includes(db))
     if (others.length > 0)
@@ -86,7 +87,7 @@ function decoded(reply: Reply | Error): SourceReply {
 /** The databases that have keys, with their number if the server tells it. Some servers do not allow INFO or SELECT. */
 async function databasesOf(
   redis: RedisClient,
-): Promise<{ counts: Map<number, number | undefined>; canSelect: boolean }> {
+): Promise<{ counts: Map<number, number | undefined>; canSelect: boolean; isForbidden: boolean }> {
   const [info] = await redis.tryAsk([['INFO', 'keyspace']])
   const listed = Array.from(String(info).matchAll(/^db(\d+):/gm), ([, db]) => Number(db))
   const numbers = [...new Set([...Array.from({ length: DATABASE_COUNT }).keys(), ...listed])]
@@ -100,7 +101,8 @@ async function databasesOf(
     if (isSelected || db === 0 ? size !== 0 : listed.includes(db))
       counts.set(db, isSelected && typeof size === 'number' ? size : undefined)
   }
-  return { counts, canSelect: canSelect || listed.some((db) => db > 0) }
+  const isForbidden = replies[2] instanceof Error && replies[2].message.startsWith('NOPERM')
+  return { counts, canSelect: canSelect || listed.some((db) => db > 0), isForbidden }
 }
 
 async function* entriesInDatabase(

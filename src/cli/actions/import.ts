@@ -50,7 +50,11 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const collections = new CollectionWriter(databases, leftOut)
   const evictions = new Evictions()
   const [space, db] = [context.command.path[0] === 'cache' ? 'cache' : 'value', integerFlag(context, 'db')] as const
-  let [count, expectedCount, evictedCount] = [0, 0, 0]
+  let [count, memberCount, expectedCount, evictedCount] = [0, 0, 0, 0]
+  const progress = (): string =>
+    entriesText(count) +
+    (expectedCount > 0 ? ` of ${expectedCount}` : '') +
+    (memberCount > 0 ? `, ${memberCount} members` : '')
   const work = async (): Promise<void> => {
     const entries = isAddress
       ? entriesInRedis(context, interruption(), leftOut, databases, (number) => (expectedCount = number))
@@ -65,6 +69,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
       const stored = await send(insi, strings, signal)
       stored.push(...(await collections.write(parts, batch.skip === undefined, signal)))
       count += stored.length
+      for (const { part } of parts) memberCount += part.rows.length
       evictions.remember(
         stored.filter((entry) => entry.space === 'cache'),
         sentMs,
@@ -78,7 +83,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
     })
   }
   try {
-    await showingProgress(output, () => entriesText(count) + (expectedCount > 0 ? ` of ${expectedCount}` : ''), work)
+    await showingProgress(output, progress, work)
   } catch (error) {
     await collections.cleanUp()
     if (error instanceof RedisFile)

@@ -2,6 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
 import type { Ran } from '../../unit/cli/run.ts'
@@ -85,6 +86,22 @@ test('an import that reaches the quota continues with the first line of the coll
   await limit({ bytes_on_disk: 20_000_000 })
   expect(await insic('import --skip 1', file)).toMatchObject({ code: 0 })
   expect((await insic('redis LLEN b')).stdout).toBe('4\n')
+})
+
+test('an interrupted import leaves no temporary key', async () => {
+  const controller = new AbortController()
+  const members = Array.from({ length: 100_000 }, (_, at) => [String(at)])
+  const stdin = fileOf({ key: 'a', type: 'set', members, more: true })
+  const environment = { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.port('public')}` }
+  const running = run(['import'], environment, { stdin, interruption: controller.signal })
+  let hasEnded = false
+  void running.then(() => (hasEnded = true))
+  await eventually(
+    'the import has begun',
+    async () => hasEnded || (await insic('count *')).stdout === '1\n' || undefined,
+  )
+  controller.abort()
+  expect([(await running).code, (await insic('count *')).stdout]).toEqual([1, '0\n'])
 })
 
 test('a hash that is larger than any response is exported', async () => {

@@ -45,6 +45,14 @@ test('a key with prefixes exports what it can read, each key once and in order',
   expect(keysIn((await insic(key, 'export', '--after', 'c')).stdout)).toEqual(['z:1', 'z:2', 'é:1'])
 })
 
+test('such a key also exports and imports collections', async () => {
+  const line = '{"key":"y:1","db":3,"type":"set","members":[["a"]]}\n'
+  const writer = await createKey({ keyPrefixes: ['y:'], permissions: ['read', 'write'] })
+  const environment = { INSI_API_KEY: writer, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.port('public')}` }
+  expect(await run(['import'], environment, { stdin: line })).toMatchObject({ code: 0 })
+  expect(await insic(await createKey({ keyPrefixes: ['y:'] }), 'export')).toMatchObject({ code: 0, stdout: line })
+})
+
 test('an interrupted export of such a key can be resumed', async () => {
   const key = await createKey({ keyPrefixes: ['z:', 'b:'] })
   const file = path.join(folder, 'resumed')
