@@ -230,7 +230,7 @@ function actionsFor({ isLeader, role }: ClusterMember): readonly Action[] {
 
 function MemberState({ member: { active, diskRoom, problem, storing } }: { readonly member: ClusterMember }) {
   if (active === null) return <span class="dim">unknown</span>
-  if (!active) return <span class="bad">away</span>
+  if (!active) return <span class="bad">{problem === 'does not respond' ? 'away' : problem}</span>
   if (storing !== true) return <span class="bad">{problem ?? 'does not store data'}</span>
   if (diskRoom === 'full' || diskRoom === 'short') return <span class="bad">disk almost full</span>
   return <span class="good">works</span>

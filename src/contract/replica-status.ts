@@ -26,6 +26,8 @@ export interface ReplicaStatus {
   readonly areDisksFull: boolean
   /** Why the node is not a member yet, and how to fix it. Null if it is a member. */
   readonly obstacle: string | null
+  /** The nodes that have a different instance secret than this one. Only known while there is no leader. */
+  readonly otherSecretNodes?: readonly string[] | undefined
 }
 
 /** The members of the cluster that can vote. */

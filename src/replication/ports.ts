@@ -116,6 +116,8 @@ export interface PeerTransport {
   send(raftAddress: string, message: PeerMessage): boolean
   /** Recently rejected nodes that belong to another cluster, and the ID of that cluster. If absent, no nodes are rejected. */
   foreignNodes?(): ReadonlyMap<string, string>
+  /** Whether the node at this address rejected the last attempt to connect because it has a different instance secret. */
+  hasOtherSecret?(raftAddress: string): boolean
   /** Drops the connection to an address that is no longer needed. */
   disconnect(raftAddress: string): void
   /** No handler is called after this. */

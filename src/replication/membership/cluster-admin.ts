@@ -49,7 +49,10 @@ type Request =
 
 type Answer = { readonly ok: unknown } | { readonly error: { readonly code: string; readonly message: string } }
 
-interface ReplicaAdminDeps extends Pick<ReplicaDeps, 'clock' | 'identity' | 'log' | 'logger' | 'options'> {
+interface ReplicaAdminDeps extends Pick<
+  ReplicaDeps,
+  'clock' | 'identity' | 'log' | 'logger' | 'options' | 'transport'
+> {
   readonly channel: PeerChannel
   readonly requests: PeerRequests
   readonly addresses: AddressBook
@@ -217,7 +220,9 @@ export class ReplicaAdmin {
   #leadersView(): ClusterView {
     const status = this.#deps.raft()
     if (status === undefined || status.role !== 'leader') throw noLeader()
-    return clusterViewOf(status, this.#deps.identity.clusterId, this.#deps.diskRoomOf)
+    const { addresses, diskRoomOf, identity, transport } = this.#deps
+    const hasOtherSecret = (id: MemberId): boolean => transport.hasOtherSecret?.(addresses.addressOf(id) ?? '') === true
+    return clusterViewOf(status, identity.clusterId, diskRoomOf, hasOtherSecret)
   }
 }
 

@@ -10,6 +10,7 @@ export function clusterViewOf(
   status: RaftStatus,
   clusterId: string | null,
   diskRoomOf: (member: MemberId) => DiskRoom | null = () => null,
+  hasOtherSecret: (member: MemberId) => boolean = () => false,
 ): ClusterView {
   const isLeader = status.role === 'leader'
   const members = status.membership.members.map(({ id, role, raftAddress, demoted }): ClusterMember => {
@@ -28,7 +29,9 @@ export function clusterViewOf(
       active: isLeader ? isSelf || peer?.active === true : null,
       diskRoom: isLeader ? diskRoomOf(id) : null,
       storing: isLeader ? (isSelf ? status.storing : peer?.storing === true) : null,
-      problem: isLeader ? problemOf(isSelf ? { ...status, active: true } : peer, diskRoomOf(id)) : null,
+      problem: isLeader
+        ? problemOf(isSelf ? { ...status, active: true } : peer, diskRoomOf(id), hasOtherSecret(id))
+        : null,
     }
   })
   return {
@@ -47,8 +50,10 @@ export function clusterViewOf(
 function problemOf(
   member: (Pick<PeerStatus, 'active' | 'storing'> & { readonly state?: string }) | undefined,
   diskRoom: DiskRoom | null,
+  hasOtherSecret: boolean,
 ): string | null {
-  if (member?.active !== true) return 'does not respond'
+  if (member?.active !== true)
+    return hasOtherSecret ? 'has a different instance secret than the leader' : 'does not respond'
   if (member.storing) return null
   if (diskRoom === 'full') return 'responds, but cannot store anything because its disk is full'
   return member.state === 'snapshot'

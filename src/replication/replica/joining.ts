@@ -58,6 +58,14 @@ export class Joining {
     )
   }
 
+  /** The configured nodes that reject this one because of its instance secret. */
+  get otherSecretNodes(): string[] {
+    const { options, transport } = this.#deps
+    return options.peers.flatMap(({ nodeId, raftAddress }) =>
+      transport.hasOtherSecret?.(raftAddress) === true ? nodeId : [],
+    )
+  }
+
   /** True if the node would bootstrap a new cluster, but cannot rule out that one already exists. */
   get isBootstrapRefused(): boolean {
     return this.#deps.options.mayBootstrap && this.#obstacle !== null

@@ -175,6 +175,7 @@ export class Replica {
       quarantined: this.#quarantined,
       repairing: this.#repairing.reason,
       obstacle: this.#joining.obstacle,
+      otherSecretNodes: (raft?.leader ?? null) === null ? this.#joining.otherSecretNodes : undefined,
       isBootstrapRefused: this.#joining.isBootstrapRefused,
       diskBusySinceMs: this.#member?.diskBusySinceMs ?? null,
       clockSkewMs: this.#member?.time.skewMs ?? null,

@@ -7,6 +7,7 @@ import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { FrameParser, encodePeerFrame } from './frames.ts'
 import type { FrameKind } from './frames.ts'
 import type { PeerTransportCounters } from './counters.ts'
+import { OTHER_SECRET } from './credentials.ts'
 import { decodeHello, encodeHello } from './handshake.ts'
 import type { Hello, HelloFault } from './handshake.ts'
 
@@ -354,9 +355,10 @@ export class PeerConnection {
   }
 
   /** Operating system errors have the name of the failed call. All other errors before the end of the handshake are TLS errors. */
-  #onSocketError(error: Error): void {
+  #onSocketError(error: NodeJS.ErrnoException): void {
     if (this.#closeDetail !== '') return
-    this.#closeDetail = messageOf(error)
+    // This is how the listener of every release responds to a key that it does not know.
+    this.#closeDetail = error.code?.endsWith('ALERT_HANDSHAKE_FAILURE') === true ? OTHER_SECRET : messageOf(error)
     if (this.#state === 'connecting' && !('syscall' in error)) this.#closeCause = 'tls'
   }
 

@@ -18,6 +18,9 @@ const IDENTITY_PREFIX = 'insi-peer/1/'
 const PSK_CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256'
 const TLS_VERSION = 'TLSv1.3'
 
+/** For the logs of both sides, because the errors of OpenSSL do not say this. */
+export const OTHER_SECRET = 'the peer has a different instance secret. Give all nodes the same instanceSecret'
+
 interface SharedKey {
   readonly key: Buffer
   /** Identifies the key. The connecting side sends it unencrypted. */

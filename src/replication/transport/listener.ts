@@ -6,6 +6,7 @@ import type { TLSSocket } from 'node:tls'
 import { messageOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Refusals, RefusalReason } from './counters.ts'
+import { OTHER_SECRET } from './credentials.ts'
 import type { PeerTls } from './credentials.ts'
 
 interface PeerListenerOptions {
@@ -50,8 +51,9 @@ export async function listenForPeers(options: PeerListenerOptions) {
   server.on('secureConnection', options.onSocket)
   server.on('tlsClientError', (error: Error & { code?: string }, socket) => {
     const { code = '' } = error
-    const reason = tls.namedUnknownKey(socket) ? 'credentials' : reasonOf(code)
-    refusals.add(reason, { remote: socket.remoteAddress, detail: code })
+    const remote = socket.remoteAddress
+    if (tls.namedUnknownKey(socket)) refusals.add('credentials', { remote, detail: OTHER_SECRET })
+    else refusals.add(reasonOf(code), { remote, detail: code })
     socket.destroy()
   })
   server.listen(options.listen)

@@ -238,6 +238,10 @@ export class TlsPeerTransport implements PeerTransport {
     return new Map(recent.map(([nodeId, { clusterId }]) => [nodeId, clusterId]))
   }
 
+  hasOtherSecret(raftAddress: string): boolean {
+    return this.#links.hasOtherSecret(raftAddress)
+  }
+
   #ourHello(dialNumber: number): Hello {
     const version = { version: PEER_PROTOCOL_VERSION, versionMin: PEER_PROTOCOL_VERSION }
     return { ...this.#options.identity(), ...version, instanceId: this.#instanceId, dialNumber }

@@ -164,11 +164,13 @@ export class HealthService {
   }
 
   /** An election only makes the node unready if it takes too long. */
-  #leader({ leader }: ReplicaStatus): HealthCheck {
+  #leader({ leader, otherSecretNodes: others = [] }: ReplicaStatus): HealthCheck {
     const nowMs = this.#deps.clock.monotonicMs()
     if (leader !== null) this.#leaderSeenMs = nowMs
     if (nowMs - this.#leaderSeenMs <= READINESS_GRACE_MS) return { name: 'leader', ok: true, text: '' }
-    return { name: 'leader', ok: false, text: 'no leader is known', runbook: 'InsiNoLeader' }
+    if (others.length === 0) return { name: 'leader', ok: false, text: 'no leader is known', runbook: 'InsiNoLeader' }
+    const text = `no leader is known, and ${secretText(others)}`
+    return { name: 'leader', ok: false, text, runbook: 'InsiNodeIsolated' }
   }
 }
 
@@ -221,7 +223,10 @@ function intact({ quarantined, repairing }: ReplicaStatus, scrub: ScrubStatus): 
   return { name: 'intact', ok: true, text: checkedText(scrub), runbook }
 }
 
-function member({ obstacle, role }: ReplicaStatus): HealthCheck {
+const secretText = (others: readonly string[]): string =>
+  `this node has a different instance secret than ${others.join(' and ')}`
+
+function member({ obstacle, otherSecretNodes: others = [], role }: ReplicaStatus): HealthCheck {
   if (role !== 'joining' && role !== 'learner' && obstacle === null) return { name: 'member', ok: true, text: '' }
   const parts = [
     role === 'joining' ? 'the node is joining' : [],
@@ -229,7 +234,8 @@ function member({ obstacle, role }: ReplicaStatus): HealthCheck {
     obstacle ?? [],
   ]
   const runbook = role === 'learner' ? 'InsiLearnerStuck' : 'InsiNodeIsolated'
-  return { name: 'member', ok: false, text: parts.flat().join(': '), runbook }
+  const cause = others.length === 0 ? '' : `. Note that ${secretText(others)}`
+  return { name: 'member', ok: false, text: parts.flat().join(': ') + cause, runbook }
 }
 
 /** What to do first about the problems that nodes notice themselves, by the name of the alert and of its page in docs/runbooks. */

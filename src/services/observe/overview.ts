@@ -84,7 +84,12 @@ function busiestFirst(
 function silentNodes(cluster: ClusterStatus | null, reports: readonly NodeProblems[]): NodeProblems[] {
   const responding = new Set(reports.map(({ nodeId }) => nodeId))
   const silent = (cluster?.members ?? []).filter(({ active, nodeId }) => !(active ?? responding.has(nodeId)))
-  const runbook = 'InsiNodeDown'
-  const problem = { check: 'connection', text: 'the node does not respond', since: null, runbook, cure: CURES[runbook] }
-  return silent.map(({ nodeId }) => ({ nodeId, problems: [problem] }))
+  return silent.map(({ nodeId, problem }) => {
+    const text = `the node ${problem ?? 'does not respond'}`
+    // The leader may be of another release, and sends only the text.
+    const advice = text.includes('instance secret')
+      ? { runbook: 'InsiNodeIsolated', cure: 'Give it the same `instanceSecret` as the other nodes, and restart it.' }
+      : { runbook: 'InsiNodeDown', cure: CURES.InsiNodeDown }
+    return { nodeId, problems: [{ check: 'connection', text, since: null, ...advice }] }
+  })
 }
