@@ -145,6 +145,16 @@ export class Blobs extends Resource {
     return (await this.http.ask(BLOBS.delete, { key }, options)).revision
   }
 
+  /** Deletes all files with a prefix. To delete all files, use the prefix `*` and set `all`. If `done` is false, call it again. */
+  async deleteRange(
+    prefix: string,
+    options: CallOptions & { readonly all?: boolean } = {},
+  ): Promise<OutputOf<typeof BLOBS.deleteRange>> {
+    requireArgument(prefix !== '', 'prefix cannot be empty')
+    const { all, ...others } = checked(options, 'all')
+    return this.http.ask(BLOBS.deleteRange, { prefix, all }, others)
+  }
+
   /** Lists up to `limit` keys (100 by default) in byte order. An empty prefix matches all keys. */
   async keys(prefix: string, page: KeysPage = {}): Promise<readonly string[]> {
     return listKeys(

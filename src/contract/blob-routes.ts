@@ -1,5 +1,5 @@
 // The routes for blobs, included in the table in routes.ts.
-import { AFTER_KEY, KEY, PREFIX, VALUES, group } from './key-value-routes.ts'
+import { AFTER_KEY, KEY, PREFIX, RANGE, VALUES, group } from './key-value-routes.ts'
 import { BINARY_CONTENT_TYPE, COUNT, OFFSET, REVISION_HEADER, optionalField, requiredField, route } from './route.ts'
 import { count, listOf, memberOf, nullable, object, string, time } from './shape.ts'
 
@@ -125,6 +125,17 @@ export const BLOBS = {
     header: REVISION_HEADER,
     errors: ['KEY_NOT_FOUND'],
     meaning: 'Deletes a file. It is gone immediately, and every node frees its space within seconds.',
+  }),
+  deleteRange: route('write', group('blob', 'write'), {
+    name: 'blob.deleteRange',
+    path: '/blob/delete/range',
+    isExact: true,
+    unaudited: 'It deletes files one by one, so its records would displace those about API keys.',
+    fields: RANGE,
+    output: VALUES.deleteRange.output,
+    header: REVISION_HEADER,
+    meaning:
+      'Deletes all files with a prefix, one by one. Files that are uploaded in the meantime are kept. It stops after 10,000 files. If `done` is false, call it again.',
   }),
   iterate: route('read', group('blob', 'read'), {
     name: 'blob.iterate',

@@ -249,6 +249,16 @@ function writes(noun: Noun) {
   } as const
 }
 
+/** Which keys to delete. */
+export const RANGE = [
+  {
+    ...PREFIX,
+    required: true,
+    meaning: 'Prefix of the keys to delete. * means all keys. Otherwise, one trailing * is ignored.',
+  },
+  optionalField('all', 'boolean', 'Must be true to delete all keys. Does not change what a prefix matches.'),
+] as const
+
 function deleteRange(noun: Noun) {
   return route('write', group(noun, 'write'), {
     name: `${noun}.deleteRange`,
@@ -257,15 +267,7 @@ function deleteRange(noun: Noun) {
     ...(noun === 'value'
       ? { audited: true as const }
       : { unaudited: 'Apps clear parts of the cache all the time, and its entries can disappear anyway.' }),
-    fields: [
-      {
-        ...PREFIX,
-        required: true,
-        meaning: 'Prefix of the keys to delete. * means all keys. Otherwise, one trailing * is ignored.',
-      },
-      optionalField('all', 'boolean', 'Must be true to delete all keys. Does not change what a prefix matches.'),
-      ...SCOPE,
-    ],
+    fields: [...RANGE, ...SCOPE],
     output: object({ removed: count(), done: boolean() }),
     header: REVISION_HEADER,
     meaning:

@@ -212,6 +212,7 @@ const BODIES: Readonly<Record<string, string>> = {
   'event.publish': 'Event',
   'blob.commit': 'Upload',
   'blob.delete': 'ExistingBlob',
+  'blob.deleteRange': 'BlobRange',
   'alias.delete': 'ExistingAlias',
   'settings.set': 'NewSettings',
   'key.create': 'KeyOptions',

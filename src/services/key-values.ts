@@ -257,7 +257,7 @@ export function rejectionText(code: RejectionCode, operation?: ParsedOperation):
 }
 
 /** True if the error means that the step has not been and will not be applied. */
-function isCertainlyUnchanged(error: unknown): boolean {
+export function isCertainlyUnchanged(error: unknown): boolean {
   if (!(error instanceof InsiError) || !isErrorCode(error.code)) return false
   return error.code !== 'OUTCOME_UNKNOWN' && ERRORS[error.code].status !== 500
 }

@@ -206,11 +206,12 @@ export class StateReader {
   }
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */
-  blob(entityId: EntityId, key: Uint8Array): StoredBlob | undefined {
+  blob(entityId: EntityId, key: Uint8Array): (StoredBlob & { readonly revision: number }) | undefined {
     const storeKey = dataKey(PREFIXES.blob, entityId, key)
     const bytes = this.#current().store.get(storeKey)
     try {
-      return bytes && { key: Buffer.from(key), ...blobPayload.decode(decodeRecord(storeKey, bytes).payload) }
+      const record = bytes && decodeRecord(storeKey, bytes)
+      return record && { key: Buffer.from(key), revision: record.revision, ...blobPayload.decode(record.payload) }
     } catch (error) {
       return this.#fail(error)
     }

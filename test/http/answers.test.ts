@@ -53,6 +53,7 @@ test('every route that returns JSON declares its schema and responds accordingly
   for (const list of ['iterate', 'entries', 'groups']) await call(`blob.${list}`, {}, key)
   await call('blob.received', { upload: 'u', key: 'k' }, key)
   await call('blob.uploads', {}, key)
+  await call('blob.deleteRange', { prefix: 't' }, key)
   await call('value.bump', { key: 'n', value: '-5', min: null }, key)
   const operations = [
     { op: 'set', ...ALL, value: '1' },

@@ -155,6 +155,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
     [2, 3, 1024 * 1024],
   ],
   'Blobs.delete': [({ insi, key, options }) => isNumber(insi.blobs.delete(key, options)), true],
+  'Blobs.deleteRange': [async ({ insi, key, options }) => (await insi.blobs.deleteRange(key, options)).done, true],
   'Blobs.entries': [async ({ insi, key, options }) => (await insi.blobs.entries(key, options)).blobs[0]?.size, 1],
   'Blobs.groups': [async ({ insi, key, options }) => (await first(insi.blobs.groups(key, options)))?.[0]?.bytes, 1],
   'Blobs.keys': [async ({ insi, key, options }) => (await insi.blobs.keys(key, options)).length, 1],

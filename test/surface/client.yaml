@@ -1288,6 +1288,18 @@ insi-client:
       argument 1: string
       argument 2: as CallOptions
       returns: Promise<number>
+    deleteRange:
+      required arguments: '1'
+      argument 1: string
+      argument 2:
+        signal?: AbortSignal
+        timeoutMs?: number
+        all?: boolean
+      returns:
+        Promise of:
+          removed: number
+          done: boolean
+          revision: number
     keys:
       required arguments: '1'
       argument 1: string

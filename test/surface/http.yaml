@@ -860,6 +860,23 @@ routes:
     response: empty
     errors:
       - KEY_NOT_FOUND
+  blob.deleteRange:
+    path: /db/api/v1/blob/delete/range
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: write
+    required fields: prefix
+    fields:
+      prefix: string
+      all: boolean
+    Idempotency-Key: accepted
+    status: '200'
+    header: X-Insi-Revision
+    response:
+      removed: integer
+      done: boolean
   blob.iterate:
     path: /db/api/v1/blob/iterate/prefix
     methods:

@@ -293,6 +293,11 @@ insic:
       requires: <key> <out>
     blob delete:
       requires: <key>
+    blob delete-range:
+      requires: <prefix>
+      flags:
+        --yes: no value
+        --all: no value
     blob iterate:
       requires: <prefix>
       accepts:

@@ -18,7 +18,7 @@ import { CommandFailure, argument, invalidArgument, succeed } from '../command.t
 import type { CommandContext } from '../command.ts'
 import { STDIO, fileName, readChunks } from '../file-input.ts'
 import { orRemark } from '../output.ts'
-import { printGroups } from './key-values.ts'
+import { deleteKeys, printGroups } from './key-values.ts'
 
 const MIB = 1024 * 1024
 const PROGRESS_INTERVAL_MS = 100
@@ -120,6 +120,16 @@ export async function download(context: CommandContext): Promise<void> {
 export async function remove(context: CommandContext): Promise<void> {
   await new Blobs(context.http()).delete(argument(context, 0))
   succeed(context)
+}
+
+export function deleteRange(context: CommandContext): Promise<void> {
+  const blobs = new Blobs(context.http())
+  const count = async (prefix: string): Promise<number> => {
+    let sum = 0
+    for await (const found of blobs.groups(prefix)) sum = found.reduce((all, { keys }) => all + keys, 0)
+    return sum
+  }
+  return deleteKeys(context, { count, deleteRange: blobs.deleteRange.bind(blobs) })
 }
 
 export async function iterate(context: CommandContext): Promise<void> {

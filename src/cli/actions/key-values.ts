@@ -60,7 +60,7 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   },
   'iterate prefix': printKeys,
   'iterate entries': printEntries,
-  'delete-range': deleteRange,
+  'delete-range': deleteKeys,
   async databases(context, store) {
     const databases = await store.databases(context.args[0] ?? '')
     context.result(databases.map(String), { databases })
@@ -197,7 +197,7 @@ function parseIncrement(text: string): bigint {
   })
 }
 
-/** Maximum number of requests per `delete-range`. Each deletes up to a million keys. */
+/** Maximum number of requests per `delete-range`. Each deletes up to a million keys or 10,000 files. */
 const RANGE_REQUESTS_MAX = 1_000
 
 /** Encoded keys are printed unchanged, so that they can be used as arguments. */
@@ -239,13 +239,16 @@ async function printEntries(context: CommandContext, store: KeyValueStore): Prom
 }
 
 /** Deletes the keys with a prefix after the user has confirmed it, with --yes or on the terminal. */
-async function deleteRange(context: CommandContext, store: KeyValueStore): Promise<void> {
+export async function deleteKeys(
+  context: CommandContext,
+  store: Pick<KeyValueStore, 'count' | 'deleteRange'>,
+): Promise<void> {
   const prefix = argument(context, 0)
   if (prefix === '') throw invalidArgument("prefix cannot be empty: '*' deletes all keys")
   const { all: isAllConfirmed, yes: isConfirmed } = context.flags
   // In a script, an empty variable can turn any prefix into this one.
   if (prefix === '*' && isConfirmed === true && isAllConfirmed !== true) {
-    throw invalidArgument("to delete all keys, add --all: insic delete-range '*' --yes --all")
+    throw invalidArgument("to delete all keys, add --all: '*' --yes --all")
   }
   if (isConfirmed !== true) await confirm(context, await store.count(prefix))
   let removed = 0

@@ -6,7 +6,7 @@ import { flag } from '../flags.ts'
 const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
 
 const blobCommand =
-  (name: 'cancel' | 'remove' | 'download' | 'entries' | 'groups' | 'iterate' | 'upload' | 'uploads') =>
+  (name: 'cancel' | 'remove' | 'deleteRange' | 'download' | 'entries' | 'groups' | 'iterate' | 'upload' | 'uploads') =>
   async (): Promise<Run> =>
     (await import('../actions/blobs.ts'))[name]
 
@@ -56,6 +56,22 @@ export const BLOB_COMMANDS = commandsOf('key', {
     args: [BLOB_KEY],
     examples: { 'insic blob delete photos/1': 'exits with 1 if the key does not exist' },
     load: blobCommand('remove'),
+  },
+  'blob delete-range': {
+    summary: 'Delete all blobs with a prefix.',
+    details:
+      'Asks for confirmation in a terminal. Scripts must pass --yes. If it fails, some blobs may already be gone.',
+    args: [parameter('<prefix>', "The prefix of the keys. '*' deletes all blobs.")],
+    flags: [
+      flag('--yes', 'Do not ask for confirmation.'),
+      flag('--all', "Confirm that all blobs are deleted. Required if the prefix is '*' and --yes is set."),
+    ],
+    isPatient: true,
+    examples: {
+      'insic blob delete-range photos/': 'shows how many blobs match and asks',
+      'insic blob delete-range photos/ --yes': 'prints "Deleted 12 keys."',
+    },
+    load: blobCommand('deleteRange'),
   },
   'blob iterate': {
     summary: 'List blob keys in byte order, one per line.',

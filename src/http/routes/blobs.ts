@@ -32,6 +32,7 @@ import type { Fields } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 import { readForm } from '../upload-form.ts'
 import { checkCursor, keysHandler } from './key-lists.ts'
+import { checkRange } from './key-values.ts'
 
 const OK = 200
 const ACCEPTED = 202
@@ -79,6 +80,10 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const revision = await blobs.delete(caller, key, expected)
       sendEmpty(ctx, ACCEPTED, [REVISION_HEADER.name, String(revision)])
     },
+    ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller }) => {
+      checkRange(prefix, all)
+      return blobs.deleteRange(caller, prefix)
+    }),
     ...keysHandler(BLOBS.iterate, blobs),
     ...routeHandler(BLOBS.entries, async ({ after, limit, prefix }, { caller, consistency, signal }) => {
       checkCursor(after, prefix)

@@ -88,14 +88,18 @@ function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeo
     ...routeHandler(
       routes.deleteRange,
       async ({ all, prefix }, { caller, fields }) => {
-        if (prefix.length === 0 && !all) {
-          throw insiError('MISSING_FIELD', 'This would delete all keys. If you want that, also send "all": true')
-        }
+        checkRange(prefix, all)
         return store.deleteRange(caller, ...keyScopeOf(fields, routes.deleteRange).storedPrefixes(prefix))
       },
       payloadWords(names.deleteRange),
     ),
   }
+}
+
+/** A prefix can be empty by mistake. */
+export function checkRange(prefix: Buffer, all: boolean): void {
+  if (prefix.length > 0 || all) return
+  throw insiError('MISSING_FIELD', 'This would delete all keys. If you want that, also send "all": true')
 }
 
 /** Watches keys, over a WebSocket or an event stream. */

@@ -18,8 +18,9 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
 import type { Caller } from '../caller.ts'
 import { Turns } from '../fairness/turns.ts'
-import { GROUP_BOUNDS, readKeyPage } from '../key-values.ts'
+import { GROUP_BOUNDS, isCertainlyUnchanged, readKeyPage } from '../key-values.ts'
 import type { KeyPage, ListRequest } from '../key-values.ts'
+import { rejectionError } from '../proposer.ts'
 import { isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
 import { answerHolds } from './content-copies.ts'
@@ -31,6 +32,10 @@ import { StagedUploads } from './staged-uploads.ts'
 import type { FilePart } from './staged-uploads.ts'
 import { isRepeatedUpload, repeatedUpload, Upload } from './upload.ts'
 import type { BlobDeps, FileUpload } from './upload.ts'
+
+/** Files that a range deletion deletes at the same time, and steps per request. */
+const DELETE_RANGE_FILES_PER_STEP = 100
+const DELETE_RANGE_STEPS_MAX = 100
 
 /** A blob's content and its owner. */
 type OwnedContent = Pick<StoredBlob, 'contentId' | 'key' | 'sizeBytes'> & { readonly entityId: EntityId }
@@ -45,6 +50,8 @@ export class BlobService {
   readonly #downloads = new Transfers()
   readonly #smallDownloads = new Transfers()
   readonly #pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  /** Many range deletions of one entity must not fill the queue of writes. */
+  readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(node: BlobNode) {
     const exchange = new ContentExchange(node)
@@ -231,6 +238,50 @@ export class BlobService {
     return (await proposer.applyFor(caller, command)).revision
   }
 
+  /** Deletes the blobs with the prefix that existed when the request was first applied. If a step fails, the previous ones are not undone. */
+  async deleteRange(caller: Caller, prefix: Buffer): Promise<{ removed: number; done: boolean; revision: number }> {
+    const { clock, proposer } = this.#deps
+    const { entityId } = caller
+    // Only this command, which changes nothing visible, has the idempotency key. A retry gets the same revision, and so keeps newer blobs.
+    const start = await proposer.applyFor(caller, {
+      type: 'expiry.sweep',
+      timeMs: clock.nowMs(),
+      entityId,
+      countMax: 1,
+    })
+    const { idempotency: _, ...sender } = caller
+    const outcome = { removed: 0, done: false, revision: start.revision }
+    let after: Buffer | null = null
+    const deleteSome = async (): Promise<void> => {
+      const request = { prefix, after, offset: 0, limit: DELETE_RANGE_FILES_PER_STEP }
+      const { blobs, next } = await this.entries(caller, request, 'linearizable')
+      const older = blobs.filter(({ revision }) => revision < start.revision)
+      const settled = await Promise.allSettled(
+        older.map(async ({ key, sha256: expected }) => {
+          const command = { type: 'blob.delete', timeMs: clock.nowMs(), entityId, key, expected } as const
+          const result = await proposer.submitFor(sender, command)
+          if (result.ok) {
+            outcome.removed += 1
+            outcome.revision = Math.max(outcome.revision, result.revision)
+          } else if (result.code !== 'KEY_NOT_FOUND' && result.code !== 'BLOB_CHANGED')
+            throw rejectionError(result.code)
+        }),
+      )
+      const errors = settled.flatMap((one): unknown[] => (one.status === 'rejected' ? [one.reason] : []))
+      if (errors.length > 0) throw errors.find((error) => !isCertainlyUnchanged(error)) ?? errors[0]
+      after = next
+      outcome.done = next === null
+    }
+    try {
+      for (let step = 0; step < DELETE_RANGE_STEPS_MAX && !outcome.done; step += 1)
+        await this.#deletions.run(entityId, deleteSome)
+    } catch (error) {
+      // Such an error would say that nothing was changed.
+      if (outcome.removed === 0 || !isCertainlyUnchanged(error)) throw error
+    }
+    return outcome
+  }
+
   list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
     const { clock, reader } = this.#deps
     return this.#inTurn(caller, consistency, (owner) => readKeyPage(reader, owner, request, clock.nowMs()))
@@ -241,7 +292,7 @@ export class BlobService {
     caller: Caller,
     request: ListRequest,
     consistency: Consistency,
-  ): Promise<{ blobs: StoredBlob[]; next: Buffer | null }> {
+  ): Promise<{ blobs: (StoredBlob & { readonly revision: number })[]; next: Buffer | null }> {
     const { clock, reader } = this.#deps
     return this.#inTurn(caller, consistency, async (owner) => {
       const { keys, nextOffset } = await readKeyPage(reader, owner, request, clock.nowMs())

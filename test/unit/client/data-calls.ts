@@ -19,6 +19,13 @@ export const DATA_CALLS: readonly ClientCall[] = [
     result: 12,
   },
   {
+    name: 'deletion of blobs by prefix',
+    call: (client) => client.blobs.deleteRange('k'),
+    answer: { ...json({ removed: 2, done: true }), headers: { 'x-insi-revision': '12' } },
+    sent: { method: 'POST', path: `${API}/blob/delete/range`, body: { prefix: 'k' } },
+    result: { removed: 2, done: true, revision: 12 },
+  },
+  {
     name: 'keys of blobs',
     call: (client) => client.blobs.keys('a', { limit: 2 }),
     answer: json({ data: ['ab'] }),
