@@ -1,5 +1,5 @@
 // Blobs: files of any size. They are sent and received as streams.
-import { BLOBS } from '../contract/blob-routes.ts'
+import { BLOBS, BLOB_WATCH_FRAME } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
 import { SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
@@ -17,6 +17,8 @@ import { Resource } from './transport/http.ts'
 import { newIdempotencyKey } from './transport/idempotency-key.ts'
 import { chunksOf, streamOf } from './transport/transport.ts'
 import type { FileBody, StreamBody, Answer } from './transport/transport.ts'
+import { FileWatch } from './watch.ts'
+import type { WatchOptions } from './watch.ts'
 
 export interface UploadOptions extends CallOptions {
   /** Whether to replace an existing blob. Default true. */
@@ -167,6 +169,11 @@ export class Blobs extends Resource {
   async entries(prefix: string, page: Omit<KeysPage, 'offset'> = {}): Promise<OutputOf<typeof BLOBS.entries>> {
     const { after, limit, ...options } = checked(page, 'after', 'limit')
     return this.http.ask(BLOBS.entries, { prefix, after, limit }, options)
+  }
+
+  /** Watches uploads and deletions of files with a prefix, like the `watch` of values. To start with the existing files, list them afterward. */
+  async watch(prefix: string | readonly string[], options: WatchOptions = {}): Promise<FileWatch> {
+    return new FileWatch(this.http, BLOBS.watch, BLOB_WATCH_FRAME, { prefix }, options).open(options)
   }
 
   /** Shows which files use the space, like the `groups` of values. */

@@ -29,7 +29,7 @@ export type { CasChange, EntriesPage, StoredEntry, StoredValue } from './stored-
 export type { LiveView } from './live.ts'
 export type { Lock, LockOptions } from './lock.ts'
 export type { ResumingOptions } from './transport/resuming-stream.ts'
-export type { KeyChange, Watch, WatchFrame, WatchOptions } from './watch.ts'
+export type { FileChange, FileWatch, KeyChange, Watch, WatchFrame, WatchOptions } from './watch.ts'
 export type { Events, InsiEvent, SubscribeOptions, Subscription, SubscriptionEnd } from './events.ts'
 export type { Limits, UsageAndLimits } from '../contract/entity-routes.ts'
 export type { Aliases, CreatedEntity, EnsuredEntity, Entities, EntityDeclaration } from './entities.ts'

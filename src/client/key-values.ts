@@ -1,5 +1,6 @@
 // The operations that the value store and the cache share.
 import { InsiError } from '../base/errors.ts'
+import { WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_MAX, ITERATE_OFFSET_MAX } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
@@ -201,7 +202,7 @@ export class KeyValueStore extends Resource {
    * first page.
    */
   async watch(prefix: string | readonly string[], options: WatchOptions = {}): Promise<Watch> {
-    return new Watch(this.http, this.#routes.watch, { ...this.scope, prefix }, options).open(options)
+    return new Watch(this.http, this.#routes.watch, WATCH_FRAME, { ...this.scope, prefix }, options).open(options)
   }
 
   /**

@@ -1,8 +1,9 @@
 // Watches all keys with a prefix. If changes were missed while the connection was lost, the watch reports the gap.
-import { WATCH_FRAME } from '../contract/key-value-routes.ts'
+import type { BLOBS, BLOB_WATCH_FRAME } from '../contract/blob-routes.ts'
+import type { WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { InputOf } from '../contract/route.ts'
-import type { ValueOf } from '../contract/shape.ts'
+import type { Shape, ValueOf } from '../contract/shape.ts'
 import { ClientError, requireKnown } from './errors.ts'
 import type { Connection, StreamRequest } from './transport/event-stream.ts'
 import type { HttpClient } from './transport/http.ts'
@@ -23,16 +24,23 @@ export interface WatchOptions extends ResumingOptions {
   readonly since?: number | undefined
 }
 
-export class Watch extends ResumingStream<WatchFrame> {
+/** An uploaded file with its size, media type and upload time. `size` is null if the file was deleted. */
+export type FileChange = ValueOf<typeof BLOB_WATCH_FRAME>['changes'][number]
+
+/** The frames of a stream that has changes of this kind. */
+export type FrameOf<Change> = Omit<WatchFrame, 'changes'> & { readonly changes: readonly Change[] }
+
+export class ChangeStream<Change> extends ResumingStream<FrameOf<Change>> {
   constructor(
     http: HttpClient,
-    route: StoreRoutes['watch'],
+    route: StoreRoutes['watch'] | typeof BLOBS.watch,
+    shape: Pick<Shape<FrameOf<Change>>, 'fromWire'>,
     keys: InputOf<StoreRoutes['watch']>,
     options: WatchOptions,
   ) {
     requireKnown(options, STREAM_OPTIONS)
     const request: StreamRequest = (since, how) => http.open(route, { ...keys, since }, how)
-    super(http, { request, shape: WATCH_FRAME }, options)
+    super(http, { request, shape }, options)
   }
 
   /** The last revision that was read. To resume later, use it as `since`. */
@@ -41,7 +49,7 @@ export class Watch extends ResumingStream<WatchFrame> {
   }
 
   /** If the last revision is too old, starts with the next change and reports the gap. */
-  protected override async resume(): Promise<{ connection: Connection<WatchFrame>; first?: WatchFrame }> {
+  protected override async resume(): Promise<{ connection: Connection<FrameOf<Change>>; first?: FrameOf<Change> }> {
     try {
       return await super.resume()
     } catch (error) {
@@ -54,3 +62,6 @@ export class Watch extends ResumingStream<WatchFrame> {
     return { connection, first: { revision: missedThrough, changes: [], gap: { missedAfter, missedThrough } } }
   }
 }
+
+export class Watch extends ChangeStream<KeyChange> {}
+export class FileWatch extends ChangeStream<FileChange> {}

@@ -1,7 +1,16 @@
 // The routes for blobs, included in the table in routes.ts.
-import { AFTER_KEY, KEY, PREFIX, RANGE, VALUES, group } from './key-value-routes.ts'
-import { BINARY_CONTENT_TYPE, COUNT, OFFSET, REVISION_HEADER, optionalField, requiredField, route } from './route.ts'
-import { count, listOf, memberOf, nullable, object, string, time } from './shape.ts'
+import { AFTER_KEY, KEY, PREFIX, RANGE, VALUES, WATCHED, group } from './key-value-routes.ts'
+import {
+  BINARY_CONTENT_TYPE,
+  COUNT,
+  OFFSET,
+  REVISION_HEADER,
+  STREAM_ANSWER,
+  optionalField,
+  requiredField,
+  route,
+} from './route.ts'
+import { count, listOf, memberOf, nullable, object, optional, string, time } from './shape.ts'
 
 const OVERWRITE = optionalField('overwrite', 'boolean', 'If true, replace an existing blob.')
 const UPLOAD = requiredField(
@@ -20,6 +29,20 @@ const COMMIT_ERRORS = [
   'DISK_FULL',
   'UPLOAD_EXPIRED',
 ] as const
+
+/** Like the frame of a watch on values. */
+export const BLOB_WATCH_FRAME = object({
+  revision: count(12),
+  changes: listOf(
+    object({
+      key: string('<key>'),
+      /** Null if the file was deleted. The other fields are absent in this case. */
+      size: nullable(count(2048)),
+      type: optional(string('image/png')),
+      uploadedAt: optional(time),
+    }),
+  ),
+})
 
 export const BLOBS = {
   set: route('write', group('blob', 'write'), {
@@ -161,5 +184,15 @@ export const BLOBS = {
     fields: [PREFIX, AFTER_KEY],
     output: VALUES.groups.output,
     meaning: 'Shows which files use the space, as for values. `bytes` covers only their content.',
+  }),
+  watch: route('node', group('blob', 'read'), {
+    name: 'blob.watch',
+    path: '/blob/watch',
+    methods: ['GET'],
+    stream: true,
+    fields: WATCHED,
+    answer: STREAM_ANSWER,
+    errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
+    meaning: 'Streams uploads and deletions of files, without their content. See "Watch keys".',
   }),
 } as const

@@ -292,21 +292,23 @@ export const WATCH_FRAME = object({
   ),
 })
 
+/** What to watch, and from when. */
+export const WATCHED = [
+  { ...PREFIX, isRepeatable: true, meaning: `${PREFIX.meaning} Repeat it to watch several prefixes.` },
+  optionalField(
+    'since',
+    'revision',
+    'Start right after this revision, such as `as_of` from a list. By default, start with the next change.',
+  ),
+] as const
+
 function watch(noun: Noun) {
   return route('node', group(noun, 'read'), {
     name: `${noun}.watch`,
     path: `${PATHS[noun]}/watch`,
     methods: ['GET'],
     stream: true,
-    fields: [
-      { ...PREFIX, isRepeatable: true, meaning: `${PREFIX.meaning} Repeat it to watch several prefixes.` },
-      optionalField(
-        'since',
-        'revision',
-        'Start right after this revision, such as `as_of` from a list. By default, start with the next change.',
-      ),
-      ...SCOPE,
-    ],
+    fields: [...WATCHED, ...SCOPE],
     answer: STREAM_ANSWER,
     errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
     meaning: 'Streams changes to keys as they are applied. See "Watch keys".',

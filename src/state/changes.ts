@@ -2,6 +2,7 @@
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
 import { summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
+import type { BlobRecord } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 
@@ -33,7 +34,9 @@ export type Change =
       /** Empty for root. */
       readonly scopeUuid: string
       readonly key: Buffer
+      readonly revision: number
       /** Null if the blob was deleted. */
+      readonly blob: BlobRecord | null
       readonly contentId: Uint8Array | null
       /** The content that was deleted or replaced. */
       readonly previousId: Uint8Array | null

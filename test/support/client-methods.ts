@@ -159,6 +159,15 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'Blobs.entries': [async ({ insi, key, options }) => (await insi.blobs.entries(key, options)).blobs[0]?.size, 1],
   'Blobs.groups': [async ({ insi, key, options }) => (await first(insi.blobs.groups(key, options)))?.[0]?.bytes, 1],
   'Blobs.keys': [async ({ insi, key, options }) => (await insi.blobs.keys(key, options)).length, 1],
+  'Blobs.watch': [
+    async ({ insi, key, options }) => {
+      const watch = await insi.blobs.watch(key, options)
+      await insi.blobs.set(key, '22', { overwrite: true })
+      for await (const { changes } of watch) return changes[0]?.size
+      return undefined
+    },
+    2,
+  ],
   'StoredFile.stream': [async (scene) => new Response((await file(scene)).stream).text(), '1'],
   'StoredFile.blob': [async (scene) => (await (await file(scene)).blob()).text(), '1'],
   'StoredFile.text': [async (scene) => (await file(scene)).text(), '1'],
@@ -186,7 +195,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     async (scene) => (await received(scene, await scene.insi.events.subscribe(scene.key))).isCurrent,
     true,
   ],
-  'Watch.revision': [async (scene) => (await watched(scene, await scene.insi.values.watch(scene.key))).isCurrent, true],
+  'ChangeStream.revision': [
+    async (scene) => (await watched(scene, await scene.insi.values.watch(scene.key))).isCurrent,
+    true,
+  ],
   'ResumingStream.asyncIterator': [
     async (scene) => (await watched(scene, await scene.insi.values.watch([scene.key]))).value,
     '2',

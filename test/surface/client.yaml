@@ -638,6 +638,11 @@ insi-client:
       - zset
     sizeBytes?: number
     members?: number
+  FileChange:
+    key: string
+    size: number | null
+    type?: string
+    uploadedAt?: string
   KeyChange:
     key: string
     value: string | null
@@ -1326,6 +1331,11 @@ insi-client:
               type: string
               uploadedAt: string
           next: string | null
+    watch:
+      required arguments: '1'
+      argument 1: string | readonly string[]
+      argument 2: as WatchOptions
+      returns: Promise<FileWatch>
     groups:
       required arguments: '1'
       argument 1: string
@@ -1584,10 +1594,28 @@ insi-client:
       required arguments: '1'
       argument 1: boolean
       returns: void
+  FileWatch:
+    ended:
+      Promise of: as SubscriptionEnd
+    open:
+      required arguments: '1'
+      argument 1:
+        signal?: AbortSignal
+        reconnectForMs?: number
+        waitForReady?: boolean
+        onConnection?:
+          required arguments: '1'
+          argument 1: boolean
+          returns: void
+        since?: number
+      returns: Promise<FileWatch>
+    close:
+      required arguments: '0'
+      returns: void
+    revision: number
   Watch:
     ended:
       Promise of: as SubscriptionEnd
-    revision: number
     open:
       required arguments: '1'
       argument 1:
@@ -1603,6 +1631,7 @@ insi-client:
     close:
       required arguments: '0'
       returns: void
+    revision: number
   WatchOptions:
     since?: number
     signal?: AbortSignal
@@ -1856,6 +1885,8 @@ insi/client:
   Lock: as in insi-client
   LockOptions: as in insi-client
   ResumingOptions: as in insi-client
+  FileChange: as in insi-client
+  FileWatch: as in insi-client
   KeyChange: as in insi-client
   Watch: as in insi-client
   WatchFrame: as in insi-client

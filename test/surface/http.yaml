@@ -941,6 +941,24 @@ routes:
           keys: integer
           bytes: integer
       next: string or null
+  blob.watch:
+    path: /db/api/v1/blob/watch
+    methods:
+      - GET
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      since: integer
+    status: '101'
+    response: not JSON
+    errors:
+      - WATCH_TOO_OLD
+      - UPGRADE_REQUIRED
+      - ORIGIN_NOT_ALLOWED
+      - TOO_MANY_CONNECTIONS
   batch:
     path: /db/api/v1/batch
     methods:

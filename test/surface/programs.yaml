@@ -309,6 +309,10 @@ insic:
       requires: nothing
       accepts:
         - '[prefix]'
+    blob watch:
+      requires: <prefix>
+      flags:
+        --since: integer
     batch:
       requires: nothing
       accepts:

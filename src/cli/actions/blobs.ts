@@ -10,7 +10,7 @@ import { mediaTypeOf } from '../../base/media-type.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
 import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
-import { BLOBS } from '../../contract/blob-routes.ts'
+import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
 import { row } from '../columns.ts'
@@ -18,7 +18,7 @@ import { CommandFailure, argument, invalidArgument, succeed } from '../command.t
 import type { CommandContext } from '../command.ts'
 import { STDIO, fileName, readChunks } from '../file-input.ts'
 import { orRemark } from '../output.ts'
-import { deleteKeys, printGroups } from './key-values.ts'
+import { deleteKeys, printGroups, watchKeys } from './key-values.ts'
 
 const MIB = 1024 * 1024
 const PROGRESS_INTERVAL_MS = 100
@@ -153,6 +153,15 @@ export async function entries(context: CommandContext): Promise<void> {
 }
 
 export const groups = (context: CommandContext): Promise<void> => printGroups(context, new Blobs(context.http()))
+
+export function watch(context: CommandContext): Promise<void> {
+  return watchKeys(context, new Blobs(context.http()), (_, frame) => {
+    const lines = frame.changes.map(({ key, size, type = '' }) =>
+      row(String(frame.revision), ...(size === null ? ['delete', key] : ['set', key, String(size), type])),
+    )
+    context.result(lines, BLOB_WATCH_FRAME.toWire(frame))
+  })
+}
 
 export async function uploads(context: CommandContext): Promise<void> {
   const found = await context.http().ask(BLOBS.uploads, { prefix: context.args[0] })

@@ -10,7 +10,7 @@ import { KeyValueStore, requireKey } from '../../client/key-values.ts'
 import type { KeyGroup } from '../../client/key-values.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
 import { Values } from '../../client/values.ts'
-import type { KeyChange, WatchFrame } from '../../client/watch.ts'
+import type { ChangeStream, FrameOf, KeyChange, WatchFrame, WatchOptions } from '../../client/watch.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
@@ -66,7 +66,7 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
     context.result(databases.map(String), { databases })
   },
   groups: printGroups,
-  watch: watchKeys,
+  watch: (context, store) => watchKeys(context, store, printChanges),
   export: async (context, store) => (await import('./export.ts')).exportEntries(context, store),
   import: async (context) => (await import('./import.ts')).importEntries(context),
 }
@@ -292,7 +292,11 @@ export async function printGroups(context: CommandContext, store: Pick<KeyValueS
 }
 
 /** Prints changes until the process is interrupted. The client reconnects automatically. */
-async function watchKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
+export async function watchKeys<Change>(
+  context: CommandContext,
+  store: { watch(prefix: string, options: WatchOptions): Promise<ChangeStream<Change>> },
+  print: (context: CommandContext, frame: FrameOf<Change>) => void,
+): Promise<void> {
   const { output, format } = context
   const isForPeople = format === 'table' && output.isTerminal
   const prefix = argument(context, 0)
@@ -300,18 +304,19 @@ async function watchKeys(context: CommandContext, store: KeyValueStore): Promise
   const watch = await store.watch(prefix, options)
   if (isForPeople) output.print({ text: `Waiting for changes to ${prefix}. Ctrl-C ends this.`, color: 'bright-green' })
   else context.inform('Watching', { since: watch.revision })
-  for await (const frame of watch) printChanges(context, frame)
+  for await (const frame of watch) {
+    const fields = frame.gap && { missed_after: frame.gap.missedAfter, missed_through: frame.gap.missedThrough }
+    if (fields === undefined) print(context, frame)
+    else if (format === 'json') output.complain(JSON.stringify({ gap: fields }))
+    else output.log('WARN', 'Some changes were missed. List the keys again', fields)
+  }
   if (isForPeople) output.print(`To continue from here, add --since ${watch.revision}`)
   else context.inform('The watch ended. Continue with --since', { since: watch.revision })
 }
 
-function printChanges(context: CommandContext, { revision, changes, gap }: WatchFrame): void {
+function printChanges(context: CommandContext, { revision, changes }: WatchFrame): void {
   const { output, format } = context
-  if (gap !== undefined) {
-    const fields = { missed_after: gap.missedAfter, missed_through: gap.missedThrough }
-    if (format === 'json') output.complain(JSON.stringify({ gap: fields }))
-    else output.log('WARN', 'Some changes were missed. List the keys again', fields)
-  } else if (format === 'json') {
+  if (format === 'json') {
     output.print(JSON.stringify({ revision, changes: changes.map((change) => entryToWire(change)) }))
   } else {
     const time = timeText(new Date(context.http().clock.nowMs()))

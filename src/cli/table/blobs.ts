@@ -6,7 +6,19 @@ import { flag } from '../flags.ts'
 const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
 
 const blobCommand =
-  (name: 'cancel' | 'remove' | 'deleteRange' | 'download' | 'entries' | 'groups' | 'iterate' | 'upload' | 'uploads') =>
+  (
+    name:
+      | 'cancel'
+      | 'remove'
+      | 'deleteRange'
+      | 'download'
+      | 'entries'
+      | 'groups'
+      | 'iterate'
+      | 'upload'
+      | 'uploads'
+      | 'watch',
+  ) =>
   async (): Promise<Run> =>
     (await import('../actions/blobs.ts'))[name]
 
@@ -96,5 +108,18 @@ export const BLOB_COMMANDS = commandsOf('key', {
     args: [parameter('[prefix]', 'Only keys with this prefix.')],
     examples: { 'insic blob groups': 'prints the groups of keys, largest first' },
     load: blobCommand('groups'),
+  },
+  'blob watch': {
+    summary: 'Print uploads and deletions of blobs as they happen.',
+    details:
+      'Runs until you press Ctrl-C. Each line shows the revision, the operation (set or delete), the key, the size in bytes and the media type. It reconnects and reports missed changes like insic watch.',
+    args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
+    flags: [
+      flag('--since <revision>', 'Resume after this revision. By default, only new changes are printed.', {
+        type: 'integer',
+      }),
+    ],
+    examples: { 'insic blob watch photos/': 'only new changes' },
+    load: blobCommand('watch'),
   },
 })

@@ -1,8 +1,10 @@
-// The routes of the value store and the cache.
+// The routes of the value store and the cache, and all watches.
+import { BLOBS } from '../../contract/blob-routes.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import type { Route } from '../../contract/route.ts'
 import type { KeyValueService } from '../../services/key-values.ts'
 import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -48,8 +50,9 @@ export function dataHandlers(deps: HttpDeps): Handlers {
     [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache),
     ...writeHandlers(CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),
-    'value.watch': (ctx) => watch(ctx, deps, VALUES),
-    'cache.watch': (ctx) => watch(ctx, deps, CACHE),
+    'value.watch': (ctx) => watch(ctx, deps, VALUES.watch),
+    'cache.watch': (ctx) => watch(ctx, deps, CACHE.watch),
+    'blob.watch': (ctx) => watch(ctx, deps, BLOBS.watch),
   }
 }
 
@@ -103,13 +106,14 @@ export function checkRange(prefix: Buffer, all: boolean): void {
 }
 
 /** Watches keys, over a WebSocket or an event stream. */
-function watch(ctx: RequestContext, deps: HttpDeps, routes: StoreRoutes): Promise<void> {
+function watch(ctx: RequestContext, deps: HttpDeps, route: Route): Promise<void> {
   checkStream(ctx, deps)
   const since = sinceOf(ctx)
   return serveStream(ctx, deps, () => {
-    const scope = keyScopeOf(queryFields(ctx.req), routes.watch)
+    const scope = keyScopeOf(queryFields(ctx.req), route)
     const prefixes = eachValue(ctx, 'prefix', (fields) => scope.storedPrefixes(scope.prefix(fields))).flat()
-    const request = { space: scope.database.space, prefixes, since, keyEncoding: scope.encoding }
+    const space = route.space === 'blob' ? route.space : scope.database.space
+    const request = { space, prefixes, since, keyEncoding: scope.encoding }
     const filtersBytes = request.prefixes.length * PREFIX_BYTES
     return { filtersBytes, admit: () => deps.services.watches.admit(callerOf(ctx), request) }
   })

@@ -27,16 +27,21 @@ export const WATCH_UNWATCHED_BYTES_MAX = 8 * 1024 * 1024
 const CHANGE_OVERHEAD_BYTES = 256
 const SHORT_PREFIX_BYTES = 64
 
+export type WatchedSpace = Space | 'blob'
+
+/** The value of a blob is its metadata, as JSON. */
+export type WatchedChange = Omit<WriteChange, 'space' | 'type'> & { readonly space: WatchedSpace }
+
 /** Uses one buffer for the key and the value to save memory. */
 export class RecordedChange {
-  readonly space: Space
+  readonly space: WatchedSpace
   readonly expiresAtMs: number
   readonly type: CollectionType | undefined
   readonly #bytes: Buffer
   readonly #keyBytes: number
   readonly #hasValue: boolean
 
-  constructor({ space, key, value, expiresAtMs, collection }: WriteChange) {
+  constructor({ space, key, value, expiresAtMs, collection }: WatchedChange) {
     this.type = collection?.type
     this.space = space
     this.expiresAtMs = expiresAtMs
@@ -163,7 +168,7 @@ export class ChangeWindow {
   }
 
   /** Adds a change. The changes of an entity must be added in log order. */
-  add(change: WriteChange): void {
+  add(change: WatchedChange): void {
     const { entityId, revision } = change
     const { budget, revisions } = this.#entity(entityId)
     let recorded = revisions.newest()

@@ -10,7 +10,7 @@ import { SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
-import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import { isMarked, nameOf } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../caller.ts'
@@ -18,7 +18,7 @@ import { EventFrame, FramesInFlight, UnsentFrames } from '../events/frame.ts'
 import type { EventSink } from '../events/subscriber.ts'
 import type { Parts } from '../parts.ts'
 import { ChangeWindow } from './change-window.ts'
-import type { RecordedChange, RecordedRevision } from './change-window.ts'
+import type { RecordedChange, RecordedRevision, WatchedChange, WatchedSpace } from './change-window.ts'
 import { refusalOfStream } from './stream-access.ts'
 import type { StreamPlaces } from './stream-places.ts'
 
@@ -35,7 +35,7 @@ interface WatchServiceDeps extends Parts<'clock' | 'memory' | 'reader' | 'readGa
 }
 
 export interface WatchRequest {
-  readonly space: Space
+  readonly space: WatchedSpace
   /** Changes to all keys that start with one of these. */
   readonly prefixes: readonly Buffer[]
   /** Start after this revision. Null means start with the next change. */
@@ -46,7 +46,7 @@ export interface WatchRequest {
 interface Watcher {
   readonly entityId: EntityId
   readonly keyUuid: string
-  readonly space: Space
+  readonly space: WatchedSpace
   readonly prefixes: readonly Buffer[]
   readonly keyEncoding: KeyEncoding | null
   readonly sink: EventSink
@@ -122,8 +122,8 @@ export class WatchService {
   onApplied(changes: readonly Change[]): void {
     const touched = new Set<EntityId>()
     for (const change of changes) {
-      if (change.type === 'write') {
-        this.#window.add(change)
+      if (change.type === 'write' || change.type === 'blob') {
+        this.#window.add(change.type === 'write' ? change : watchedBlob(change))
         if (this.#watchers.has(change.entityId)) touched.add(change.entityId)
       } else if (change.type === 'key-deleted') this.#onKeyDeleted(change)
       else if (change.type === 'entity-restored') this.#onRestored(change)
@@ -171,7 +171,7 @@ export class WatchService {
   /** The revision after which the watch starts. */
   async #startOf(caller: Caller, { since, space }: WatchRequest): Promise<number> {
     const { entityId } = caller
-    await this.#deps.readGate.enter(caller, 'linearizable', [space])
+    await this.#deps.readGate.enter(caller, 'linearizable', [space === 'blob' ? 'value' : space])
     this.#window.watch(entityId)
     const { appliedIndex } = this.#deps.data
     const revision = since ?? appliedIndex
@@ -354,6 +354,14 @@ export class WatchService {
   }
 }
 
+function watchedBlob({ blob, entityId, key, revision }: Extract<Change, { readonly type: 'blob' }>): WatchedChange {
+  const metadata =
+    blob === null
+      ? { size: null }
+      : { size: blob.sizeBytes, type: blob.contentType, uploaded_at: new Date(blob.uploadedAtMs) }
+  return { space: 'blob', entityId, key, revision, value: Buffer.from(JSON.stringify(metadata)), expiresAtMs: 0 }
+}
+
 /** The changes of one revision can be too large for a string in the heap. */
 function frameOf(revision: number, changes: readonly RecordedChange[], keyEncoding: KeyEncoding | null): EventFrame {
   const parts = changes.map((change, at) => Buffer.from(`${at === 0 ? '' : ','}${changeJson(change, keyEncoding)}`))
@@ -361,7 +369,8 @@ function frameOf(revision: number, changes: readonly RecordedChange[], keyEncodi
   return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
 }
 
-function changeJson({ key, value, expiresAtMs, type }: RecordedChange, keyEncoding: KeyEncoding | null): string {
+function changeJson({ key, value, expiresAtMs, space, type }: RecordedChange, keyEncoding: KeyEncoding | null): string {
+  if (space === 'blob') return `{"key":${JSON.stringify(String(key))},${String(value).slice(1)}`
   const name = nameOf(key)
   const isExact = keyEncoding !== null || !isMarked(key) || isTextKey(name)
   const keyJson = isExact

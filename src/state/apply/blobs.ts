@@ -37,13 +37,10 @@ export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put'>): 
     }
     usage.countBlob(tx, entityId, key, 'added')
   }
-  tx.writes.put(
-    storeKey,
-    encodeRecord(storeKey, tx.index, 0, blobPayload.encode({ ...command, uploadedAtMs: tx.timeMs })),
-    raw,
-  )
+  const blob = { ...command, uploadedAtMs: tx.timeMs }
+  tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, 0, blobPayload.encode(blob)), raw)
   if (deltaBytes !== 0) usage.charge(tx, entityId, QUOTAS.blob, deltaBytes)
-  addChange(tx, storeKey, command.contentId, previous)
+  addChange(tx, storeKey, blob, previous)
   return accepted(tx.index)
 }
 
@@ -85,11 +82,20 @@ export function refusalOf(
 function addChange(
   tx: EntryContext,
   storeKey: Buffer,
-  contentId: Uint8Array | null,
+  blob: BlobRecord | null,
   previous: BlobRecord | undefined,
 ): void {
   const entityId = entityIdOfKey(storeKey)
   const { scopeUuid } = must(tx.tables.entities.entity(entityId), 'a blob belongs to an entity')
   const key = storeKey.subarray(DATA_KEY_OFFSET)
-  tx.changes.add({ type: 'blob', entityId, scopeUuid, key, contentId, previousId: previous?.contentId ?? null })
+  tx.changes.add({
+    type: 'blob',
+    entityId,
+    scopeUuid,
+    key,
+    revision: tx.index,
+    blob,
+    contentId: blob?.contentId ?? null,
+    previousId: previous?.contentId ?? null,
+  })
 }

@@ -66,3 +66,34 @@ describe('deleting', () => {
     expect((await run(['blob', 'delete-range', 'a/', '--yes'], environment())).stdout).toBe('Deleted 2 keys.\n')
   })
 })
+
+describe('watching', () => {
+  async function firstOf<Frame>(watch: AsyncIterable<Frame>, count: number): Promise<Frame[]> {
+    const frames: Frame[] = []
+    for await (const frame of watch) if (frames.push(frame) === count) break
+    return frames
+  }
+
+  test('reports the metadata of files with the prefix, apart from values, and resumes', async () => {
+    const [files, values] = [await insi.blobs.watch('a/'), await insi.values.watch('a/')]
+    await upload('b')
+    const revision = await insi.blobs.set('a/"1"', 'abc', { contentType: 'image/png' })
+    await insi.values.set('a/value', 'v')
+    await insi.blobs.deleteRange('a/')
+    const [uploaded, deleted] = await firstOf(files, 2)
+    const uploadedAt: unknown = expect.stringMatching(/^\d{4}-.*Z$/)
+    expect(uploaded).toEqual({ revision, changes: [{ key: 'a/"1"', size: 3, type: 'image/png', uploadedAt }] })
+    expect(deleted?.changes).toEqual([{ key: 'a/"1"', size: null }])
+    expect(await firstOf(values, 1)).toMatchObject([{ changes: [{ key: 'a/value' }] }])
+    expect(await firstOf(await insi.blobs.watch('', { since: revision }), 1)).toEqual([deleted])
+  })
+
+  test('needs the permission to read all files with each prefix', async () => {
+    const own = await withRights({ permissions: ['read'], spaces: ['blob'], key_prefixes: ['a/'] })
+    for (const prefix of ['', 'a', ['a/', 'b/']]) await expect(own.blobs.watch(prefix)).rejects.toMatchObject(DENIED)
+    for (const rights of [{ permissions: ['write'] }, { permissions: ['read'], spaces: ['value'] }])
+      await expect((await withRights(rights)).blobs.watch('a/')).rejects.toMatchObject(DENIED)
+    const watch = await own.blobs.watch('a/')
+    watch.close()
+  })
+})

@@ -168,6 +168,18 @@ describe.each([
   })
 })
 
+test('a watch on blobs prints their size and type', async () => {
+  const watch = startWatch('blob watch p/')
+  await eventually('it watches', () => (watch.stderr.includes('msg="Watching" since=') ? true : undefined))
+  await writeFile(path.join(folder, 'a.png'), 'abc')
+  await printed(`blob upload p/1 ${path.join(folder, 'a.png')}`)
+  await printed('blob delete p/1')
+  await eventually('both changes', () => (watch.lines().length === 2 ? true : undefined))
+  watch.interrupt()
+  expect(await watch.code).toBe(0)
+  expect(watch.lines().join('\n')).toMatch(/^\d+\tset\tp\/1\t3\timage\/png\n\d+\tdelete\tp\/1$/)
+})
+
 interface RunningWatch {
   readonly code: Promise<number>
   stderr: string

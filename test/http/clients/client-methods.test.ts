@@ -21,7 +21,7 @@ afterAll(async () => {
 })
 
 /** How a stream connects. Applications get it when it is open. */
-const INTERNAL = ['ResumingStream.open', 'ResumingStream.connect', 'ResumingStream.resume', 'Watch.resume']
+const INTERNAL = ['ResumingStream.open', 'ResumingStream.connect', 'ResumingStream.resume', 'ChangeStream.resume']
 
 /** The methods and getters of an object, including those that it inherits. */
 function methodsOf(object: object): string[] {

@@ -59,6 +59,7 @@ test('every command that needs a client has an example here', () => {
     'blob cancel',
     'blob entries',
     'blob groups',
+    'blob watch',
     'blob delete-range',
     'redis',
     'blob download',

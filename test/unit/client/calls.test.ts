@@ -50,7 +50,7 @@ test('every route of the API that needs a key has a method that is tested here',
   // Only the console signs in. See test/browser/console.test.ts.
   elsewhere.push(`${API}/console/session`)
   // Watches can be read with any client for server-sent events.
-  elsewhere.push(`${API}/watch`, `${API}/cache/watch`)
+  elsewhere.push(`${API}/watch`, `${API}/cache/watch`, `${API}/blob/watch`)
   const isOfCluster = (path: string): boolean => path.startsWith(`${API}/cluster/`) || path === `${API}/join`
   const routes = ROUTES.map((route) => (route.auth === 'none' || isOfCluster(route.path) ? '' : route.path))
   expect(routes.filter((path) => path !== '').filter((path) => !tried.has(path) && !elsewhere.includes(path))).toEqual(
