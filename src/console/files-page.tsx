@@ -7,9 +7,10 @@ import { linkTo, open, useView } from './address.ts'
 import { BulkAction } from './bulk.tsx'
 import { Editor } from './editor.tsx'
 import { indented, nameText } from './format.ts'
-import { KeyBrowser, useLevel } from './key-list.tsx'
+import type { Row } from './key-filter.ts'
+import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf } from './key-tree.ts'
-import type { ListKeys } from './key-tree.ts'
+import type { ListKeys, ListRows } from './key-tree.ts'
 import { Button, Empty, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
 import { consoleKey, insi, may } from './session.ts'
 import type { Identity } from './session.ts'
@@ -18,20 +19,33 @@ import { BinaryValue } from './value-field.tsx'
 const PREVIEW_BYTES_MAX = 16 * 1024 * 1024
 const page = 'files'
 
+const list: ListKeys = (prefix, options) => insi.blobs.keys(prefix, options)
+const listRows: ListRows = async (prefix, options) => {
+  const { blobs, next } = await insi.blobs.entries(prefix, options)
+  return {
+    rows: blobs.map(({ key, size }) => ({ path: key, isFolder: false, sizeBytes: size })),
+    hasMore: next !== null,
+  }
+}
+
 export function FilesPage({ identity }: { readonly identity: Identity }) {
   const { key, prefix = identity.keyPrefixes?.[0] ?? '' } = useView()
-  const list: ListKeys = (start, options) => insi.blobs.keys(start, options)
-  const source = { page, list }
-  const level = useLevel(source, prefix)
+  const level = useLevel({ page, list, listRows }, prefix)
+  const { sizes, reload: reloadSizes } = useSizes(insi.blobs, page, prefix)
+  const reload = (): void => {
+    level.reload()
+    reloadSizes()
+  }
   const mayWrite = may(identity, 'write')
   return (
     <KeyBrowser
-      source={source}
+      source={{ page, list }}
       labels={['Files', 'Selected file']}
       prefix={prefix}
       selected={key}
       level={level}
-      create={mayWrite ? <Upload folder={folderOf(prefix)} onDone={level.reload} /> : null}
+      sizes={sizes}
+      create={mayWrite ? <Upload folder={folderOf(prefix)} onDone={reload} /> : null}
       actions={(chosen, done) =>
         mayWrite ? (
           <BulkAction
@@ -39,19 +53,18 @@ export function FilesPage({ identity }: { readonly identity: Identity }) {
             isDangerous
             list={list}
             chosen={chosen}
-            step={async (keys) => {
-              for (const key of keys) await insi.blobs.delete(key).catch(unlessGone)
-            }}
+            hint={chosen.some(({ isFolder }) => isFolder) ? 'Groups are deleted with all of their files.' : undefined}
+            step={(keys) => deleteFiles(keys, chosen)}
             onDone={() => {
               done()
-              level.reload()
+              reload()
             }}
           />
         ) : null
       }
       empty={<Empty title="There are no files here yet." />}
     >
-      {key === undefined ? null : <FileDetail key={key} name={key} mayDelete={mayWrite} onDeleted={level.reload} />}
+      {key === undefined ? null : <FileDetail key={key} name={key} mayDelete={mayWrite} onDeleted={reload} />}
     </KeyBrowser>
   )
 }
@@ -222,6 +235,15 @@ async function contentOf(name: string, sizeBytesMax: number, signal: AbortSignal
     return null
   }
   return response.blob()
+}
+
+/** A chosen folder is deleted as a whole, which needs far fewer requests. */
+async function deleteFiles(keys: readonly string[], chosen: readonly Row[]): Promise<void> {
+  const batch = new Set(keys)
+  for (const { isFolder, path } of chosen) {
+    if (!isFolder && batch.has(path)) await insi.blobs.delete(path).catch(unlessGone)
+    if (isFolder && keys.some((key) => key.startsWith(path))) while (!(await insi.blobs.deleteRange(path)).done);
+  }
 }
 
 function unlessGone(error: unknown): void {

@@ -17,6 +17,8 @@ export interface Row {
   readonly isFolder: boolean
   /** With the beginning of the value. Absent for folders and files. */
   readonly entry?: StoredEntry
+  /** Only for files. */
+  readonly sizeBytes?: number
 }
 
 export const TYPES = {

@@ -1,6 +1,7 @@
 // Finds keys: shows them as a tree or searches them, with the selected key next to them, and lets the user choose many at once.
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import type { KeyValueStore } from '../client/key-values.ts'
 import { linkTo, open, replace, useView } from './address.ts'
 import { counted, nameText, number } from './format.ts'
 import { CHOICES, queryOf } from './key-filter.ts'
@@ -9,8 +10,11 @@ import { Columns, KeyRows } from './key-rows.tsx'
 import type { Chosen, Sizes } from './key-rows.tsx'
 import { PAGE_ROWS, folderOf, listLevel, namesIn, searchKeys } from './key-tree.ts'
 import type { Level, ListKeys, ListRows } from './key-tree.ts'
-import { Button, Empty, Problem, useListener, useLoaded } from './parts.tsx'
+import { Button, Empty, Problem, useInterval, useListener, useLoaded } from './parts.tsx'
 import type { Loaded } from './parts.tsx'
+
+const SIZES_INTERVAL_MS = 30_000
+const NO_SIZES: Sizes = new Map()
 
 interface LoadedLevel extends Loaded<Level> {
   readonly showMore: () => void
@@ -48,6 +52,23 @@ export function useLevel({ list, listRows = namesIn(list), page }: Source, prefi
     loaded.reload()
   }
   return { ...loaded, showMore }
+}
+
+/** What each folder uses. Not counted again after every change, because that reads all values. */
+export function useSizes(store: Pick<KeyValueStore, 'groups'>, page: string, prefix: string) {
+  const { reload, value } = useLoaded(
+    async (signal, show: (sizes: Sizes) => void) => {
+      let sizes: Sizes = new Map()
+      for await (const groups of store.groups(prefix, { signal })) {
+        sizes = new Map(groups.map(({ group, ...size }) => [group, size]))
+        show(sizes)
+      }
+      return sizes
+    },
+    [page, prefix],
+  )
+  useInterval(reload, SIZES_INTERVAL_MS)
+  return { sizes: value ?? NO_SIZES, reload }
 }
 
 interface BrowserProps {

@@ -88,8 +88,9 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
       rows={rows}
       selectedAt={selected === undefined ? -1 : rows.findIndex(({ path }) => path === selected)}
       onKeyDown={move}
-      render={({ entry, isFolder, path }, at) => {
+      render={({ entry, isFolder, path, sizeBytes }, at) => {
         const size = sizes?.get(path)
+        const bytes = sizeBytes ?? size?.bytes
         return (
           <li key={path}>
             <input
@@ -109,7 +110,7 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
             {entry === undefined ? (
               <>
                 <span class="type">{isFolder && size !== undefined ? counted(size.keys, 'key') : null}</span>
-                <span class="size">{size === undefined ? null : sizeText(size.bytes)}</span>
+                <span class="size">{bytes === undefined ? null : sizeText(bytes)}</span>
               </>
             ) : (
               <Cells entry={entry} />

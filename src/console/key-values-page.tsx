@@ -9,11 +9,10 @@ import { DatabaseChoice, placeOf, storeOf, useDatabases } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { nameText, ttlOf } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
-import { KeyBrowser, useLevel } from './key-list.tsx'
-import type { Sizes } from './key-rows.tsx'
+import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf, namesIn } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
-import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
+import { Empty, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
 import { CommandLine } from './redis/command-line.tsx'
 import { insi, may, unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
@@ -21,8 +20,6 @@ import { drafts, ValueField, valueOf } from './value-field.tsx'
 
 /** Changes that arrive faster are shown together. */
 const REFRESH_INTERVAL_MS = 500
-const SIZES_INTERVAL_MS = 30_000
-const NO_SIZES: Sizes = new Map()
 const PREVIEW_BYTES = 160
 const ENTITIES_SHOWN = 10
 
@@ -48,7 +45,7 @@ function StorePage({ db, identity, page }: PageProps & Place) {
   const source = { page, list, listRows: rowsIn(store, list) }
   const level = useLevel(source, prefix)
   const { reload } = level
-  const sizes = useSizes(store, page, prefix)
+  const { sizes } = useSizes(store, page, prefix)
   const [keyVersion, setKeyVersion] = useState(0)
   const refresh = useCallback(
     (keys: ReadonlySet<string> | null) => {
@@ -102,23 +99,6 @@ function rowsIn(store: KeyValueStore, list: ListKeys): ListRows {
       hasMore: found.next !== null,
     }
   }
-}
-
-/** What each folder uses. Not counted again after every change, because that reads all values. */
-function useSizes(store: KeyValueStore, page: StoreName, prefix: string): Sizes {
-  const { reload, value } = useLoaded(
-    async (signal, show: (sizes: Sizes) => void) => {
-      let sizes: Sizes = new Map()
-      for await (const groups of store.groups(prefix, { signal })) {
-        sizes = new Map(groups.map(({ group, ...size }) => [group, size]))
-        show(sizes)
-      }
-      return sizes
-    },
-    [page, prefix],
-  )
-  useInterval(reload, SIZES_INTERVAL_MS)
-  return value ?? NO_SIZES
 }
 
 /**

@@ -263,6 +263,21 @@ test('find out why a node is unhealthy', async () => {
   await shows(page, 'Diagnose')
 })
 
+test('see the sizes of files, and delete a folder', async () => {
+  const { key } = await root.entities.create('album')
+  const { blobs } = root.withKey(key)
+  for (const name of ['old/1', 'old/2/3']) await blobs.set(name, 'x'.repeat(100))
+  await blobs.set('older', 'x'.repeat(321))
+  const page = await signedIn(key)
+  await click(page, 'Files')
+  await shows(page, '321 B')
+  await shows(page, '200 B')
+  await click(page, 'Choose old/')
+  await press(page, 'Delete')
+  await press(page, 'Delete 2 keys')
+  await eventually('the folder is gone', async () => (String(await blobs.keys('')) === 'older' ? true : undefined))
+})
+
 test('see that files fill the disk of a tenant', async () => {
   const { key } = await root.entities.create('board')
   for (const name of ['a', 'b']) await root.withKey(key).blobs.set(`photos/${name}.jpg`, new Uint8Array(1536 * 1024))
