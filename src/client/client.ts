@@ -11,7 +11,7 @@ import { Keys } from './keys.ts'
 import { acquireLock } from './lock.ts'
 import type { Lock, LockOptions } from './lock.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
-import { runRedis } from './redis.ts'
+import { runOneRedis, runRedis } from './redis.ts'
 import type { RedisCommand, RedisOptions, RedisReply } from './redis.ts'
 import { Transactions } from './transactions.ts'
 import { HttpClient } from './transport/http.ts'
@@ -79,9 +79,7 @@ export class InsiClient {
   redis(commands: readonly RedisCommand[], options?: RedisOptions): Promise<(RedisReply | ClientError)[]>
   async redis(commands: RedisCommand | readonly RedisCommand[], options: RedisOptions = {}): Promise<unknown> {
     if (commands.every((one) => Array.isArray(one))) return runRedis(this.#http, commands, options)
-    const [reply] = await runRedis(this.#http, [commands as RedisCommand], options)
-    if (reply instanceof Error) throw reply
-    return reply
+    return runOneRedis(this.#http, commands as RedisCommand, options)
   }
 
   /** Creates a client for another API key that uses the same connections. Closing one client closes both. */

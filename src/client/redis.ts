@@ -1,5 +1,5 @@
 // Runs Redis commands over HTTP.
-import { REDIS } from '../contract/redis-routes.ts'
+import { LONE_SELECT_REPLY, REDIS } from '../contract/redis-routes.ts'
 import { base64Of, bytesOf } from './bytes.ts'
 import { ClientError, requireFinite } from './errors.ts'
 import { checked } from './options.ts'
@@ -46,6 +46,15 @@ export async function runRedis(
   const selected = db === undefined ? null : replies.shift()
   if (selected instanceof Error) throw selected
   return replies
+}
+
+/** Throws if the reply is an error. */
+export async function runOneRedis(http: HttpClient, command: RedisCommand, options: RedisOptions): Promise<unknown> {
+  // The command is sent in a pipeline, where the server accepts it.
+  if (/^select$/i.test(String(command[0]))) throw new ClientError('COMMAND_FAILED', LONE_SELECT_REPLY)
+  const [reply] = await runRedis(http, [command], options)
+  if (reply instanceof Error) throw reply
+  return reply
 }
 
 /** Numbers the items of a reply as redis-cli does. Each item is a list of lines. */

@@ -188,7 +188,7 @@ export const ERRORS = {
     'The key holds a hash, list, set, sorted set or stream, not a value',
     'Use Redis commands for this key, or delete it.',
   ),
-  COMMAND_FAILED: entry(400, 'A Redis command has failed', 'The message is the error that a Redis client would get.'),
+  COMMAND_FAILED: entry(400, 'A Redis command has failed', 'The message gives the reason.'),
   CAS_MISMATCH: entry(409, 'conflict: value has changed', 'Read the key again and retry with its current value.'),
   CAS_KEY_MISSING: entry(412, 'key does not exist', 'Create the key with setnx.'),
   REVISION_MISMATCH: entry(

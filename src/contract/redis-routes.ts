@@ -33,6 +33,10 @@ export const REDIS = {
   }),
 }
 
+/** Each request begins in database 0. After an OK, the user's next command would change the wrong database. */
+export const LONE_SELECT_REPLY =
+  'ERR SELECT does not affect later requests. Use --db in insic, the database selector in the console, the db option of the client, or a pipeline'
+
 export const UNKNOWN_OUTCOME_REPLY = 'ERR The outcome is unknown: the command may or may not have taken effect'
 
 /** Runs commands for one HTTP request, like a Redis client that connects, sends them and leaves. */

@@ -2,7 +2,7 @@
 import type { NetworkList } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
 import { REDIS_REPLIES_BYTES_MAX } from '../../contract/limits.ts'
-import { REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
+import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -22,6 +22,8 @@ export function redisHandlers({ runRedis }: HttpDeps, trustedProxies: NetworkLis
   const run = async (ctx: RequestContext, route: Route): Promise<JsonReply[]> => {
     writerOf(ctx, route)
     const commands = commandsIn(ctx.state.body, route !== REDIS.command)
+    if (route === REDIS.command && /^select$/i.test(String(commands[0]?.[0])))
+      throw insiError('COMMAND_FAILED', LONE_SELECT_REPLY)
     const isTransaction = route === REDIS.transaction
     const parts: Uint8Array[] = []
     let sizeBytes = 0
