@@ -3,9 +3,11 @@ import { useRef, useState } from 'preact/hooks'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import type { Operation } from '../client/transactions.ts'
 import { BATCH_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
+import { useView } from './address.ts'
 import { scopeOf, spaceOf, storeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { counted, nameText, number, ttlOf } from './format.ts'
+import { counted, nameText, nounOf, ttlOf } from './format.ts'
+import { filterText, queryOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { keysUnder } from './key-tree.ts'
 import type { ListKeys } from './key-tree.ts'
@@ -37,8 +39,8 @@ interface ActionProps extends BulkProps {
   readonly hint?: string | undefined
   /** Another field of the form. */
   readonly field?: { readonly label: string; readonly name: string; readonly placeholder: string }
-  /** Handles up to BATCH_KEYS keys. */
-  readonly step: (keys: readonly string[], field: (name: string) => string) => Promise<void>
+  /** Handles up to BATCH_KEYS keys. `previous` is the last key of the batch before. */
+  readonly step: (keys: readonly string[], field: (name: string) => string, previous?: string) => Promise<void>
   readonly finish?: () => void
 }
 
@@ -48,18 +50,20 @@ export function BulkAction({ field, finish, hint, label, onDone, step, ...props 
   const run = async (valueOf: (name: string) => string): Promise<void> => {
     // What is done remains done, so trying again continues.
     for (let from = doneCount; from < (keys?.length ?? 0); from += BATCH_KEYS) {
-      await step(keys?.slice(from, from + BATCH_KEYS) ?? [], valueOf)
+      await step(keys?.slice(from, from + BATCH_KEYS) ?? [], valueOf, keys?.[from - 1])
       setDoneCount(Math.min(from + BATCH_KEYS, keys?.length ?? 0))
     }
     finish?.()
     onDone()
   }
   const count = keys?.length ?? 0
+  const view = useView()
+  const [noun, filter] = [nounOf(view['page']), filterText(queryOf(view))]
   return (
     <FormButton
       label={label}
       class="small secondary outline"
-      submit={keys === undefined ? label : `${label} ${counted(count, 'key')}`}
+      submit={keys === undefined ? label : `${label} ${counted(count, noun)}`}
       isDisabled={keys === undefined}
       isDangerous={props.isDangerous === true}
       action={run}
@@ -69,7 +73,8 @@ export function BulkAction({ field, finish, hint, label, onDone, step, ...props 
       }}
       progress={<progress aria-label="Progress" value={doneCount} max={count} />}
     >
-      <Count {...props} onDone={onDone} onCounted={setKeys} />
+      <Count {...props} onDone={onDone} noun={noun} onCounted={setKeys} />
+      {filter === '' ? null : <p>Filter: {filter}</p>}
       {props.isDangerous === true ? (
         <p>
           <strong>This cannot be undone.</strong> {hint}
@@ -82,7 +87,11 @@ export function BulkAction({ field, finish, hint, label, onDone, step, ...props 
   )
 }
 
-function Count({ onCounted, ...props }: BulkProps & { readonly onCounted: (keys: readonly string[]) => void }) {
+function Count({
+  noun,
+  onCounted,
+  ...props
+}: BulkProps & { readonly noun: string; readonly onCounted: (keys: readonly string[]) => void }) {
   const { error, value } = useLoaded(async (signal) => {
     const keys = await keysOf(props, signal)
     onCounted(keys)
@@ -97,7 +106,7 @@ function Count({ onCounted, ...props }: BulkProps & { readonly onCounted: (keys:
           ? 'Counting …'
           : value.length === 1
             ? nameText(first)
-            : nameText(`${number(value.length)} keys, from ${first} to ${value.at(-1) ?? ''}`)}
+            : nameText(`${counted(value.length, noun)}, from ${first} to ${value.at(-1) ?? ''}`)}
       </p>
     </>
   )

@@ -53,8 +53,12 @@ export function FilesPage({ identity }: { readonly identity: Identity }) {
             isDangerous
             list={list}
             chosen={chosen}
-            hint={chosen.some(({ isFolder }) => isFolder) ? 'Groups are deleted with all of their files.' : undefined}
-            step={(keys) => deleteFiles(keys, chosen)}
+            hint={
+              chosen.some(({ isFolder }) => isFolder)
+                ? 'Each selected group is deleted completely, including files uploaded since this count.'
+                : undefined
+            }
+            step={(keys, _field, previous) => deleteFiles(keys, chosen, previous)}
             onDone={() => {
               done()
               reload()
@@ -238,10 +242,16 @@ async function contentOf(name: string, sizeBytesMax: number, signal: AbortSignal
 }
 
 /** A chosen folder is deleted as a whole, which needs far fewer requests. */
-async function deleteFiles(keys: readonly string[], chosen: readonly Row[]): Promise<void> {
+async function deleteFiles(
+  keys: readonly string[],
+  chosen: readonly Row[],
+  previous: string | undefined,
+): Promise<void> {
   const batch = new Set(keys)
   for (const { isFolder, path } of chosen) {
     if (!isFolder && batch.has(path)) await insi.blobs.delete(path).catch(unlessGone)
+    // An earlier batch has already deleted this folder.
+    if (previous?.startsWith(path) === true) continue
     if (isFolder && keys.some((key) => key.startsWith(path))) while (!(await insi.blobs.deleteRange(path)).done);
   }
 }

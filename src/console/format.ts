@@ -23,6 +23,9 @@ export function number(value: number | null | undefined): string {
 }
 
 /** Example: `2,000 keys`. */
+/** What the rows of a page are called. */
+export const nounOf = (page: string | undefined): string => (page === 'files' ? 'file' : 'key')
+
 export function counted(count: number, noun: string): string {
   return `${number(count)} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -63,6 +63,16 @@ export const CHOICES = {
   },
 } as const
 
+/** Describes the active filters. Empty if there are none. */
+export function filterText(query: Query): string {
+  const choices = (['type', 'ttl', 'size'] as const).map(
+    (name) => query[name] && ((CHOICES[name] as Readonly<Record<string, string>>)[query[name]] ?? query[name]),
+  )
+  return [query.find && `Name “${query.find}”`, ...choices, query.value && `Value “${query.value}”`]
+    .filter((text) => text !== '')
+    .join(', ')
+}
+
 const endMsOf = ({ expiresAt }: StoredEntry): number => (expiresAt === null ? Infinity : Date.parse(expiresAt))
 
 function hasTtl(entry: StoredEntry, ttl: string): boolean {

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { linkTo, open, replace, useView } from './address.ts'
-import { counted, nameText, number } from './format.ts'
+import { counted, nameText, nounOf, number } from './format.ts'
 import { CHOICES, queryOf } from './key-filter.ts'
 import type { Query, Row } from './key-filter.ts'
 import { Columns, KeyRows } from './key-rows.tsx'
@@ -119,7 +119,9 @@ export function KeyBrowser(props: BrowserProps) {
                 checked={hasAll}
                 onChange={() => setChosen(new Map(hasAll ? [] : rows.map((row) => [row.path, row])))}
               />{' '}
-              {chosen.size === 0 ? countText(rows, value?.hasMore === true) : `${number(chosen.size)} chosen`}
+              {chosen.size === 0
+                ? countText(rows, value?.hasMore === true, nounOf(page))
+                : `${number(chosen.size)} chosen`}
             </label>
           )}
           <Folder page={page} prefix={prefix} />
@@ -129,12 +131,12 @@ export function KeyBrowser(props: BrowserProps) {
         <KeyRows {...{ page, prefix, rows, sizes, selected, chosen }} label={labels[0]} onChoose={setChosen} />
         {value?.searchedCount === undefined ? null : (
           <p role="status" class="dim">
-            Searching … {number(value.searchedCount)} keys so far
+            Searching … {number(value.searchedCount)} {nounOf(page)}s so far
           </p>
         )}
         {value?.hasMore === true ? <Button label="Show more" class="small secondary" onClick={showMore} /> : null}
         {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : isSearch(query) ? (
-          <Empty title={nothingText(query)} />
+          <Empty title={nothingText(query, nounOf(page))} />
         ) : (
           empty
         )}
@@ -151,17 +153,17 @@ export function KeyBrowser(props: BrowserProps) {
   )
 }
 
-function nothingText({ find, ...others }: Query): string {
-  if (isSearch({ ...others, find: '', sort: '' }) || find === '') return 'There are no such keys.'
-  return `No key ${find.includes('*') ? 'matches' : 'contains'} “${find}”.`
+function nothingText({ find, ...others }: Query, noun: string): string {
+  if (isSearch({ ...others, find: '', sort: '' }) || find === '') return `There are no such ${noun}s.`
+  return `No ${noun} ${find.includes('*') ? 'matches' : 'contains'} “${find}”.`
 }
 
-function countText(rows: readonly Row[], hasMore: boolean): string {
+function countText(rows: readonly Row[], hasMore: boolean, noun: string): string {
   const folderCount = rows.filter(({ isFolder }) => isFolder).length
   const keyCount = rows.length - folderCount
   const parts = [
     ...(folderCount === 0 ? [] : [counted(folderCount, 'group')]),
-    ...(keyCount === 0 ? [] : [counted(keyCount, 'key')]),
+    ...(keyCount === 0 ? [] : [counted(keyCount, noun)]),
   ]
   return `${hasMore ? 'The first ' : ''}${parts.join(', ')}`
 }
@@ -224,8 +226,8 @@ function KeySearch({ prefix, source: { list, page } }: { readonly source: Source
     <input
       ref={input}
       type="search"
-      aria-label="Find keys"
-      placeholder="Find keys by a part of their name, or like user:*  ( / )"
+      aria-label={`Find ${nounOf(page)}s`}
+      placeholder={`Find ${nounOf(page)}s by a part of their name, or like ${page === 'files' ? '*.jpg' : 'user:*'}  ( / )`}
       value={query.find}
       spellcheck={false}
       onInput={({ currentTarget }) => replace({ page, prefix, ...query, find: currentTarget.value })}
@@ -244,7 +246,7 @@ function Folder({ page, prefix }: { readonly page: string; readonly prefix: stri
   const parent = folderOf(folder === prefix ? folder.slice(0, -1) : prefix)
   return (
     <p class="path">
-      <a href={linkTo({ page, prefix: parent })}>↑ {parent === '' ? 'all keys' : nameText(parent)}</a>
+      <a href={linkTo({ page, prefix: parent })}>↑ {parent === '' ? `all ${nounOf(page)}s` : nameText(parent)}</a>
       <strong>{nameText(prefix)}</strong>
     </p>
   )

@@ -5,7 +5,7 @@ import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { linkTo, replace, useView } from './address.ts'
-import { counted, duration, hexOf, nameText } from './format.ts'
+import { counted, duration, hexOf, nameText, nounOf } from './format.ts'
 import { TYPES, queryOf, typeOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { folderOf } from './key-tree.ts'
@@ -24,7 +24,7 @@ export function Columns() {
   const sort = view['sort'] ?? 'name'
   return (
     <div class="columns">
-      {Object.entries(COLUMNS).map(([name, title]) => {
+      {Object.entries(view['page'] === 'files' ? { ...COLUMNS, name: 'File' } : COLUMNS).map(([name, title]) => {
         const [first, second] = name === 'size' ? ['-size', 'size'] : [name, `-${name}`]
         const next = sort === first ? second : first
         return (
@@ -109,7 +109,7 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
             </a>
             {entry === undefined ? (
               <>
-                <span class="type">{isFolder && size !== undefined ? counted(size.keys, 'key') : null}</span>
+                <span class="type">{isFolder && size !== undefined ? counted(size.keys, nounOf(page)) : null}</span>
                 <span class="size">{bytes === undefined ? null : sizeText(bytes)}</span>
               </>
             ) : (

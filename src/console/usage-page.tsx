@@ -1,10 +1,11 @@
 // Shows developers how much of their limits they use, and what uses the space.
+import { useEffect, useState } from 'preact/hooks'
 import type { KeyGroup } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, useView } from './address.ts'
 import { placeOf, storeOf, useDatabases } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { nameText, number } from './format.ts'
+import { nameText, nounOf, number } from './format.ts'
 import { Problem, Table, UsageMeter, useInterval, useLoaded } from './parts.tsx'
 import { insi, may, mayList } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
@@ -29,8 +30,9 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
     value: found,
   } = useLoaded(async (signal) => (may(identity, 'manage') ? insi.limits.own({ signal }) : null), [])
   useInterval(reload, REFRESH_INTERVAL_MS)
+  const totals = useState<Totals>({})
   return (
-    <>
+    <div class="usage">
       <Problem error={error} />
       {found === undefined && error === undefined ? <Loading what="limits" /> : null}
       {found === undefined || found === null ? null : (
@@ -46,14 +48,14 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
         </dl>
       )}
       {mayList(identity, 'blob') ? (
-        <Groups page="files" db="" title="Files" start={identity.keyPrefixes?.[0] ?? ''} />
+        <Groups page="files" db="" title="Files" totals={totals} start={identity.keyPrefixes?.[0] ?? ''} />
       ) : null}
       {STORES.map(([page, space, title]) =>
         mayList(identity, space) ? (
-          <Databases key={page} page={page} title={title} start={identity.keyPrefixes?.[0] ?? ''} />
+          <Databases key={page} page={page} title={title} totals={totals} start={identity.keyPrefixes?.[0] ?? ''} />
         ) : null,
       )}
-    </>
+    </div>
   )
 }
 
@@ -61,17 +63,28 @@ function Loading({ what }: { readonly what: string }) {
   return <p aria-busy="true">Loading {what} …</p>
 }
 
+/** The bytes in each section of values or files. They share the disk, so their bars have one scale. */
+type Totals = Readonly<Record<string, number>>
+
 interface GroupsProps {
+  readonly totals: readonly [Totals, (change: (old: Totals) => Totals) => void]
   readonly page: StoreName
   readonly title: string
   /** The first prefix that the API key may read. */
   readonly start: string
 }
 
-function Databases({ page, start, title }: GroupsProps) {
+function Databases({ page, start, title, totals }: GroupsProps) {
   const others = useDatabases(page, start).filter((number) => placeOf(page, number).db !== '')
   return ['', ...others.map(String)].map((db) => (
-    <Groups key={db} page={page} db={db} start={start} title={db === '' ? title : `${title} of database ${db}`} />
+    <Groups
+      key={db}
+      page={page}
+      db={db}
+      start={start}
+      totals={totals}
+      title={db === '' ? title : `${title} of database ${db}`}
+    />
   ))
 }
 
@@ -81,6 +94,7 @@ function Groups({
   page,
   start,
   title,
+  totals: [totals, setTotals],
 }: Omit<GroupsProps, 'page'> & Pick<Place, 'db'> & { readonly page: StoreName | 'files' }) {
   const { [page + db]: prefix = start } = useView()
   const { error, value } = useLoaded(
@@ -92,23 +106,26 @@ function Groups({
     },
     [prefix],
   )
-  if (value === undefined && error === undefined) return <Loading what={title.toLowerCase()} />
   const groups = value ?? []
   const total = groups.reduce((sum, { bytes }) => sum + bytes, 0)
+  useEffect(() => setTotals((old) => (page === 'cache' ? old : { ...old, [page + db]: total })), [total])
+  const scale = page === 'cache' ? total : Object.values(totals).reduce((sum, bytes) => sum + bytes, 0)
+  const heading = page === 'files' ? 'Files' : 'Keys'
+  if (value === undefined && error === undefined) return <Loading what={title.toLowerCase()} />
   if (groups.length === 0 && prefix === start) return <Problem error={error} />
   return (
     <>
       <h2>
-        {title} {prefix === '' ? null : <>in {nameText(prefix)}</>}
+        {title} {prefix === '' ? null : <>in {nameText(prefix)}</>} <span class="dim">{sizeText(total)}</span>
       </h2>
       <Problem error={error} />
-      {prefix === '' ? null : <a href={linkTo({ page: 'usage' })}>↑ all keys</a>}
-      <Table label={`Space used by ${title.toLowerCase()}`} columns={['Group', 'Keys', 'Size', 'Share']}>
+      {prefix === '' ? null : <a href={linkTo({ page: 'usage' })}>↑ all {nounOf(page)}s</a>}
+      <Table label={`Space used by ${title.toLowerCase()}`} columns={['Group', heading, 'Size', 'Share']}>
         {groups.slice(0, GROUPS_SHOWN).map(({ bytes, group, keys }) => (
           <tr key={group}>
             <td>
               {group === '' ? (
-                'Keys without a group'
+                `${heading} without a group`
               ) : (
                 <a href={linkTo({ page, db, prefix: group })}>{nameText(group)}</a>
               )}
@@ -117,7 +134,7 @@ function Groups({
             <td>{sizeText(bytes)}</td>
             <td>
               {group === '' ? null : <a href={linkTo({ page: 'usage', [page + db]: group })}>Break down</a>}
-              <meter aria-label={`Share of ${nameText(group)}`} min={0} max={Math.max(1, total)} value={bytes} />
+              <meter aria-label={`Share of ${nameText(group)}`} min={0} max={Math.max(1, scale)} value={bytes} />
             </td>
           </tr>
         ))}

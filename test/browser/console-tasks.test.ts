@@ -246,11 +246,16 @@ test('find, change, add and remove members of each type, and run a command', asy
     expect(await insi.redis(command)).toEqual(expected)
   }
   await press(page, 'Command')
-  await shows(page, 'Run a Redis command')
+  await shows(page, 'Run a Redis command in database 0')
   await submit(page, { command: 'HMGET hash "m100" none' })
   await shows(page, '1) old\n2) (nil)')
-  await insi.settings.set({ cacheDatabases: [0] })
+  await submit(page, { command: 'SELECT 2' })
+  await shows(page, 'the database selector')
   await submit(page, { command: 'FLUSHDB' })
+  await shows(page, 'Delete all keys in database 0?')
+  expect(await insi.redis(['EXISTS', 'hash'])).toBe(1)
+  await insi.settings.set({ cacheDatabases: [0] })
+  await press(page, 'Delete all keys')
   await shows(page, 'their database 0 is a cache')
 })
 
@@ -274,7 +279,7 @@ test('see the sizes of files, and delete a folder', async () => {
   await shows(page, '200 B')
   await click(page, 'Choose old/')
   await press(page, 'Delete')
-  await press(page, 'Delete 2 keys')
+  await press(page, 'Delete 2 files')
   await eventually('the folder is gone', async () => (String(await blobs.keys('')) === 'older' ? true : undefined))
 })
 

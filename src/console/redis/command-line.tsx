@@ -5,18 +5,24 @@ import { numbered } from '../../client/redis.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
 import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
-import { send, textOf } from './commands.ts'
+import { numberOf, send, textOf } from './commands.ts'
 
 const SHOWN_CHARS_MAX = 100_000
 
 export function CommandLine(place: Place) {
   const [isOpen, setOpen] = useState(false)
   const [shown, setShown] = useState('')
+  /** What the command in the field would delete, while the user has not confirmed it. */
+  const [doomed, setDoomed] = useState<string>()
+  const database = `database ${numberOf(place)}`
   const run = async (field: (name: string) => string): Promise<void> => {
     setShown('')
     const words = wordsOf(field('command'))
     if (words === undefined) throw new Error('A quote is not closed.')
     if (words.length === 0) return
+    const target = { FLUSHDB: database, FLUSHALL: 'all databases' }[words[0]?.toUpperCase() ?? '']
+    if (target !== undefined && target !== doomed) return setDoomed(target)
+    setDoomed(undefined)
     const text = linesOf(await send(place, words)).join('\n')
     setShown(text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}\n… The rest is not shown.` : text)
   }
@@ -24,11 +30,27 @@ export function CommandLine(place: Place) {
     <>
       <Button label="Command" class="secondary outline" onClick={() => setOpen(true)} />
       {isOpen ? (
-        <Dialog title="Run a Redis command" onClose={() => setOpen(false)}>
-          <ActionForm label="Run" action={run}>
+        <Dialog
+          title={`Run a Redis command in ${database}`}
+          onClose={() => {
+            setOpen(false)
+            setDoomed(undefined)
+          }}
+        >
+          <ActionForm
+            label={doomed === undefined ? 'Run' : 'Delete all keys'}
+            isDangerous={doomed !== undefined}
+            action={run}
+            onInput={() => setDoomed(undefined)}
+          >
             <LabeledInput label="Command" name="command" placeholder="HGETALL user:1" spellcheck={false} autofocus />
+            {doomed === undefined ? null : (
+              <p role="alert">
+                Delete all keys in {doomed}? <strong>This cannot be undone.</strong>
+              </p>
+            )}
           </ActionForm>
-          <pre role="status" hidden={shown === ''}>
+          <pre role="status" class="reply" hidden={shown === ''}>
             {shown}
           </pre>
         </Dialog>

@@ -6,10 +6,12 @@ import type { Place } from '../databases.tsx'
 import { hexOf } from '../format.ts'
 import { insi } from '../session.ts'
 
+export const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
+
 /** Each number has values and a cache, but commands reach only one of them. They must not change a key that the page does not show. */
 export async function send(place: Place, command: RedisCommand): Promise<RedisReply> {
   const space = spaceOf(place.page)
-  const db = scopeOf(place).db ?? STANDARD_DATABASE[space]
+  const db = numberOf(place)
   if (!textOf(await insi.redis(['CLIENT', 'INFO'], { db })).includes(` store=${space}`)) {
     const other = space === 'cache' ? 'durable' : 'a cache'
     throw new Error(`Redis commands cannot reach these keys, because their database ${db} is ${other}.`)
