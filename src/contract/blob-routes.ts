@@ -158,7 +158,7 @@ export const BLOBS = {
     output: VALUES.deleteRange.output,
     header: REVISION_HEADER,
     meaning:
-      'Deletes all files with a prefix, one by one. Files that are uploaded in the meantime are kept. It stops after 10,000 files. If `done` is false, call it again.',
+      'Deletes all files with a prefix, one by one. Files that are uploaded in the meantime are kept, unless they replace a file with the same content. It stops after 10,000 files. If `done` is false, call it again.',
   }),
   iterate: route('read', group('blob', 'read'), {
     name: 'blob.iterate',

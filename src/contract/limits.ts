@@ -243,3 +243,4 @@ export const CHOSEN_KEY_BYTES_MAX = 512
 export const DATABASE_COUNT = 16
 /** What HTTP requests use unless they name a database. */
 export const STANDARD_DATABASE = { value: 0, cache: 1 } as const
+export type Space = keyof typeof STANDARD_DATABASE

@@ -134,7 +134,8 @@ test('an address with a number copies that database, and names the others', asyn
   expect(await insic(key, `import ${address}/2`)).toEqual({
     code: 0,
     stdout: 'Imported 1 entry.\n',
-    stderr: 'Warning: Only database 2 is imported. These databases also have keys: 0, 20.\n',
+    stderr:
+      'Warning: Database 2 is copied into database 0. Add --db 2 to keep its number.\nWarning: Only database 2 is imported. These databases also have keys: 0, 20.\n',
   })
   expect((await insic(key, 'export')).stdout).toBe('{"key":"list","type":"list","members":[["2"]]}\n')
 })

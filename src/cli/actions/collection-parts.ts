@@ -8,7 +8,7 @@ export type CollectionType = (typeof COLLECTION_TYPES)[number]
 export const SECTIONS = ['members', 'ids', 'groups', 'consumers', 'pending'] as const
 export type Section = (typeof SECTIONS)[number]
 
-/** Bytes, if it is not text. */
+/** Text, or bytes if it is not valid UTF-8. */
 export type Word = string | Uint8Array
 export type Row = readonly Word[]
 
@@ -20,6 +20,9 @@ export interface Part {
   readonly section: Section
   readonly rows: readonly Row[]
 }
+
+/** Matches the errors about commands or replies that exceed a limit. */
+export const TOO_LARGE = /too large|too much data|fewer members|replies are larger/i
 
 /** Each word counts this much more, which also limits the number of words in a request. */
 const WORD_OVERHEAD = 50
@@ -45,7 +48,7 @@ export function runsOf<Item>(items: readonly Item[], sizeMax: number, measure: (
   return runs
 }
 
-/** Splits rows into as many as fit into one command. */
+/** Splits rows into chunks that each fit into one command. */
 export const chunksOf = (rows: readonly Row[]): Row[][] =>
   runsOf(rows, PART_SIZE_MAX, (row) => Math.max(sizeOf(row), PART_SIZE_MAX / PART_ROWS_MAX))
 
@@ -76,10 +79,14 @@ export function parsePart(fields: PartFields): Part {
   const isRow = (row: unknown): row is unknown[] => Array.isArray(row) && row.length === (width ?? row.length)
   if (!Array.isArray(rows) || rows.length === 0 || !rows.every(isRow))
     throw new Error(`${section} must be a list of one or more lists${width === undefined ? '' : ` of length ${width}`}`)
-  return { type, number, isLast: !more, section, rows: rows.map((row) => row.map(parseWord)) }
+  const parseRow = (row: unknown[]): Row => row.map((word, at) => parseWord(word, type === 'zset' && at === 1))
+  return { type, number, isLast: !more, section, rows: rows.map(parseRow) }
 }
 
-function parseWord(json: unknown): Word {
+function parseWord(json: unknown, isScore: boolean): Word {
+  // Parsing may have changed its digits, as in 1.10.
+  if (typeof json === 'number' && !isScore && !Number.isSafeInteger(json))
+    throw new Error('a number with a fraction or above 2^53 must be in quotes, unless it is a score')
   if (typeof json === 'number' || (typeof json === 'string' && json.isWellFormed())) return String(json)
   const base64 = (json as { base64?: unknown } | null)?.base64
   const bytes = typeof base64 === 'string' ? decodeBase64(base64) : undefined

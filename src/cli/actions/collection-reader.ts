@@ -1,6 +1,6 @@
 // Reads collections page by page with Redis commands, from Insi for `export` or from another server for `import`.
 import { setImmediate } from 'node:timers/promises'
-import { chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
 import type { CollectionType, Part, Row, Section, Word } from './collection-parts.ts'
 import type { LeftOut } from './left-out.ts'
 
@@ -14,7 +14,6 @@ const PAGE_ROWS_MAX = 4096
 /** What PTTL returns for a missing key. */
 const MISSING = -2
 
-const TOO_LARGE = /too large|replies are larger/
 const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
 
 export type SourceReply = Word | number | null | Error | readonly SourceReply[]

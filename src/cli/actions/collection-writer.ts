@@ -4,11 +4,12 @@ import { systemRandom } from '../../base/random.ts'
 import { ClientError } from '../../client/errors.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
-import { chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import type { Space } from '../../contract/limits.ts'
+import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
 import type { ImportedEntry } from './import-file.ts'
 import type { LeftOut } from './left-out.ts'
-import type { RedisDatabases, Space } from './redis-databases.ts'
+import type { RedisDatabases } from './redis-databases.ts'
 
 /** If the import is killed, its temporary keys expire this long after their last part. */
 const DRAFT_TTL_SECONDS = '3600'
@@ -59,7 +60,9 @@ export class CollectionWriter {
     await this.#run(steps, signal)
     const ended = [...this.#drafts].filter((draft) => draft !== this.#open)
     const complete = ended.filter(({ latest: { part, ttlMs = 1 } }) => part.isLast && ttlMs > 0)
-    await this.#run(complete.flatMap(replacingSteps), signal)
+    // The steps of a collection stay in one request, so that a temporary key never remains without a TTL.
+    const measure = (draft: Draft): number => sizeOf(replacingSteps(draft).flatMap(([, command]) => command))
+    for (const run of runsOf(complete, REQUEST_SIZE_MAX, measure)) await this.#run(run.flatMap(replacingSteps), signal)
     const stored = complete.filter(({ problem }) => problem === undefined)
     for (const draft of stored) this.#drafts.delete(draft)
     const rest = ended.filter((draft) => this.#drafts.has(draft))
@@ -112,7 +115,7 @@ export class CollectionWriter {
           if (draft.problem !== undefined) continue
           if (message === 'ERR no such key' || (reply === 0 && (command === 'EXISTS' || command === 'PEXPIRE')))
             draft.problem = (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
-          else if (/too large|too much data|fewer members/i.test(message ?? '')) draft.problem = 'value_too_large'
+          else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
           else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.place}: ${message}`)
           else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0)
             this.#leftOut.add('pending_but_deleted_stream_entry', draft.key)

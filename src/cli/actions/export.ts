@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { InsiClient } from '../../client/client.ts'
 import { ClientError } from '../../client/errors.ts'
-import type { KeyValueStore } from '../../client/key-values.ts'
+import type { KeyGroup, KeyValueStore } from '../../client/key-values.ts'
 import { Keys } from '../../client/keys.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
 import { decodeKey, encodeKey, isTextKey, keyFields } from '../../contract/encoded-key.ts'
@@ -50,6 +50,9 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   let last = file?.last ?? (after && { db: afterDb === standard ? undefined : afterDb, key: after })
   let count = 0
   const leftOut = new LeftOut()
+  /** The databases that are no longer caches, but still have collections from that time. */
+  const stale = new Set<number>()
+  const warn = (text: string): void => output.complain({ text: `Warning: ${text}`, color: 'yellow' })
   const signal = context.interruption()
   const databases = new RedisDatabases(context.http())
   const writePage = async (entries: readonly StoredEntry[], db: number | undefined, listedAs: KeyEncoding | null) => {
@@ -75,6 +78,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
         unwritten.count += Number(isLast)
       }
       if (entry.type === undefined) add({ value: entry.value, encoding: entry.encoding }, true)
+      else if (obstacle === 'collection_in_a_durable_database') stale.add(number)
       else if (obstacle !== undefined) leftOut.add(obstacle, key)
       else {
         const [, parts] = must((await collections.next()).value, 'each collection is read')
@@ -111,11 +115,19 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
         if (!isDone(db, prefix, last)) await writeAll(db, prefix, numbers === null ? null : 'escaped')
       }
     }
-    if (space === 'cache' || onlyDb !== undefined) return
-    // Not every API key can read the cache.
-    const cached = await databasesOf(new InsiClient(context.http()).cache, prefixes, signal).catch(() => null)
-    if (cached !== null && cached.length > 0)
-      context.inform('The cache also has keys. To export them, run insic cache export', { db: cached.join(' ') })
+    for (const number of stale)
+      warn(
+        `Database ${number} is durable, so the old collections in its cache are not exported. To empty that cache, run "insic cache delete-range '*' --all --yes --db ${number}".`,
+      )
+    if (space === 'cache') return
+    // Not every API key can read the cache and the files.
+    const { blobs, cache } = new InsiClient(context.http())
+    const all = await databasesOf(cache, prefixes, signal).catch(() => null)
+    const cached = (all ?? []).filter((number) => number === (onlyDb ?? number))
+    if (cached.length > 0)
+      warn(`The keys in the cache (database ${cached.join(', ')}) are not exported. Use "insic cache export".`)
+    const files = await fileCount(blobs, prefixes, signal).catch(() => 0)
+    if (files > 0) warn(`${files} ${files === 1 ? 'file is' : 'files are'} not exported. A backup includes files.`)
   }
   try {
     await showingProgress(output, () => entriesText(count), work)
@@ -184,6 +196,21 @@ async function databasesOf(
     throw error
   }
   return [...numbers].toSorted((one, other) => one - other)
+}
+
+async function fileCount(
+  blobs: InsiClient['blobs'],
+  prefixes: readonly Buffer[],
+  signal: AbortSignal,
+): Promise<number> {
+  let count = 0
+  for (const prefix of prefixes) {
+    let groups: readonly KeyGroup[] = []
+    // Each result includes the earlier ones.
+    for await (const soFar of blobs.groups(`${prefix.toString()}*`, { signal })) groups = soFar
+    for (const { keys } of groups) count += keys
+  }
+  return count
 }
 
 /** What the API key can read, in the order of the keys. An empty prefix means all keys. */

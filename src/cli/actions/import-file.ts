@@ -21,6 +21,8 @@ import {
   time,
 } from '../../contract/shape.ts'
 import type { ValueOf } from '../../contract/shape.ts'
+import { TTL_MS_MAX } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
 import { invalidArgument } from '../command.ts'
 import { STDIO } from '../file-input.ts'
 import { SECTIONS, parsePart } from './collection-parts.ts'
@@ -30,7 +32,6 @@ import type { Columns, Row } from './import-csv.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
 import type { ObjectText } from './json-objects.ts'
 import { shortKey } from './left-out.ts'
-import type { Space } from './redis-databases.ts'
 
 /** Redis reports this TTL for keys that do not expire. */
 export const REDIS_NEVER_MS = -1
@@ -177,6 +178,9 @@ function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' |
     )
     if (part !== undefined && decodeKey(key, keyEncoding ?? null) === undefined) throw new Error('key is not base64')
     if (part !== undefined && (ttlMs ?? 1) <= 0 && ttlMs !== REDIS_NEVER_MS) throw new Error('ttl_ms must be positive')
+    // Otherwise, setting the TTL would fail, but the collection would still replace its key.
+    if (part !== undefined && (typeof expiresAt === 'string' ? leftUntil(expiresAt) : (ttlMs ?? 0)) > TTL_MS_MAX)
+      throw new Error('the TTL must be at most 1,000 years')
     const entry = {
       ...(part && { part }),
       key,

@@ -39,7 +39,8 @@ export async function* entriesInRedis(
 ): AsyncGenerator<ImportedEntry, void> {
   const [address = '', ...prefixes] = context.args
   const warn = (text: string): void => context.output.complain({ text: `Warning: ${text}`, color: 'yellow' })
-  const redis = await RedisClient.connect(address, context.environment.REDISCLI_AUTH ?? '', signal)
+  // A connection begins in database 0, and the user may not be allowed to run SELECT.
+  const redis = await RedisClient.connect(address.replace(/\/0$/, ''), context.environment.REDISCLI_AUTH ?? '', signal)
   const starts = (prefixes.length === 0 ? [''] : prefixes).map((prefix) => Buffer.from(prefix.replace(/\*$/, '')))
   try {
     const [fieldTtls] = await redis.tryAsk([['HTTL', 'key', 'FIELDS', '1', 'field']])
@@ -51,7 +52,16 @@ export async function* entriesInRedis(
     const isWhole = isWholeServer(context)
     const only = databaseIn(address) ?? 0
     const { counts, canSelect, isForbidden } = await databasesOf(redis)
-    if (isWhole && isForbidden) warn('This user may not run SELECT, so other databases than 0 cannot be read.')
+    if (isWhole && isForbidden) {
+      warn('This user may not run SELECT, so only database 0 can be read. If that is enough, add /0 to the address.')
+      leftOut.add('unreadable_databases', 'all except 0')
+    }
+    if (only !== 0 && context.flags.db === undefined && context.command.path[0] !== 'cache') {
+      const advice = only === STANDARD_DATABASE.cache ? 'Use "insic cache import"' : `Add --db ${only}`
+      warn(
+        `Database ${only} is copied into database 0.${only < DATABASE_COUNT ? ` ${advice} to keep its number.` : ''}`,
+      )
+    }
     const numbers = isWhole ? [...counts.keys()] : [only]
     const others = [...counts.keys()].filter((db) => !numbers.includes(db))
     if (others.length > 0)
@@ -67,7 +77,7 @@ export async function* entriesInRedis(
       const space = isWhole ? ((await target.spaceOf(db, signal)) ?? 'value') : undefined
       if (space === 'cache')
         warn(
-          `Database ${db} is a cache in Insi, so its keys can be evicted. To keep them, run "insic settings set --cache-databases none" and import again.`,
+          `Database ${db} is a cache in Insi, so its keys can be evicted, and those without a TTL get cache.standard-ttl if it is set. To keep them, run "insic settings set --cache-databases none" and import again. Then delete the copy in the cache with "insic cache delete-range '*' --all --yes --db ${db}".`,
         )
       if (canSelect) await redis.ask([['SELECT', String(db)]])
       const place = space && { space, db: db === STANDARD_DATABASE[space] ? undefined : db }
@@ -84,7 +94,7 @@ function decoded(reply: Reply | Error): SourceReply {
   return reply instanceof Buffer && isUtf8(reply) ? reply.toString() : reply
 }
 
-/** The databases that have keys, with their number if the server tells it. Some servers do not allow INFO or SELECT. */
+/** The databases that have keys, with their key counts if the server reports them. Some servers do not allow INFO or SELECT. */
 async function databasesOf(
   redis: RedisClient,
 ): Promise<{ counts: Map<number, number | undefined>; canSelect: boolean; isForbidden: boolean }> {
@@ -101,7 +111,8 @@ async function databasesOf(
     if (isSelected || db === 0 ? size !== 0 : listed.includes(db))
       counts.set(db, isSelected && typeof size === 'number' ? size : undefined)
   }
-  const isForbidden = replies[2] instanceof Error && replies[2].message.startsWith('NOPERM')
+  // If INFO works, it is known whether the others have keys.
+  const isForbidden = info instanceof Error && replies[2] instanceof Error && replies[2].message.startsWith('NOPERM')
   return { counts, canSelect: canSelect || listed.some((db) => db > 0), isForbidden }
 }
 

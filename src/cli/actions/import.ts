@@ -1,9 +1,10 @@
-// import: stores entries from an export, another program or a Redis server, in batches. Memory usage does not depend on their number.
+// import: stores entries from an export, another program or a Redis server, in batches. Only an import into the cache keeps something in memory for each key.
 import { bytesOf } from '../../client/bytes.ts'
 import { InsiClient } from '../../client/client.ts'
 import { SettingsClient } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, EXIT, nameOf } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -18,7 +19,6 @@ import type { ImportedEntry } from './import-file.ts'
 import { entriesInRedis, isWholeServer } from './import-redis.ts'
 import { LeftOut } from './left-out.ts'
 import { RedisDatabases } from './redis-databases.ts'
-import type { Space } from './redis-databases.ts'
 
 /** Length of the keys and values in a batch. Well below the limits of the API, because a character can take six bytes of JSON. */
 const BATCH_CHARS_MAX = 1024 * 1024
@@ -39,7 +39,6 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const [path = STDIO, ...prefixes] = context.args
   const isAddress = /^\w+:\/\//.test(path)
   if (prefixes.length > 0 && !isAddress) throw new UsageFailure('import: takes one file, and prefixes only for Redis')
-  if (isAddress && !isWholeServer(context)) await warnIfHidden(context)
   const leftOut = new LeftOut()
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
@@ -50,6 +49,8 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const collections = new CollectionWriter(databases, leftOut)
   const evictions = new Evictions()
   const [space, db] = [context.command.path[0] === 'cache' ? 'cache' : 'value', integerFlag(context, 'db')] as const
+  const warnIfHidden = hiddenKeysWarner(context, space)
+  if (isAddress && !isWholeServer(context)) await warnIfHidden(db)
   let [count, memberCount, expectedCount, evictedCount] = [0, 0, 0, 0]
   const progress = (): string =>
     entriesText(count) +
@@ -67,6 +68,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
         part === undefined ? [] : [{ ...entry, part, db: entry.db ?? STANDARD_DATABASE[entry.space] }],
       )
       const stored = await send(insi, strings, signal)
+      if (!isAddress) for (const number of new Set(stored.map((entry) => entry.db))) await warnIfHidden(number)
       stored.push(...(await collections.write(parts, batch.skip === undefined, signal)))
       count += stored.length
       for (const { part } of parts) memberCount += part.rows.length
@@ -106,16 +108,20 @@ export async function importEntries(context: CommandContext): Promise<void> {
   if (!leftOut.isEmpty) context.exitWith(EXIT.failure)
 }
 
-/** Each database has values and a cache, but Redis clients see only one of them. */
-async function warnIfHidden(context: CommandContext): Promise<void> {
-  const isCache = context.command.path[0] === 'cache'
-  const db = integerFlag(context, 'db') ?? STANDARD_DATABASE[isCache ? 'cache' : 'value']
-  // A restricted key cannot read the settings, and an older server has none.
-  const settings = await new SettingsClient(context.http()).get().catch(() => null)
-  if ((settings?.cacheDatabases ?? [STANDARD_DATABASE.cache]).includes(db) === isCache) return
-  const [kind, command] = isCache ? ['durable', 'import'] : ['a cache', 'cache import']
-  const text = `Warning: Redis clients will not see these keys, because their database ${db} is ${kind}${settings === null ? ' by default' : ''}. Use "insic ${command}", or change it with "insic settings set".`
-  context.output.complain({ text, color: 'yellow' })
+/** Each database has values and a cache, but Redis clients see only one of them. Warns once for each database. */
+function hiddenKeysWarner(context: CommandContext, space: Space): (db: number | undefined) => Promise<void> {
+  const isCache = space === 'cache'
+  const checked = new Set<number>()
+  return async (db = STANDARD_DATABASE[space]) => {
+    if (checked.has(db)) return
+    checked.add(db)
+    // A restricted key cannot read the settings, and an older server has none.
+    const settings = await new SettingsClient(context.http()).get().catch(() => null)
+    if ((settings?.cacheDatabases ?? [STANDARD_DATABASE.cache]).includes(db) === isCache) return
+    const [kind, command] = isCache ? ['durable', 'import'] : ['a cache', 'cache import']
+    const text = `Warning: Redis clients will not see these keys, because their database ${db} is ${kind}${settings === null ? ' by default' : ''}. Use "insic ${command}", or change it with "insic settings set --cache-databases".`
+    context.output.complain({ text, color: 'yellow' })
+  }
 }
 
 /** Returns the entries that were stored. Storing one twice is harmless, so an interrupted import can repeat a whole batch. */

@@ -2,10 +2,10 @@
 import { ClientError } from '../../client/errors.ts'
 import { runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
+import type { Space } from '../../contract/limits.ts'
+import { TOO_LARGE } from './collection-parts.ts'
 import type { Row, Word } from './collection-parts.ts'
 import type { SourceReply } from './collection-reader.ts'
-
-export type Space = 'value' | 'cache'
 
 /** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
 const TEXT_CHARS_MAX = 256 * 1024
@@ -25,8 +25,7 @@ export class RedisDatabases {
     try {
       return await runRedis(this.#http, all, { db, signal })
     } catch (error) {
-      const isTooLarge =
-        error instanceof ClientError && (error.facts.status === 413 || /The replies are/.test(error.message))
+      const isTooLarge = error instanceof ClientError && (error.facts.status === 413 || TOO_LARGE.test(error.message))
       if (!isTooLarge) throw error
       return commands.map(() => new Error('too large'))
     }

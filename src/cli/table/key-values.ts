@@ -217,7 +217,7 @@ const VALUES = {
   import: {
     summary: 'Import keys and values from an export or another database.',
     details:
-      'The file is an export, or contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all its databases, unless the address or --db has a number. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The file is an export, or contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all databases unless you choose one in the address. With --db or insic cache import, only one is copied. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
@@ -343,7 +343,7 @@ export const REDIS_COMMANDS = commandsOf('key', {
   redis: {
     summary: 'Run a Redis command, for example on a hash or a list.',
     details:
-      'Prints the reply, with a line for each item. Exits with 1 if the reply is an error. Commands that wait or subscribe need a Redis client.',
+      'Prints the reply, with a line for each item. Exits with 1 if the reply is an error. Commands that wait or subscribe need a Redis client. Binary data is printed as \\xff, but arguments are sent as text, and escapes such as \\xff and \\n are not decoded. To write binary data, use insic import or a Redis client.',
     args: [
       parameter('<command>', 'The name of the command.'),
       parameter('[argument...]', 'Its arguments.', { content: 'private' }),

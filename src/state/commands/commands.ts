@@ -1,5 +1,6 @@
 // The commands that change the state, and their results. They are encoded by command-codec.ts. A command contains everything that is needed
 // to apply it, including times, IDs, TTLs and limits. Applying it never depends on a clock, random numbers or the configuration.
+import type { Space } from '../../contract/limits.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { DescribedCommand } from './command-kinds.ts'
 import type { Copy, Put, Update } from './update-codec.ts'
@@ -7,7 +8,7 @@ import type { Copy, Put, Update } from './update-codec.ts'
 export type { EntityLimits } from './entity-codec.ts'
 
 /** `value` is the durable store and `cache` the cache. Both are replicated, but have different quotas and default TTLs. */
-export type Space = 'value' | 'cache'
+export type { Space }
 
 /** Short internal ID of an entity. All of its keys start with it. ROOT_ENTITY_ID is root's own data scope. */
 export type EntityId = number

@@ -2,6 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { connect } from '../../../src/client/client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -127,6 +128,8 @@ test.each([
   [{ type: 'json', members: [['a']] }, 'type must be one of'],
   [{ type: 'hash', members: [['a']] }, 'members must be a list of one or more lists of length 2'],
   [{ type: 'set', members: [[{ base64: '!' }]] }, 'a member must consist of'],
+  [{ type: 'set', members: [[2 ** 60]] }, 'a number with a fraction or above'],
+  [{ type: 'zset', members: [[1.1, 1]] }, 'a number with a fraction or above'],
   [{ type: 'zset', members: [['a', 'high']] }, 'ERR value is not a valid float'],
 ])('%j is rejected', async (fields, reason) => {
   expect((await insic('import', fileOf({ key: 'a', ...fields }))).stderr).toContain(`line 1: key "a": ${reason}`)
@@ -144,4 +147,44 @@ test.each<[string, (key: string, value: string) => object]>([
   expect(stdout).toContain(
     `the cache is full. Remaining: ${remaining}.\nNot imported:\n  evicted: ${500 - remaining} (`,
   )
+})
+
+test('a collection with an invalid TTL does not replace its key', async () => {
+  await insic('import', fileOf({ key: 'a', type: 'zset', members: [[7, 0.5]] }))
+  for (const ttl of [{ ttl_ms: 9e15 }, { expires_at: '9999-01-01T00:00:00Z' }])
+    expect((await insic('import', fileOf(list('a', 'new', ttl)))).stderr).toContain('at most 1,000 years')
+  expect((await insic('redis ZSCORE a 7')).stdout).toBe('0.5\n')
+})
+
+test('SELECT on its own is refused, because it would not affect the next command', async () => {
+  expect(await insic('redis select 2')).toMatchObject({ code: 1, stderr: expect.stringContaining('--db') })
+  expect((await node.call('public', '/', { token, body: ['select', 2] })).status).toBe(400)
+  expect((await node.call('public', '/pipeline', { token, body: [['SELECT', 2]] })).status).toBe(200)
+})
+
+test('an import from a file warns once if Redis clients will not see the strings', async () => {
+  const warning = /^Warning: .* database 1 is a cache.*\n$/
+  const lines = Array.from({ length: 1500 }, (_, at) => ({ key: `${at}`, db: at % 2, value: 'x' }))
+  expect((await insic('import', fileOf(...lines))).stderr).toMatch(warning)
+  expect((await insic('import --db 1', fileOf({ key: 'a', value: 'x' }))).stderr).toMatch(warning)
+})
+
+test('an export warns about files and the cache', async () => {
+  await insic('cache set a 1')
+  const insi = connect(`http://127.0.0.1:${node.port('public')}`, token)
+  for (const key of ['a', 'b/c']) await insi.blobs.set(key, 'x')
+  insi.close()
+  for (const line of ['export', 'export --db 1', '-o json export'])
+    expect(await insic(line)).toMatchObject({ code: 0, stderr: expect.stringMatching(/cache export.*\n.*2 files are/) })
+  expect((await insic('export --prefix b')).stderr).toMatch(/^Warning: 1 file is/)
+})
+
+test('an export of the cache says how to delete what remains in a database that became durable', async () => {
+  await insic('cache import', fileOf(list('a', 'old')))
+  await insic('settings set --cache-databases none')
+  await insic('import --db 1', fileOf(list('a', 'new')))
+  expect(await insic('cache export')).toMatchObject({ code: 0, stderr: expect.stringContaining('delete-range') })
+  await insic('cache delete-range * --all --yes --db 1')
+  expect(await insic('cache export')).toEqual({ code: 0, stdout: '', stderr: '' })
+  expect((await insic('redis --db 1 LINDEX a 0')).stdout).toBe('new\n')
 })

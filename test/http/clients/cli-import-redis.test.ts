@@ -166,3 +166,13 @@ test('an import can be interrupted while the server is silent', async () => {
 test('only one file can be imported at a time', async () => {
   expect((await insic('import a.ndjson b.ndjson')).stderr).toContain('import: takes one file')
 })
+
+test('an import fails if other databases may have keys that it cannot see', async () => {
+  for (const command of ['INFO keyspace', ...Array.from({ length: 16 }, (_, db) => `SELECT ${db}`)])
+    redis.replies.set(command, '-NOPERM no\r\n')
+  expect(await insic(`import redis://${host}`)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('unreadable'),
+  })
+  expect(await insic(`import redis://${host}/0`)).toMatchObject({ code: 0 })
+})
