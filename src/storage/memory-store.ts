@@ -13,6 +13,7 @@ import type {
   StoreSnapshot,
   WriteOp,
 } from './ordered-store.ts'
+import { RecentRecords } from './recent-records.ts'
 
 /** Small values are strings with one character per byte, because a buffer needs more memory than they do, or keeps that of others. */
 type Stored = string | Buffer
@@ -23,6 +24,7 @@ const NO_BYTES = Buffer.alloc(0)
 const STRING_BYTES_MAX = 4096
 /** Larger nodes make writes a little slower, and everything else faster. */
 const NODE_SIZE = 128
+const SMALL_TREE_BYTES_MAX = 256 * 1024
 /** What a cache entry needs besides its key and value, with its place in the order of use. */
 export const ENTRY_BYTES = 220
 /** The same for other records. */
@@ -34,6 +36,8 @@ const SKIPPED_COUNT = 5_000
 
 class MemoryStore implements OrderedStore {
   readonly #tree: Tree = new SortedMap(undefined, compare, NODE_SIZE)
+  /** Faster than a search in the tree. Null while the tree is small. */
+  #recent: RecentRecords | null = null
   #isClosed = false
   readonly hasLongReads = false
   /** The memory for cache entries, their expirations and remembered results. */
@@ -46,7 +50,11 @@ class MemoryStore implements OrderedStore {
 
   get(key: Uint8Array): Buffer | undefined {
     this.#assertOpen()
-    return valueOf(this.#tree.get(latin1Of(key)))
+    const recent = this.#recent === null ? null : this.#recent.get(key)
+    if (recent !== null) return recent
+    const value = valueOf(this.#tree.get(latin1Of(key)))
+    this.#recent?.set(key, value)
+    return value
   }
 
   iterate(range: RangeOptions): StoreIterator {
@@ -63,12 +71,15 @@ class MemoryStore implements OrderedStore {
     for (const { key } of ops) assert(key.length > 0 && key[0] !== STORE_PREFIX, 'the key is not reserved')
     for (const op of ops) {
       const key = latin1Of(op.key)
-      const before = this.#tree.get(key)
+      const recent = this.#recent === null ? null : this.#recent.get(op.key)
+      const before = recent === null ? this.#tree.get(key) : recent
+      this.#recent?.set(op.key, op.type === 'put' ? op.value : undefined)
       const deltaBytes = memoryOf(op.key, op.type === 'put' ? op.value : undefined) - memoryOf(op.key, before)
       if (deltaBytes !== 0) this.#count(op.key, deltaBytes)
       if (op.type === 'put') this.#tree.set(key, storedOf(op.value))
       else if (before !== undefined) this.#tree.delete(key)
     }
+    if (this.sizeBytes > SMALL_TREE_BYTES_MAX) this.#recent ??= new RecentRecords()
   }
 
   #count(key: Uint8Array, deltaBytes: number): void {
@@ -120,6 +131,7 @@ class MemoryStore implements OrderedStore {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#recent = null
   }
 
   #assertOpen(): void {

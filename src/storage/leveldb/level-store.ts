@@ -19,6 +19,7 @@ import { EmptyRanges } from './empty-ranges.ts'
 import type { Search } from './empty-ranges.ts'
 import { STORE_PREFIX } from '../keyspace.ts'
 import { iterateForLong } from '../ordered-store.ts'
+import { RecentRecords } from '../recent-records.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -65,6 +66,8 @@ export class LevelStore implements OrderedStore {
   readonly #links: BatchLinks
   readonly #pace: CompactionPace
   readonly #emptyRanges = new EmptyRanges()
+  /** Null once the store has failed or is closing. */
+  #recent: RecentRecords | null = new RecentRecords()
   /** The error of the first failed write. All later writes fail with it too. */
   #failure: InsiError | null = null
   /** Resolves when all batches so far have been written or have failed. */
@@ -129,9 +132,13 @@ export class LevelStore implements OrderedStore {
   }
 
   get(key: Uint8Array): Buffer | undefined {
+    const recent = this.#recent === null ? null : this.#recent.get(key)
+    if (recent !== null) return recent
     const op = this.#writing === null ? undefined : this.#writtenOp(this.#writing, key)
     if (op !== undefined) return op.type === 'put' ? Buffer.from(op.value) : undefined
-    return guarded(() => valueOf(this.#db.getSync(bufferOf(key))))
+    const value = guarded(() => valueOf(this.#db.getSync(bufferOf(key))))
+    this.#recent?.set(key, value)
+    return value
   }
 
   #writtenOp(writing: Writing, key: Uint8Array): WriteOp | undefined {
@@ -225,6 +232,7 @@ export class LevelStore implements OrderedStore {
 
   async close(): Promise<void> {
     this.#isClosing = true
+    this.#recent = null
     await this.#tail
     await this.#flushing
     await this.#scans?.close()
@@ -288,6 +296,7 @@ export class LevelStore implements OrderedStore {
     try {
       await work()
     } catch (error) {
+      this.#recent = null
       const failure = storageError(error)
       if (failure.code !== 'STORAGE_CLOSED') this.#failure = failure
       throw failure
@@ -305,6 +314,7 @@ export class LevelStore implements OrderedStore {
     batch.put(link.key, link.value)
     this.#emptyRanges.beginWrite(ops)
     this.#writing = { ops }
+    for (const op of ops) this.#recent?.set(op.key, op.type === 'put' ? op.value : undefined)
     await batch.write().finally(() => (this.#writing = null))
     this.#emptyRanges.endWrite()
     if (ops.length > 0) this.#isCompact = false
