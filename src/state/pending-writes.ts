@@ -1,6 +1,7 @@
 // Holds the writes of one apply() call until they are stored. Later entries can read what earlier ones wrote.
 import { crc32 } from 'node:zlib'
 import { assert } from '../base/assert.ts'
+import { BytesMap, compareBytes } from '../base/bytes-map.ts'
 import { mix } from '../base/hash-mix.ts'
 import { STORED_BYTES_PER_REQUEST_MAX } from '../contract/limits.ts'
 import type { LogIndex } from '../raft/types.ts'
@@ -37,8 +38,8 @@ export interface EntryWrites {
 
 export class PendingWrites {
   readonly #store: OrderedStore
-  /** The last operation on each key. Keys are strings with one character per byte. */
-  readonly #ops = new Map<string, WriteOp>()
+  /** The last operation on each key. */
+  readonly #ops = new BytesMap<WriteOp>()
   #hash: number
   #contentSum: number
   /** Amount of stored data read and written, in total and before the current entry. */
@@ -124,7 +125,7 @@ export class PendingWrites {
   }
 
   get(key: Buffer): Buffer | undefined {
-    const op = this.#ops.get(latin1Of(key))
+    const op = this.#ops.get(key)
     const value = op === undefined ? this.#store.get(key) : op.type === 'put' ? (op.value as Buffer) : undefined
     const sizeBytes = value?.length ?? 0
     this.#workBytes += sizeBytes
@@ -139,14 +140,14 @@ export class PendingWrites {
     this.fold(checksum)
     if (previous !== undefined) this.#contentSum = takeFromSum(this.#contentSum, recordChecksum(previous))
     this.#contentSum = addToSum(this.#contentSum, checksum)
-    this.#stage(latin1Of(key), { type: 'put', key, value: record })
+    this.#stage({ type: 'put', key, value: record })
   }
 
   /** Deletes a record. `previous` is the current result of get(key). */
   delete(key: Buffer, previous: Buffer): void {
     this.fold(crc32(key) ^ DELETE_TAG)
     this.#contentSum = takeFromSum(this.#contentSum, recordChecksum(previous))
-    this.#stage(latin1Of(key), { type: 'del', key, revision: this.#index })
+    this.#stage({ type: 'del', key, revision: this.#index })
   }
 
   /** Writes a key without a value. The key must not exist yet. */
@@ -154,7 +155,7 @@ export class PendingWrites {
     const checksum = markerChecksum(key)
     this.fold(checksum)
     this.#contentSum = addToSum(this.#contentSum, checksum)
-    this.#stage(latin1Of(key), { type: 'put', key, value: NO_VALUE })
+    this.#stage({ type: 'put', key, value: NO_VALUE })
   }
 
   /** Deletes a key without a value. The key must exist. */
@@ -162,20 +163,20 @@ export class PendingWrites {
     const checksum = markerChecksum(key)
     this.fold(checksum ^ DELETE_TAG)
     this.#contentSum = takeFromSum(this.#contentSum, checksum)
-    this.#stage(latin1Of(key), { type: 'del', key })
+    this.#stage({ type: 'del', key })
   }
 
   /** Like put(), but for records that are written once per batch. They are not included in the rolling hash. */
   putOncePerBatch(key: Buffer, record: Buffer, previousChecksum: number | undefined): void {
     if (previousChecksum !== undefined) this.#contentSum = takeFromSum(this.#contentSum, previousChecksum)
     this.#contentSum = addToSum(this.#contentSum, recordChecksum(record))
-    this.#stage(latin1Of(key), { type: 'put', key, value: record })
+    this.#stage({ type: 'put', key, value: record })
   }
 
   /** Deletes a record written by putOncePerBatch(). `previousChecksum` is its checksum if it was written in an earlier batch. */
   deleteOncePerBatch(key: Buffer, previousChecksum: number | undefined): void {
     if (previousChecksum !== undefined) this.#contentSum = takeFromSum(this.#contentSum, previousChecksum)
-    this.#stage(latin1Of(key), { type: 'del', key })
+    this.#stage({ type: 'del', key })
   }
 
   /** Adds a number to the rolling hash. */
@@ -189,11 +190,10 @@ export class PendingWrites {
 
   /** The first keys in `range`, at most `countMax`, including pending writes. */
   async keysIn(range: KeyRange, countMax: number): Promise<Buffer[]> {
-    const start = latin1Of(range.start)
-    const end = latin1Of(range.end)
     const keys: Buffer[] = []
-    for (const [text, op] of this.#ops) {
-      if (op.type === 'put' && text >= start && text < end) keys.push(op.key as Buffer)
+    for (const { key, type } of this.#ops.values()) {
+      if (type === 'put' && compareBytes(key, range.start) >= 0 && compareBytes(key, range.end) < 0)
+        keys.push(key as Buffer)
     }
     const iterator = this.#store.iterate({ ...range, keysOnly: true })
     try {
@@ -201,7 +201,7 @@ export class PendingWrites {
         const entries = await iterator.next(countMax)
         if (entries.length === 0) break
         for (const { key } of entries) {
-          if (this.#ops.has(latin1Of(key))) continue
+          if (this.#ops.get(key) !== undefined) continue
           keys.push(key)
           found += 1
         }
@@ -212,24 +212,14 @@ export class PendingWrites {
     return keys.sort((left, right) => left.compare(right)).slice(0, countMax)
   }
 
-  #stage(text: string, op: WriteOp): void {
+  #stage(op: WriteOp): void {
     this.#unpausedBytes += ACCESS_BYTES
-    if (this.#undos !== null) {
-      const previous = this.#ops.get(text)
-      this.#undos.push(() => {
-        if (previous === undefined) this.#ops.delete(text)
-        else this.#ops.set(text, previous)
-      })
-    }
-    this.#ops.set(text, op)
+    const previous = this.#ops.set(op.key, op)
+    this.#undos?.push(() => this.#ops.set(op.key, previous))
   }
 
   /** The store operations of the batch. */
   ops(): WriteOp[] {
-    return [...this.#ops.values()]
+    return this.#ops.values()
   }
-}
-
-function latin1Of(key: Buffer): string {
-  return key.toString('latin1')
 }

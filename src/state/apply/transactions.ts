@@ -83,7 +83,8 @@ async function compareAll(
     const isCollection = liveRecord(tx, cell)?.isCollection === true
     if (isCollection && compares.some(({ type }) => type === 'value')) return rejected('WRONG_TYPE')
     succeeded &&= compares.every((compare) => holds(tx, cell, compare))
-    await tx.writes.pause()
+    const pause = tx.writes.pause()
+    if (pause !== undefined) await pause
   }
   return succeeded
 }
@@ -115,7 +116,8 @@ async function runTogether(
       return rejected(hasMoreRoom ? SEND_AGAIN : 'MEMORY_LIMIT_EXCEEDED', details)
     }
     results.push(result)
-    await tx.writes.pause()
+    const pause = tx.writes.pause()
+    if (pause !== undefined) await pause
   }
   if (isTrial) {
     tx.writes.rollback()
@@ -137,7 +139,8 @@ async function runEach(
     // The batch cannot be sent again, because its other operations have taken effect.
     const isShortOfRoom = !result.ok && result.code === SEND_AGAIN
     results.push(isShortOfRoom ? rejected('MEMORY_LIMIT_EXCEEDED', result.details) : result)
-    await tx.writes.pause()
+    const pause = tx.writes.pause()
+    if (pause !== undefined) await pause
   }
   return results
 }

@@ -333,9 +333,9 @@ export type CommandResult =
 
 export function accepted(
   revision: number,
-  more: Omit<CommandResult & { ok: true }, 'ok' | 'revision'> = {},
+  more?: Omit<CommandResult & { ok: true }, 'ok' | 'revision'>,
 ): CommandResult {
-  return { ok: true, revision, ...more }
+  return more === undefined ? { ok: true, revision } : { ok: true, revision, ...more }
 }
 
 export function rejected(code: RejectionCode, details?: Readonly<Record<string, number>>): CommandResult {

@@ -1,0 +1,57 @@
+// A map whose keys are bytes. It is several times faster than a Map with strings, because V8 keeps each new string that is used as a key
+// until the next full garbage collection.
+import { hashOfBytes } from './hash-mix.ts'
+import { latin1Of } from './latin1.ts'
+
+interface Place<Value> {
+  readonly key: Uint8Array
+  value: Value | undefined
+}
+
+/** V8 stores numbers of this size without allocating them. */
+const SMALL_INTEGER_MASK = 2 ** 30 - 1
+
+/** Keeps its keys, which must not change, even after their values have been removed. */
+export class BytesMap<Value> {
+  /** In the order in which their keys were first set. */
+  readonly #places: Place<Value>[] = []
+  /** By the hash of their keys, or by their text if another key has the same hash. */
+  readonly #index = new Map<number | string, Place<Value>>()
+  size = 0
+
+  get(key: Uint8Array): Value | undefined {
+    return this.#index.get(this.#idOf(key))?.value
+  }
+
+  /** Undefined removes the value. Returns the previous one. */
+  set(key: Uint8Array, value: Value | undefined): Value | undefined {
+    const id = this.#idOf(key)
+    const place = this.#index.get(id)
+    const previous = place?.value
+    this.size += Number(value !== undefined) - Number(previous !== undefined)
+    if (place !== undefined) place.value = value
+    else {
+      const added = { key, value }
+      this.#places.push(added)
+      this.#index.set(id, added)
+    }
+    return previous
+  }
+
+  values(): Value[] {
+    return this.#places.map(({ value }) => value).filter((value) => value !== undefined)
+  }
+
+  #idOf(key: Uint8Array): number | string {
+    const hash = hashOfBytes(key) & SMALL_INTEGER_MASK
+    const first = this.#index.get(hash)?.key
+    return first === undefined || first === key || compareBytes(first, key) === 0 ? hash : latin1Of(key)
+  }
+}
+
+/** Like Buffer.compare(), but faster for short keys. */
+export function compareBytes(one: Uint8Array, other: Uint8Array): number {
+  const length = Math.min(one.length, other.length)
+  for (let at = 0; at < length; at += 1) if (one[at] !== other[at]) return (one[at] ?? 0) - (other[at] ?? 0)
+  return one.length - other.length
+}

@@ -1,0 +1,20 @@
+// A map whose keys are bytes.
+import { BytesMap } from '../../../src/base/bytes-map.ts'
+import { hashOfBytes } from '../../../src/base/hash-mix.ts'
+
+test('keys with the same hash stay apart, also after one of them is removed', () => {
+  const [one, other] = ['costarring', 'liquid']
+  expect(hashOfBytes(Buffer.from(one))).toBe(hashOfBytes(Buffer.from(other)))
+  const map = new BytesMap<number>()
+  const set = (key: string, value?: number): number | undefined => map.set(Buffer.from(key), value)
+  expect([set(one, 1), map.get(Buffer.from(other)), set(other, 2), set('', 3), set(other, 4)]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    undefined,
+    2,
+  ])
+  expect([map.size, map.values()]).toEqual([3, [1, 4, 3]])
+  expect([set(one), map.get(Buffer.from(one)), map.get(Buffer.from(other))]).toEqual([1, undefined, 4])
+  expect([map.size, map.values()]).toEqual([2, [4, 3]])
+})
