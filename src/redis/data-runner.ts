@@ -1,4 +1,5 @@
 // Runs the data commands of a connection: checks what the caller may do, waits for its rate limits, and writes the replies in order.
+import { must } from '../base/assert.ts'
 import { delay } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { LineBudget } from '../base/log.ts'
@@ -37,6 +38,13 @@ export interface Prepared {
   readonly plan: CommandPlan | Error
 }
 
+type Admitted = Pick<Prepared, 'route'> & Partial<Prepared>
+
+interface AddressDenial {
+  readonly at: number
+  readonly denial: NonNullable<RateVerdict>
+}
+
 /** Values that a commit can return are limited in size, so few commands that return one run together. */
 const RETURNED_VALUES_MAX = 16
 /** Keys and values of commands that share a commit. The rest of it is for what each operation adds. */
@@ -67,6 +75,9 @@ export class DataRunner {
   #admittedMs = 0
   #wasSlow = false
   #trace: RequestTrace | null = null
+  /** The first of the commands with one route that have just succeeded together. They are noted as one. */
+  #succeeded: Prepared | null = null
+  #succeededCount = 0
 
   constructor(deps: RedisDeps, client: Client, flush: () => Promise<void>) {
     this.#deps = deps
@@ -119,21 +130,59 @@ export class DataRunner {
    * Waits until the rate limits allow the commands, because clients of this protocol cannot be told to come back later. Each key of a command
    * counts, like each operation of a batch. Throws AUTHENTICATION_FAILED if the caller loses access in the meantime.
    */
-  async admit(caller: Caller, commands: readonly (Pick<Prepared, 'route'> & Partial<Prepared>)[]): Promise<void> {
-    const { admission } = this.#deps.services
-    const isRoot = (): boolean => caller.kind === 'root'
+  async admit(caller: Caller, commands: readonly Admitted[]): Promise<void> {
+    const admitted = this.#admit(caller, commands)
+    if (admitted !== undefined) await admitted
+  }
+
+  /** Returns a promise only if the commands have to wait. */
+  #admit(caller: Caller, commands: readonly Admitted[]): Promise<void> | undefined {
+    const { addresses, admission } = this.#deps.services
     const counts = { data: 0, events: 0 }
     for (const { plan, route } of commands) {
       admission.countOperation(route)
       admission.countTraffic(caller)
-      if (route.keyLimiter !== 'none')
-        counts[route.keyLimiter] += plan === undefined || plan instanceof Error ? 1 : plan.operations.length
-      const attempt = (): RateVerdict => admission.limitAddress(route, this.#client.address, isRoot)
-      for (let denial = attempt(); denial !== null; denial = attempt()) await this.#wait(caller, denial)
+      const count = plan === undefined || plan instanceof Error ? 1 : plan.operations.length
+      if (route.keyLimiter === 'data') counts.data += count
+      else if (route.keyLimiter === 'events') counts.events += count
     }
+    const denied = addresses.isOff ? null : this.#limitAddress(caller, commands, 0)
+    if (denied !== null || counts.events > 0) return this.#admitSlowly(caller, commands, counts, denied)
+    const verdict = counts.data === 0 ? null : admission.limitKey(caller, 'data', counts.data)
+    if (verdict !== null)
+      return this.#admitAll(caller, 'data', counts.data, verdict).then(() => this.#endAdmission(caller))
+    this.#endAdmission(caller)
+    return undefined
+  }
+
+  async #admitSlowly(
+    caller: Caller,
+    commands: readonly Admitted[],
+    counts: Readonly<Record<RateClass, number>>,
+    first: AddressDenial | null,
+  ): Promise<void> {
+    for (let denied = first; denied !== null; denied = this.#limitAddress(caller, commands, denied.at))
+      await this.#wait(caller, denied.denial)
     for (const rateClass of ['data', 'events'] as const) {
-      if (counts[rateClass] > 0) await this.#admitAll(caller, rateClass, counts[rateClass])
+      const count = counts[rateClass]
+      if (count > 0)
+        await this.#admitAll(caller, rateClass, count, this.#deps.services.admission.limitKey(caller, rateClass, count))
     }
+    this.#endAdmission(caller)
+  }
+
+  /** The first command from `start` on that the limit of the client's address does not allow. */
+  #limitAddress({ kind }: Caller, commands: readonly Admitted[], start: number): AddressDenial | null {
+    const isRoot = (): boolean => kind === 'root'
+    for (let at = start; at < commands.length; at += 1) {
+      const { route } = must(commands[at], 'it is in range')
+      const denial = this.#deps.services.admission.limitAddress(route, this.#client.address, isRoot)
+      if (denial !== null) return { at, denial }
+    }
+    return null
+  }
+
+  #endAdmission(caller: Caller): void {
     this.#admittedMs = this.#deps.clock.monotonicMs()
     this.#trace?.enter('run')
     this.#requireValid(caller)
@@ -141,21 +190,24 @@ export class DataRunner {
 
   /** The same for `count` requests to one route. */
   admitMany(caller: Caller, route: Route, count: number): Promise<void> {
-    return this.admit(
-      caller,
-      Array.from({ length: count }, () => ({ route })),
-    )
+    return this.admit(caller, new Array<Admitted>(Math.max(0, count)).fill({ route }))
   }
 
   #requireValid(caller: Caller): void {
     if (hasLostAccess(this.#deps.reader, this.#deps.clock, caller)) throw insiError('AUTHENTICATION_FAILED')
   }
 
-  async #admitAll(caller: Caller, rateClass: RateClass, count: number): Promise<void> {
+  /** `first` is the verdict about all of them. */
+  async #admitAll(
+    caller: Caller,
+    rateClass: RateClass,
+    count: number,
+    first: RateVerdict | Promise<RateVerdict>,
+  ): Promise<void> {
     let partMax = count
-    for (let left = count; left > 0;) {
+    for (let [left, isFirst] = [count, true]; left > 0; isFirst = false) {
       const part = Math.min(left, partMax)
-      const verdict = this.#deps.services.admission.limitKey(caller, rateClass, part)
+      const verdict = isFirst ? first : this.#deps.services.admission.limitKey(caller, rateClass, part)
       const denial = verdict instanceof Promise ? await verdict : verdict
       if (denial === null) left -= part
       else if (part > denial.burst && denial.burst >= 1) partMax = Math.floor(denial.burst)
@@ -183,7 +235,15 @@ export class DataRunner {
       return
     }
     try {
-      await this.admit(caller, commands)
+      const admitted = this.#admit(caller, commands)
+      if (admitted !== undefined) await admitted
+      const [only] = operations
+      const isSingle = only !== undefined && operations.length === 1 && plans[0]?.together === undefined
+      const shared = isSingle ? this.#deps.services.transactions.shared.submit(caller, only) : undefined
+      if (shared !== undefined) {
+        this.#reply(caller, ready, [await shared], startedMs)
+        return
+      }
       if (operations.every(isRead)) {
         await this.#runReads(caller, ready, operations, startedMs)
         return
@@ -246,16 +306,19 @@ export class DataRunner {
       while (at < commands.length) {
         if (this.#out.sizeBytes > REDIS_REPLY_BYTES_AT_ONCE) await this.#flush()
         await this.#deps.services.transactions.read(caller, operations, (read) => {
-          for (const command of commands.slice(at)) {
-            if (this.#out.sizeBytes > REDIS_REPLY_BYTES_AT_ONCE) break
-            const [answered, results] = answerOf(command, read)
-            const { tenant } = this.#client
-            for (const result of results) {
-              if (result.ok && result.record !== undefined) tenant.hitCount += 1
-              else tenant.missCount += 1
+          const { tenant } = this.#client
+          const durationMs = this.#deps.clock.monotonicMs() - startedMs
+          try {
+            for (; at < commands.length && this.#out.sizeBytes <= REDIS_REPLY_BYTES_AT_ONCE; at += 1) {
+              const [answered, results] = answerOf(must(commands[at], 'it is in range'), read)
+              for (const result of results) {
+                if (result.ok && result.record !== undefined) tenant.hitCount += 1
+                else tenant.missCount += 1
+              }
+              this.#replyTo(caller, answered, results, durationMs)
             }
-            this.#reply(caller, answered, results, startedMs)
-            at += 1
+          } finally {
+            this.#noteSucceeded(caller, durationMs)
           }
         })
       }
@@ -279,26 +342,43 @@ export class DataRunner {
   #reply(caller: Caller, commands: readonly Prepared[], results: readonly CommandResult[], startedMs: number): void {
     const durationMs = this.#deps.clock.monotonicMs() - startedMs
     let at = 0
-    for (const { name, plan, route } of commands) {
-      let failure: unknown
-      if (plan instanceof Error) failure = plan
-      else {
-        const own = results.slice(at, at + plan.operations.length)
-        at += plan.operations.length
-        try {
-          plan.reply(this.#out, own)
-        } catch (error) {
-          failure = error
-        }
-      }
-      if (failure !== undefined) {
-        // Programs that publish messages do not expect errors, and many would end.
-        if (name === 'PUBLISH' && isUnavailable(failure)) this.#out.null()
-        else this.#out.error(errorReplyText(failure))
-      }
-      this.count(name, failure !== undefined, durationMs)
-      this.note(caller, { name, route }, durationMs, failure)
+    for (const command of commands) {
+      const count = command.plan instanceof Error ? 0 : command.plan.operations.length
+      this.#replyTo(caller, command, count === results.length ? results : results.slice(at, at + count), durationMs)
+      at += count
     }
+    this.#noteSucceeded(caller, durationMs)
+  }
+
+  /** Call #noteSucceeded() after the last command. */
+  #replyTo(caller: Caller, command: Prepared, results: readonly CommandResult[], durationMs: number): void {
+    const { name, plan, route } = command
+    let failure: unknown
+    if (plan instanceof Error) failure = plan
+    else {
+      try {
+        plan.reply(this.#out, results)
+      } catch (error) {
+        failure = error
+      }
+    }
+    this.count(name, failure !== undefined, durationMs)
+    if (failure === undefined) {
+      if (route !== this.#succeeded?.route) this.#noteSucceeded(caller, durationMs)
+      this.#succeeded ??= command
+      this.#succeededCount += 1
+      return
+    }
+    // Programs that publish messages do not expect errors, and many would end.
+    if (name === 'PUBLISH' && isUnavailable(failure)) this.#out.null()
+    else this.#out.error(errorReplyText(failure))
+    this.note(caller, command, durationMs, failure)
+  }
+
+  #noteSucceeded(caller: Caller, durationMs: number): void {
+    if (this.#succeeded !== null) this.note(caller, this.#succeeded, durationMs, undefined, this.#succeededCount)
+    this.#succeeded = null
+    this.#succeededCount = 0
   }
 
   /** Adds a command that was answered to the metrics. */
@@ -307,7 +387,13 @@ export class DataRunner {
   }
 
   /** Adds a command that was answered to the load of the node, and to its slow requests. */
-  note(caller: Caller, { name, route }: Omit<Prepared, 'plan'>, durationMs: number, failure?: unknown): void {
+  note(
+    caller: Caller,
+    { name, route }: Omit<Prepared, 'plan'>,
+    durationMs: number,
+    failure?: unknown,
+    count = 1,
+  ): void {
     const isError = failure !== undefined && this.noteFailure(name, failure)
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
     const trace = this.#wasSlow ? (this.#trace ?? this.#roughTrace(route, durationMs)) : null
@@ -316,6 +402,7 @@ export class DataRunner {
       route,
       { status: isError ? 500 : 200, requestId, durationMs, caller, trace },
       isError,
+      count,
     )
   }
 
@@ -401,17 +488,14 @@ function kindOf(command: Prepared | undefined): 'read' | 'write' | 'alone' {
   return plan.operations.every(isRead) ? 'read' : 'write'
 }
 
-/** The command with its results, or with the reason why it failed. */
-function answerOf(
-  command: Prepared,
-  read: (operation: UpdateOperation) => CommandResult,
-): [Prepared[], CommandResult[]] {
+/** For a command that only reads: the command with its results, or with the reason why it failed. */
+function answerOf(command: Prepared, read: (operation: UpdateOperation) => CommandResult): [Prepared, CommandResult[]] {
   const { plan } = command
-  if (plan instanceof Error) return [[command], []]
+  if (plan instanceof Error) return [command, []]
   try {
-    return [[command], readAll(plan.operations.filter(isRead), read)]
+    return [command, readAll(plan.operations as readonly UpdateOperation[], read)]
   } catch (error) {
-    return [[{ ...command, plan: asError(error) }], []]
+    return [{ ...command, plan: asError(error) }, []]
   }
 }
 

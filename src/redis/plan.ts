@@ -89,17 +89,8 @@ export function updateOf(
   { space, valueBytesMax }: Pick<PlanContext, 'space' | 'valueBytesMax'>,
   more: Partial<Update> = {},
 ): UpdateOperation {
-  return {
-    op: 'update',
-    space,
-    key,
-    conditions: NO_CONDITIONS,
-    change: NO_CHANGE,
-    expiry: SAME_EXPIRY,
-    withValue: false,
-    valueBytesMax,
-    ...more,
-  }
+  const { change = NO_CHANGE, conditions = NO_CONDITIONS, expiry = SAME_EXPIRY, withValue = false } = more
+  return { op: 'update', space, key, conditions, change, expiry, withValue, valueBytesMax: more.valueBytesMax ?? valueBytesMax }
 }
 
 /** Whether the operation only reads. */

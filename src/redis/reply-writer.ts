@@ -24,7 +24,7 @@ export class ReplyWriter {
   }
 
   status(text: string): void {
-    this.#add(`+${text.replaceAll(LINE_BREAKS, ' ')}\r\n`)
+    this.#add(text === 'OK' ? '+OK\r\n' : `+${text.replaceAll(LINE_BREAKS, ' ')}\r\n`)
   }
 
   error(text: string): void {

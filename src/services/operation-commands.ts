@@ -52,6 +52,14 @@ export function createCommandOf(
       return { type: 'event.publish', timeMs, entityId, topic, data, retainMs, retainSizeBytes }
     }
     const { key, space } = operation
+    // The most frequent operation is built without spreading, which takes ten times as long.
+    if (operation.op === 'replace' || (operation.op === 'set' && !hasCollections())) {
+      const { value } = operation
+      const ttlMs = operation.ttlMs ?? standardTtlMs[space]
+      return space === 'cache' && evict
+        ? { type: 'kv.set', timeMs, space, entityId, key, evict, value, ttlMs }
+        : { type: 'kv.set', timeMs, space, entityId, key, value, ttlMs }
+    }
     const target = { timeMs, space, entityId, key }
     const writeTarget = space === 'cache' && evict ? { ...target, evict } : target
     switch (operation.op) {
@@ -97,7 +105,7 @@ export function createCommandOf(
         const { op, value } = operation
         const type = op === 'setnx' ? 'kv.setnx' : 'kv.set'
         const command = { type, ...writeTarget, value, ttlMs: operation.ttlMs ?? standardTtlMs[space] } as const
-        return op === 'set' && hasCollections() ? { ...command, isStrict: true } : command
+        return op === 'set' ? { ...command, isStrict: true } : command
       }
     }
   }

@@ -36,6 +36,7 @@ import type { ParsedOperation, StoreOperation } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
 import type { AppliedResult } from './proposer.ts'
+import { SharedCommits } from './shared-commits.ts'
 
 export interface TxnResult {
   /** True if all comparisons were true and `then` ran. Otherwise `else` ran. */
@@ -72,6 +73,7 @@ const LEADER_READS_MAX = 2
 type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
 export class TransactionService {
+  readonly shared: SharedCommits
   readonly #deps: TransactionServiceDeps
   /** Whatever uses the cache has its own turns, so that a pause of the cache does not hold up values. */
   readonly #turns: Readonly<Record<Space, Turns>>
@@ -81,6 +83,7 @@ export class TransactionService {
 
   constructor(deps: TransactionServiceDeps) {
     this.#deps = deps
+    this.shared = new SharedCommits(deps)
     const limits = {
       runningMax: PROCESSED_OPERATIONS_PER_ENTITY_MAX,
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
@@ -243,7 +246,7 @@ export class TransactionService {
     return readGate.read(
       caller,
       'linearizable',
-      SPACES.filter((one) => operations.some(({ space }) => space === one)),
+      spacesOf(operations),
       (entries) => {
         const nowMs = clock.nowMs()
         let readBytes = 0
@@ -252,7 +255,7 @@ export class TransactionService {
           try {
             const record = entries.get(space, caller.entityId, key, nowMs)
             readGate.keyReads.count(caller.entityId, space, record !== undefined)
-            if (record === undefined) return accepted(revision, { succeeded: true })
+            if (record === undefined) return { ok: true, revision, succeeded: true }
             const { collection, expiresAtMs, value } = record
             if (collection !== undefined) {
               const found = { sizeBytes: collection.sizeBytes, expiresAtMs, type: collection.type }
@@ -261,7 +264,7 @@ export class TransactionService {
             readBytes += value.length
             const sizeBytes = value.length
             const found = withValue ? { sizeBytes, expiresAtMs, value } : { sizeBytes, expiresAtMs }
-            return accepted(revision, { succeeded: true, record: found })
+            return { ok: true, revision, succeeded: true, record: found }
           } catch (error) {
             if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
             throw error
@@ -335,6 +338,12 @@ export class TransactionService {
   #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {
     return operations.map((operation) => this.#deps.commandOf(caller, operation))
   }
+}
+
+function spacesOf(places: readonly Place[]): readonly Space[] {
+  const first = places[0]?.space
+  if (first === undefined) return []
+  return places.every(({ space }) => space === first) ? [first] : SPACES
 }
 
 const withoutStrict = ({ isStrict: _isStrict, ...command }: BumpCommand): BumpCommand => command

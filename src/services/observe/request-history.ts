@@ -35,11 +35,11 @@ export class LoadHistory {
     this.#startedMs = clock.monotonicMs()
   }
 
-  count(kind: LoadKind, durationMs: number, isError: boolean): void {
+  count(kind: LoadKind, durationMs: number, isError: boolean, count = 1): void {
     const start = this.#startOf(Math.floor(this.#clock.nowMs() / LOAD_STEP_MS), kind)
     const bucket = Math.ceil(Math.log(durationMs / FIRST_BUCKET_MS) / LOG_GROWTH)
-    this.#increase(start + Math.max(0, Math.min(bucket, BUCKETS - 1)))
-    if (isError) this.#increase(start + BUCKETS)
+    this.#increase(start + Math.max(0, Math.min(bucket, BUCKETS - 1)), count)
+    if (isError) this.#increase(start + BUCKETS, count)
   }
 
   /** The completed steps since the node started, oldest first. */
@@ -57,8 +57,8 @@ export class LoadHistory {
     })
   }
 
-  #increase(cell: number): void {
-    this.#counts[cell] = (this.#counts[cell] ?? 0) + 1
+  #increase(cell: number, count: number): void {
+    this.#counts[cell] = (this.#counts[cell] ?? 0) + count
   }
 
   /** The first cell of a kind. Clears the counts from an hour before. */
@@ -88,6 +88,7 @@ export class LoadHistory {
 /** The slowest requests that a node remembers: how many, and how long a request must take to be one of them. */
 const SLOW_REQUESTS_MAX = 50
 export const SLOW_REQUEST_MS_MIN = 100
+const CHECK_INTERVAL_MS = 1_000
 
 export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
@@ -99,6 +100,8 @@ export class SlowRequests {
   readonly #clock: Clock
   readonly #reader: Pick<StateReader, 'entity'>
   #slowest: readonly SlowRequest[] = []
+  /** When old requests were last removed, in monotonic time. */
+  #checkedMs = 0
 
   constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'entity'> }) {
     this.#clock = deps.clock
@@ -107,6 +110,10 @@ export class SlowRequests {
 
   note(route: string, done: Omit<DoneRequest, 'route'>): void {
     if (done.durationMs < SLOW_REQUEST_MS_MIN) return
+    // Under overload, all requests are slow.
+    const isTooFast = done.durationMs <= (this.#slowest[SLOW_REQUESTS_MAX - 1]?.durationMs ?? 0)
+    if (isTooFast && this.#clock.monotonicMs() < this.#checkedMs + CHECK_INTERVAL_MS) return
+    this.#checkedMs = this.#clock.monotonicMs()
     const { caller, durationMs, trace, ...request } = { ...done, route }
     const noted = {
       ...request,
