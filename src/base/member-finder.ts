@@ -10,8 +10,8 @@ export function memberFinder(members: Readonly<Record<string, unknown>>): (name:
     if (Object.hasOwn(members, name)) return members[name]
     // Most requests omit several fields, and an object can have thousands of members.
     lowerCaseNames ??= Object.keys(members).map((member) => member.toLowerCase())
-    const spellings = spellingsOf(name)
-    const at = lowerCaseNames.findIndex((member) => spellings.includes(member))
+    const wanted = spellingsOf(name)
+    const at = lowerCaseNames.findIndex((member) => wanted.includes(member))
     return at === -1 ? undefined : Object.values(members)[at]
   }
 }
@@ -24,6 +24,11 @@ export function unknownMember(members: readonly string[], names: readonly string
 }
 
 /** In lower case. */
-function spellingsOf(name: string): string[] {
-  return [name, name.replaceAll('_', '')]
+function spellingsOf(name: string): readonly string[] {
+  let found = spellings.get(name)
+  if (found === undefined) spellings.set(name, (found = [name, name.replaceAll('_', '')]))
+  return found
 }
+
+/** Only has the names that the code asks for, not those in requests. */
+const spellings = new Map<string, readonly string[]>()

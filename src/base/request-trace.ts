@@ -11,7 +11,9 @@ const DECIMALS = 3
 export class RequestTrace {
   readonly #clock: Clock
   readonly #startedMs: number
-  readonly #spentMs = new Map<string, number>()
+  /** Most traces are never read, and a few short searches cost less than a Map. */
+  readonly #phases: string[] = []
+  readonly #spentMs: number[] = []
   #phase: string
   #sinceMs: number
 
@@ -33,14 +35,18 @@ export class RequestTrace {
 
   /** Adds the duration of a phase that was measured elsewhere. */
   add(phase: string, durationMs: number): void {
-    if (this.#spentMs.size >= PHASES_MAX && !this.#spentMs.has(phase)) return
-    this.#spentMs.set(phase, (this.#spentMs.get(phase) ?? 0) + durationMs)
+    const at = this.#phases.indexOf(phase)
+    if (at !== -1) this.#spentMs[at] = (this.#spentMs[at] ?? 0) + durationMs
+    else if (this.#phases.length < PHASES_MAX) {
+      this.#phases.push(phase)
+      this.#spentMs.push(durationMs)
+    }
   }
 
   /** The time spent in each phase so far. */
   phasesMs(): Readonly<Record<string, number>> {
     this.enter(this.#phase)
-    return Object.fromEntries(this.#spentMs)
+    return Object.fromEntries(this.#phases.map((phase, at) => [phase, this.#spentMs[at] ?? 0]))
   }
 
   /** The value of the Server-Timing header. Durations are in milliseconds. The last one is the `total` since the start. */
