@@ -30,15 +30,20 @@ interface Pair {
   readonly theirs: number
 }
 
+/** Puts the source of a commit into `folder`, with the dependencies of this checkout. */
+export function checkOut(commit: string, folder: string): void {
+  const archive = path.join(folder, 'source.tar')
+  execFileSync('git', ['archive', '--output', archive, commit, 'src', 'package.json'], { cwd: ROOT })
+  execFileSync('tar', ['-xf', archive, '-C', folder])
+  symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'))
+}
+
 export async function compareWith(commit: string, settings: Settings): Promise<void> {
   const plan = settings.isQuick ? QUICK : FULL
   const checkout = mkdtempSync(path.join(tmpdir(), 'insi-compare-'))
   const rows = new Map<string, Pair[]>()
   try {
-    const archive = path.join(checkout, 'source.tar')
-    execFileSync('git', ['archive', '--output', archive, commit, 'src', 'package.json'], { cwd: ROOT })
-    execFileSync('tar', ['-xf', archive, '-C', checkout])
-    symlinkSync(path.join(ROOT, 'node_modules'), path.join(checkout, 'node_modules'))
+    checkOut(commit, checkout)
     for (let start = 1; start <= plan.starts; start++) {
       for (const nodeCount of [1, 3]) {
         process.stderr.write(`${nodeCount === 1 ? 'One node' : 'Three nodes'}, start ${start} of ${plan.starts}\n`)

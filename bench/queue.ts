@@ -1,12 +1,12 @@
-// `npm run bench -- --queue`: BullMQ on three nodes, compared with Valkey that syncs every write.
-// `npm run bench -- --collections`: how the cost of commands grows with the size of a collection.
+// Loads that use collections: BullMQ, and `npm run bench -- --collections`, which shows how the cost of commands grows with the size of a collection.
 import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
-import { startInsi, startValkey } from './targets.ts'
+import { startInsi } from './targets.ts'
 import type { Target } from './targets.ts'
 
 const AT_ONCE = 50
 const BULK_COUNT = 1_000
+const BACKLOG_COUNT = 20_000
 const DATA = { to: 'alice@example.com', text: 'v'.repeat(100) }
 const MEMBER_PADDING = 'm'.repeat(24)
 const COMMAND_COUNT = 2_000
@@ -17,60 +17,48 @@ const connect = ({ redisPort, token }: Target): Redis =>
 const middle = (numbers: readonly number[]): number =>
   numbers.toSorted((one, other) => one - other)[Math.floor(numbers.length / 2)] ?? 0
 
-async function addedPerSecond(queue: Queue, seconds: number): Promise<number> {
-  const startMs = performance.now()
-  let count = 0
-  const add = async (): Promise<void> => {
-    for (; performance.now() - startMs < seconds * 1_000; count += 1) await queue.add('mail', DATA)
-  }
-  await Promise.all(Array.from({ length: AT_ONCE }, add))
-  return (1_000 * count) / (performance.now() - startMs)
-}
-
-async function processedPerSecond(connection: Redis, seconds: number): Promise<number> {
-  const worker = new Worker('bench', async () => 'sent', { connection, concurrency: AT_ONCE })
-  const { promise, reject, resolve } = Promise.withResolvers<number>()
-  let [count, startMs] = [0, 0]
-  worker.on('error', reject).on('drained', () => reject(new Error('The backlog is too small. Raise --keys')))
-  worker.on('completed', () => {
-    startMs ||= performance.now()
-    count += 1
-    if (performance.now() - startMs >= seconds * 1_000) resolve(count / seconds)
-  })
+/** Calls `work` with a queue that has at least `count` waiting jobs. */
+async function withQueue(
+  target: Target,
+  count: number,
+  work: (queue: Queue, connection: Redis) => Promise<number>,
+): Promise<number> {
+  const connection = connect(target)
   try {
-    return await promise
-  } finally {
-    await worker.close()
-  }
-}
-
-export async function measureQueue(runCount: number, seconds: number, backlogCount: number): Promise<void> {
-  const targets: Target[] = []
-  const connections: Redis[] = []
-  try {
-    targets.push(await startInsi(3), await startValkey())
-    connections.push(...targets.map(connect))
-    const queues = connections.map((connection) => new Queue('bench', { connection }))
+    const queue = new Queue('bench', { connection })
     const bulk = Array.from({ length: BULK_COUNT }, () => ({ name: 'mail', data: DATA }))
-    for (const queue of queues) for (let count = 0; count < backlogCount; count += BULK_COUNT) await queue.addBulk(bulk)
-    console.log('| BullMQ | Insi, jobs/s | Valkey, jobs/s | Insi ÷ Valkey |\n|---|---|---|---|')
-    const measures = {
-      add: (at: number) => addedPerSecond(queues[at] as Queue, seconds),
-      process: (at: number) => processedPerSecond(connections[at] as Redis, seconds),
-    }
-    for (const [name, measure] of Object.entries(measures)) {
-      const rounds: [number, number][] = []
-      // The first round warms up.
-      for (let round = 0; round <= runCount; round += 1) rounds.push([await measure(0), await measure(1)])
-      const of = (pick: (round: [number, number]) => number): number => middle(rounds.slice(1).map(pick))
-      const speeds = [0, 1].map((at) => Math.round(of((round) => round[at] ?? 0)))
-      console.log(`| ${name} | ${speeds.join(' | ')} | ${of(([insi, valkey]) => insi / valkey).toFixed(2)} |`)
-    }
+    while ((await queue.getWaitingCount()) < count) await queue.addBulk(bulk)
+    return await work(queue, connection)
   } finally {
-    for (const connection of connections) connection.disconnect()
-    for (const target of targets) await target.stop()
+    connection.disconnect()
   }
 }
+
+export const addedPerSecond = (target: Target, seconds: number): Promise<number> =>
+  withQueue(target, 0, async (queue) => {
+    const startMs = performance.now()
+    let count = 0
+    const add = async (): Promise<void> => {
+      for (; performance.now() - startMs < seconds * 1_000; count += 1) await queue.add('mail', DATA)
+    }
+    await Promise.all(Array.from({ length: AT_ONCE }, add))
+    return (1_000 * count) / (performance.now() - startMs)
+  })
+
+/** Ends early if the backlog is used up. */
+export const processedPerSecond = (target: Target, seconds: number): Promise<number> =>
+  withQueue(target, BACKLOG_COUNT, async (_queue, connection) => {
+    const worker = new Worker('bench', async () => 'sent', { connection, concurrency: AT_ONCE })
+    const { promise, reject, resolve } = Promise.withResolvers<number>()
+    let [count, startMs] = [0, 0]
+    worker.on('error', reject).on('completed', () => {
+      startMs ||= performance.now()
+      count += 1
+      const passedMs = performance.now() - startMs
+      if (passedMs >= seconds * 1_000 || count === BACKLOG_COUNT) resolve((1_000 * count) / passedMs)
+    })
+    return promise.finally(() => worker.close())
+  })
 
 const memberOf = (number: number): string => `${number}${MEMBER_PADDING}`
 

@@ -1,0 +1,171 @@
+// `npm run bench`: the throughput of three nodes, divided by that of etcd, Valkey and an earlier commit in the same run.
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { promisify } from 'node:util'
+import { checkOut } from './compare.ts'
+import { insiRequests } from './http.ts'
+import { load } from './load.ts'
+import { addedPerSecond, processedPerSecond } from './queue.ts'
+import { ROOT, findEtcd, startEtcd, startInsi, startValkey } from './targets.ts'
+import type { Target } from './targets.ts'
+
+const run = promisify(execFile)
+const CONNECTIONS = 64
+const KEYS = 100_000
+const VALUE_BYTES = 100
+const PROBE_REQUESTS = 10_000
+/** The last release without a listener for Redis clients. */
+const EARLIER_COMMIT = 'b11ac11e'
+const LIMITER = `redis.call('set', KEYS[1], 0, 'EX', 60, 'NX')
+return {redis.call('incrby', KEYS[1], 1), redis.call('pttl', KEYS[1])}`
+
+/** Resolves with operations per second. */
+type Measure = (target: Target, seconds: number) => Promise<number>
+
+const PEERS = {
+  etcd: 'etcd, 3 nodes',
+  durable: 'Valkey, syncing every write',
+  memory: 'Valkey, no disk',
+  earlier: EARLIER_COMMIT,
+} as const
+
+type Row = readonly [name: string, peer: keyof typeof PEERS, ours: Measure, theirs?: Measure]
+
+interface Settings {
+  readonly runCount: number
+  readonly seconds: number
+  /** Measures only the rows whose name contains this text. */
+  readonly only: string
+}
+
+export async function measureRatios({ only, runCount, seconds }: Settings): Promise<void> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'insi-ratios-'))
+  const rows = rowsOf(folder).filter(([name]) => name.includes(only))
+  if (rows.length === 0) throw new Error(`No row contains "${only}"`)
+  console.log('| operation | Insi per second | peer | peer per second | Insi ÷ peer |\n|---|---|---|---|---|')
+  try {
+    for (const [peer, own] of Map.groupBy(rows, (row) => row[1])) {
+      const targets: Target[] = []
+      try {
+        // Only two servers run at a time, so that the others do not compete for the processor.
+        const other = await startPeer(peer, folder)
+        if (typeof other === 'string') {
+          for (const [name] of own) console.log(`| ${name} | | ${PEERS[peer]} | skipped: ${other} | |`)
+          continue
+        }
+        targets.push(other)
+        const insi = await asTenant(await startInsi(3), targets)
+        for (const [name, , ours, theirs = ours] of own) {
+          const rounds: (readonly [number, number])[] = []
+          // The first round warms up. The machine's speed varies, so a ratio compares runs that are only seconds apart.
+          for (let at = 0; at <= runCount; at += 1)
+            rounds.push([await ours(insi, seconds), await theirs(other, seconds)])
+          const median = (of: (round: readonly [number, number]) => number): number =>
+            rounds
+              .slice(1)
+              .map(of)
+              .toSorted((one, next) => one - next)[Math.floor(runCount / 2)] ?? 0
+          const [speed, peerSpeed] = [median(([one]) => one), median(([, one]) => one)].map(Math.round)
+          const ratio = median(([one, next]) => one / next).toFixed(2)
+          console.log(`| ${name} | ${speed} | ${PEERS[peer]} | ${peerSpeed} | ${ratio} |`)
+        }
+      } finally {
+        for (const target of targets) await target.stop()
+      }
+    }
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
+
+function rowsOf(folder: string): Row[] {
+  const etcd =
+    (depth: number, ...flags: string[]): Measure =>
+    async ({ url }, seconds) => {
+      const sizes = [`-connections=${CONNECTIONS}`, `-depth=${depth}`, `-keys=${KEYS}`, `-value-bytes=${VALUE_BYTES}`]
+      const args = [`-url=${url}`, `-duration=${seconds}s`, ...sizes, ...flags]
+      return Number((await run(path.join(folder, 'etcd-load'), args)).stdout)
+    }
+  const onFollower =
+    (measure: Measure): Measure =>
+    (target, seconds) =>
+      measure({ ...target, redisPort: target.followerRedisPort ?? target.redisPort ?? 0 }, seconds)
+  const http =
+    (operation: 'set' | 'get'): Measure =>
+    async ({ token, url }, seconds) => {
+      const { errors, requestsPerSecond } = await load(insiRequests(url, token)[operation], CONNECTIONS, seconds)
+      if (errors > 0) throw new Error(`${errors} requests failed. Gets need the row for sets before them`)
+      return requestsPerSecond
+    }
+  // Insi's cache is database 1.
+  const cache = ['--dbnum', '1', '-t']
+  return [
+    ['SET, 64 in flight', 'etcd', redis(1, '-t', 'set'), etcd(1)],
+    ['SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
+    ['GET, 64 in flight', 'etcd', redis(1, '-t', 'get'), etcd(1, '-get')],
+    ['GET, 1,024 in flight', 'etcd', redis(16, '-t', 'get'), etcd(16, '-get')],
+    ['durable SET', 'durable', redis(1, '-t', 'set')],
+    ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
+    ['BullMQ, adding jobs', 'durable', addedPerSecond],
+    ['BullMQ, processing jobs', 'durable', processedPerSecond],
+    ['cache SET', 'memory', redis(1, ...cache, 'set')],
+    ['cache GET on a follower', 'memory', onFollower(redis(1, ...cache, 'get'))],
+    ['cache GET on a follower, 16 at a time', 'memory', onFollower(redis(16, ...cache, 'get'))],
+    ['HTTP set', 'earlier', http('set')],
+    ['HTTP get', 'earlier', http('get')],
+  ]
+}
+
+/** Measures with valkey-benchmark, which fails if a reply is an error. Each connection sends `depth` commands at a time. */
+function redis(depth: number, ...command: readonly string[]): Measure {
+  /** The last result for each port, because the tool takes a number of requests instead of a time. */
+  const speeds = new Map<number | undefined, number>()
+  return async ({ redisPort, token }, seconds) => {
+    const once = async (count: number): Promise<number> => {
+      const login = token === '' ? [] : ['-a', token]
+      const sizes = ['-c', CONNECTIONS, '-n', Math.ceil(count), '-P', depth, '-d', VALUE_BYTES, '-r', KEYS]
+      const { stdout } = await run(
+        'valkey-benchmark',
+        ['-p', redisPort, ...login, ...sizes, '--csv', ...command].map(String),
+      )
+      // The last columns are "rps" and six latencies.
+      return Number(stdout.trim().replaceAll('"', '').split(',').at(-7))
+    }
+    const speed = await once((speeds.get(redisPort) ?? (await once(PROBE_REQUESTS))) * seconds)
+    speeds.set(redisPort, speed)
+    return speed
+  }
+}
+
+/** Resolves with what is missing if the peer cannot be measured. */
+async function startPeer(peer: keyof typeof PEERS, folder: string): Promise<Target | string> {
+  const has = (program: string, flag: string): boolean => spawnSync(program, [flag]).error === undefined
+  if (peer === 'earlier') {
+    if (spawnSync('git', ['cat-file', '-e', EARLIER_COMMIT], { cwd: ROOT }).status !== 0) return 'needs the Git history'
+    checkOut(EARLIER_COMMIT, folder)
+    return asTenant(await startInsi(3, undefined, false, folder), [])
+  }
+  if (!has('valkey-server', '--version') || !has('valkey-benchmark', '--version'))
+    return 'needs valkey-server and valkey-benchmark'
+  if (peer !== 'etcd') return startValkey(peer === 'durable')
+  const etcd = findEtcd()
+  if (etcd === null || !has('go', 'version')) return 'needs etcd and go'
+  await run('go', ['build', '-o', folder, '.'], { cwd: path.join(ROOT, 'bench/etcd-load') })
+  return startEtcd(etcd)
+}
+
+/** Applications do not use the root key, which skips some checks. Adds `target` to those that have to be stopped. */
+async function asTenant(target: Target, started: Target[]): Promise<Target> {
+  started.push(target)
+  const admin = async (route: string, body: object): Promise<string> => {
+    const request = { method: 'POST', headers: { authorization: target.token }, body: JSON.stringify(body) }
+    const answer = await fetch(`${target.privateUrl}/db/api/v1/admin/${route}`, request)
+    if (!answer.ok) throw new Error(await answer.text())
+    return answer.text()
+  }
+  const { key } = JSON.parse(await admin('api/create', { key_name: 'bench' })) as { readonly key: string }
+  await admin('limits/set', { api_key: key, limits: { rate_per_second_data_limit: 1_000_000, bytes_on_disk: 10_000_000_000 } })
+  return { ...target, token: key }
+}
