@@ -25,7 +25,7 @@ async function withQueue(
 ): Promise<number> {
   const connection = connect(target)
   try {
-    const queue = new Queue('bench', { connection })
+    const queue = new Queue(count > 0 ? 'backlog' : 'new', { connection })
     const bulk = Array.from({ length: BULK_COUNT }, () => ({ name: 'mail', data: DATA }))
     while ((await queue.getWaitingCount()) < count) await queue.addBulk(bulk)
     return await work(queue, connection)
@@ -47,8 +47,8 @@ export const addedPerSecond = (target: Target, seconds: number): Promise<number>
 
 /** Ends early if the backlog is used up. */
 export const processedPerSecond = (target: Target, seconds: number): Promise<number> =>
-  withQueue(target, BACKLOG_COUNT, async (_queue, connection) => {
-    const worker = new Worker('bench', async () => 'sent', { connection, concurrency: AT_ONCE })
+  withQueue(target, BACKLOG_COUNT, async ({ name }, connection) => {
+    const worker = new Worker(name, async () => 'sent', { connection, concurrency: AT_ONCE })
     const { promise, reject, resolve } = Promise.withResolvers<number>()
     let [count, startMs] = [0, 0]
     worker.on('error', reject).on('completed', () => {

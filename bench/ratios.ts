@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
+import { Redis } from 'ioredis'
 import { checkOut } from './compare.ts'
 import { insiRequests } from './http.ts'
 import { load } from './load.ts'
@@ -15,6 +16,7 @@ const run = promisify(execFile)
 const CONNECTIONS = 64
 const KEYS = 100_000
 const VALUE_BYTES = 100
+const FILL_COUNT = 500
 const PROBE_REQUESTS = 10_000
 /** The last release without a listener for Redis clients. */
 const EARLIER_COMMIT = 'b11ac11e'
@@ -50,13 +52,12 @@ export async function measureRatios({ only, runCount, seconds }: Settings): Prom
       const targets: Target[] = []
       try {
         // Only two servers run at a time, so that the others do not compete for the processor.
-        const other = await startPeer(peer, folder)
+        const other = await startPeer(peer, folder, targets)
         if (typeof other === 'string') {
           for (const [name] of own) console.log(`| ${name} | | ${PEERS[peer]} | skipped: ${other} | |`)
           continue
         }
-        targets.push(other)
-        const insi = await asTenant(await startInsi(3), targets)
+        const insi = await asTenant(added(targets, await startInsi(3)))
         for (const [name, , ours, theirs = ours] of own) {
           const rounds: (readonly [number, number])[] = []
           // The first round warms up. The machine's speed varies, so a ratio compares runs that are only seconds apart.
@@ -96,7 +97,7 @@ function rowsOf(folder: string): Row[] {
     (operation: 'set' | 'get'): Measure =>
     async ({ token, url }, seconds) => {
       const { errors, requestsPerSecond } = await load(insiRequests(url, token)[operation], CONNECTIONS, seconds)
-      if (errors > 0) throw new Error(`${errors} requests failed. Gets need the row for sets before them`)
+      if (errors > 0) throw new Error(`${errors} requests failed. Run "HTTP set" before "HTTP get"`)
       return requestsPerSecond
     }
   // Insi's cache is database 1.
@@ -104,18 +105,33 @@ function rowsOf(folder: string): Row[] {
   return [
     ['SET, 64 in flight', 'etcd', redis(1, '-t', 'set'), etcd(1)],
     ['SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
-    ['GET, 64 in flight', 'etcd', redis(1, '-t', 'get'), etcd(1, '-get')],
-    ['GET, 1,024 in flight', 'etcd', redis(16, '-t', 'get'), etcd(16, '-get')],
+    ['GET, 64 in flight', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
+    ['GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
     ['durable SET', 'durable', redis(1, '-t', 'set')],
     ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
     ['BullMQ, adding jobs', 'durable', addedPerSecond],
     ['BullMQ, processing jobs', 'durable', processedPerSecond],
     ['cache SET', 'memory', redis(1, ...cache, 'set')],
-    ['cache GET on a follower', 'memory', onFollower(redis(1, ...cache, 'get'))],
-    ['cache GET on a follower, 16 at a time', 'memory', onFollower(redis(16, ...cache, 'get'))],
+    ['cache GET on a follower', 'memory', withKeys(1, onFollower(redis(1, ...cache, 'get')))],
+    ['cache GET on a follower, 16 at a time', 'memory', withKeys(1, onFollower(redis(16, ...cache, 'get')))],
     ['HTTP set', 'earlier', http('set')],
     ['HTTP get', 'earlier', http('get')],
   ]
+}
+
+/** Writes all keys first, with the names that valkey-benchmark uses. */
+function withKeys(db: number, measure: Measure): Measure {
+  return async (target, seconds) => {
+    const client = new Redis({ port: target.redisPort ?? 0, password: target.token, db })
+    const names = Array.from({ length: KEYS }, (_, at) => `key:${String(at).padStart(12, '0')}`)
+    try {
+      for (let at = (await client.dbsize()) < KEYS ? 0 : KEYS; at < KEYS; at += FILL_COUNT)
+        await client.mset(names.slice(at, at + FILL_COUNT).flatMap((name) => [name, 'v'.repeat(VALUE_BYTES)]))
+    } finally {
+      client.disconnect()
+    }
+    return measure(target, seconds)
+  }
 }
 
 /** Measures with valkey-benchmark, which fails if a reply is an error. Each connection sends `depth` commands at a time. */
@@ -140,25 +156,29 @@ function redis(depth: number, ...command: readonly string[]): Measure {
 }
 
 /** Resolves with what is missing if the peer cannot be measured. */
-async function startPeer(peer: keyof typeof PEERS, folder: string): Promise<Target | string> {
+async function startPeer(peer: keyof typeof PEERS, folder: string, targets: Target[]): Promise<Target | string> {
   const has = (program: string, flag: string): boolean => spawnSync(program, [flag]).error === undefined
   if (peer === 'earlier') {
     if (spawnSync('git', ['cat-file', '-e', EARLIER_COMMIT], { cwd: ROOT }).status !== 0) return 'needs the Git history'
     checkOut(EARLIER_COMMIT, folder)
-    return asTenant(await startInsi(3, undefined, false, folder), [])
+    return asTenant(added(targets, await startInsi(3, undefined, false, folder)))
   }
   if (!has('valkey-server', '--version') || !has('valkey-benchmark', '--version'))
     return 'needs valkey-server and valkey-benchmark'
-  if (peer !== 'etcd') return startValkey(peer === 'durable')
+  if (peer !== 'etcd') return added(targets, await startValkey(peer === 'durable'))
   const etcd = findEtcd()
   if (etcd === null || !has('go', 'version')) return 'needs etcd and go'
   await run('go', ['build', '-o', folder, '.'], { cwd: path.join(ROOT, 'bench/etcd-load') })
-  return startEtcd(etcd)
+  return added(targets, await startEtcd(etcd))
 }
 
-/** Applications do not use the root key, which skips some checks. Adds `target` to those that have to be stopped. */
-async function asTenant(target: Target, started: Target[]): Promise<Target> {
-  started.push(target)
+function added(targets: Target[], target: Target): Target {
+  targets.push(target)
+  return target
+}
+
+/** Applications do not use the root key, which skips some checks. */
+async function asTenant(target: Target): Promise<Target> {
   const admin = async (route: string, body: object): Promise<string> => {
     const request = { method: 'POST', headers: { authorization: target.token }, body: JSON.stringify(body) }
     const answer = await fetch(`${target.privateUrl}/db/api/v1/admin/${route}`, request)
@@ -166,6 +186,9 @@ async function asTenant(target: Target, started: Target[]): Promise<Target> {
     return answer.text()
   }
   const { key } = JSON.parse(await admin('api/create', { key_name: 'bench' })) as { readonly key: string }
-  await admin('limits/set', { api_key: key, limits: { rate_per_second_data_limit: 1_000_000, bytes_on_disk: 10_000_000_000 } })
+  await admin('limits/set', {
+    api_key: key,
+    limits: { rate_per_second_data_limit: 1_000_000, bytes_on_disk: 10_000_000_000 },
+  })
   return { ...target, token: key }
 }

@@ -34,13 +34,16 @@ func main() {
 		clients[at] = client
 	}
 	value := strings.Repeat("v", *valueBytes)
+	if *isGet {
+		fill(clients[0], *keys, value)
+	}
 	var count atomic.Int64
 	var workers sync.WaitGroup
 	start := time.Now()
 	for at := range *connections * *depth {
 		workers.Go(func() {
 			for time.Since(start) < *duration {
-				key := fmt.Sprintf("key:%012d", rand.IntN(*keys))
+				key := keyOf(rand.IntN(*keys))
 				operation := etcd.OpPut(key, value)
 				if *isGet {
 					operation = etcd.OpGet(key)
@@ -54,4 +57,23 @@ func main() {
 	}
 	workers.Wait()
 	fmt.Println(float64(count.Load()) / time.Since(start).Seconds())
+}
+
+func keyOf(number int) string {
+	return fmt.Sprintf("key:%012d", number)
+}
+
+// Writes all keys, unless they exist.
+func fill(client *etcd.Client, keys int, value string) {
+	found, err := client.Get(context.Background(), "key:", etcd.WithPrefix(), etcd.WithCountOnly())
+	for first := 0; err == nil && found.Count < int64(keys) && first < keys; first += 100 {
+		var puts []etcd.Op
+		for number := first; number < min(first+100, keys); number++ {
+			puts = append(puts, etcd.OpPut(keyOf(number), value))
+		}
+		_, err = client.Txn(context.Background()).Then(puts...).Commit()
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
 }
