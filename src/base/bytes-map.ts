@@ -5,30 +5,32 @@ import { latin1Of } from './latin1.ts'
 
 interface Place<Value> {
   readonly key: Uint8Array
-  value: Value | undefined
+  value: Value
 }
 
 /** V8 stores numbers of this size without allocating them. */
 const SMALL_INTEGER_MASK = 2 ** 30 - 1
 
-/** Keeps its keys, which must not change, even after their values have been removed. */
+/** Keeps its keys, which must not change. */
 export class BytesMap<Value> {
   /** In the order in which their keys were first set. */
   readonly #places: Place<Value>[] = []
   /** By the hash of their keys, or by their text if another key has the same hash. */
   readonly #index = new Map<number | string, Place<Value>>()
-  size = 0
+
+  get size(): number {
+    return this.#places.length
+  }
 
   get(key: Uint8Array): Value | undefined {
     return this.#index.get(this.#idOf(key))?.value
   }
 
-  /** Undefined removes the value. Returns the previous one. */
-  set(key: Uint8Array, value: Value | undefined): Value | undefined {
+  /** Returns the previous value. */
+  set(key: Uint8Array, value: Value): Value | undefined {
     const id = this.#idOf(key)
     const place = this.#index.get(id)
     const previous = place?.value
-    this.size += Number(value !== undefined) - Number(previous !== undefined)
     if (place !== undefined) place.value = value
     else {
       const added = { key, value }
@@ -38,8 +40,14 @@ export class BytesMap<Value> {
     return previous
   }
 
+  /** Removes the key that was added last. */
+  pop(): void {
+    const last = this.#places.pop()
+    if (last !== undefined) this.#index.delete(this.#idOf(last.key))
+  }
+
   values(): Value[] {
-    return this.#places.map(({ value }) => value).filter((value) => value !== undefined)
+    return this.#places.map(({ value }) => value)
   }
 
   #idOf(key: Uint8Array): number | string {

@@ -297,7 +297,15 @@ function planSet([, key, value, ...options]: readonly Buffer[], context: PlanCon
   const isNew = conditions[0] === MISSING
   if (isPlain && (conditions.length === 0 || isNew)) {
     return {
-      operations: [{ op: isNew ? 'setnx' : 'replace', space: fields.space, key: fields.key, value: fields.value, ttlMs: expiry?.ms ?? null }],
+      operations: [
+        {
+          op: isNew ? 'setnx' : 'replace',
+          space: fields.space,
+          key: fields.key,
+          value: fields.value,
+          ttlMs: expiry?.ms ?? null,
+        },
+      ],
       reply: (out, [result]) => {
         if (result?.ok === false && result.code === 'KEY_EXISTS') out.null()
         else {

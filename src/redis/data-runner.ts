@@ -188,7 +188,7 @@ export class DataRunner {
     this.#requireValid(caller)
   }
 
-  /** The same for `count` requests to one route. */
+  /** Like admit(), for `count` requests to one route. */
   admitMany(caller: Caller, route: Route, count: number): Promise<void> {
     return this.admit(caller, new Array<Admitted>(Math.max(0, count)).fill({ route }))
   }
@@ -197,7 +197,7 @@ export class DataRunner {
     if (hasLostAccess(this.#deps.reader, this.#deps.clock, caller)) throw insiError('AUTHENTICATION_FAILED')
   }
 
-  /** `first` is the verdict about all of them. */
+  /** `first` is the verdict for all `count` operations. */
   async #admitAll(
     caller: Caller,
     rateClass: RateClass,

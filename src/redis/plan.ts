@@ -90,7 +90,16 @@ export function updateOf(
   more: Partial<Update> = {},
 ): UpdateOperation {
   const { change = NO_CHANGE, conditions = NO_CONDITIONS, expiry = SAME_EXPIRY, withValue = false } = more
-  return { op: 'update', space, key, conditions, change, expiry, withValue, valueBytesMax: more.valueBytesMax ?? valueBytesMax }
+  return {
+    op: 'update',
+    space,
+    key,
+    conditions,
+    change,
+    expiry,
+    withValue,
+    valueBytesMax: more.valueBytesMax ?? valueBytesMax,
+  }
 }
 
 /** Whether the operation only reads. */

@@ -63,7 +63,7 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
       return audited === true ? { ...caller, audit: audit.trailOf(caller, origin()) } : caller
     },
 
-    /** Counts a request that has been answered, or `count` like it, and remembers it if it was slow. */
+    /** Counts a request that has been answered, or `count` similar ones, and remembers it if it was slow. */
     done(route: Route, request: Omit<DoneRequest, 'route'>, isError: boolean, count = 1): void {
       const kind = RULES.get(route)?.load ?? null
       if (kind === null) return

@@ -1,5 +1,6 @@
-// Puts the small writes that the connections of one API key send at the same time into one command. Each command costs every node more than
-// such a write does. Only for callers that never see a revision, because the writes share theirs.
+// Puts the small writes that the connections of one API key send at the same time into one command. The overhead of a command is greater
+// than the cost of such a write. Only for callers that never see a revision, because the writes share theirs.
+import { InsiError } from '../base/errors.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
 import type { CommandResult, OperationCommand, Space } from '../state/commands/commands.ts'
@@ -56,12 +57,18 @@ export class SharedCommits {
     const commands = waiting.map(({ command }) => command)
     const timeMs = commands.at(-1)?.timeMs ?? 0
     const batch = { type: 'batch', timeMs, entityId: caller.entityId, commands } as const
-    const whole = commands.length > 1 ? await proposer.submitFor(caller, batch) : null
+    const whole = commands.length > 1 ? await proposer.submitFor(caller, batch).catch(unlessOverloaded) : null
     waiting.forEach(({ command, resolve }, at) => {
       const result = whole?.ok === true ? whole.results?.[at] : undefined
-      // A rejected write has changed nothing. It is sent again alone, because the others may have been the reason.
+      // A rejected write was not stored. It is sent again alone, because the others may have been the reason.
       const isFinal = result !== undefined && (result.ok || result.code === 'KEY_EXISTS')
       resolve(isFinal ? result : proposer.submitFor(caller, command))
     })
   }
+}
+
+/** A script may have claimed only one of the keys. */
+function unlessOverloaded(error: unknown): null {
+  if (error instanceof InsiError && error.code === 'OVERLOADED') return null
+  throw error
 }

@@ -215,7 +215,7 @@ export class PendingWrites {
   #stage(op: WriteOp): void {
     this.#unpausedBytes += ACCESS_BYTES
     const previous = this.#ops.set(op.key, op)
-    this.#undos?.push(() => this.#ops.set(op.key, previous))
+    this.#undos?.push(() => (previous === undefined ? this.#ops.pop() : this.#ops.set(op.key, previous)))
   }
 
   /** The store operations of the batch. */

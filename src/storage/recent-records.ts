@@ -4,16 +4,16 @@
 //   entry  keyBytes u16 | valueBytes u16, or NO_VALUE | key | value
 import { hashOfBytes } from '../base/hash-mix.ts'
 
-/** Enough for 150,000 records of 100 bytes. The memory is only used as far as it has been written. */
+/** Enough for 150,000 records of 100 bytes. Pages use memory only once they are written. */
 const RING_BYTES_MAX = 24 * 1024 * 1024
 /** In a container, the ring is at most this share of its memory. */
-const MEMORY_SHARE_MAX = 1 / 32
+const MEMORY_SHARE_MAX = 1 / 64
 const RING_BYTES_PER_BUCKET = 384
 const BUCKET_SLOTS = 4
 const HEADER_BYTES = 4
 const ENTRY_BYTES_MAX = 8 * 1024
 const NO_VALUE = 0xffff
-/** Copying this much in a loop is faster than a native call. */
+/** Copying up to this many bytes in a loop is faster than a native call. */
 const SHORT_BYTES_MAX = 48
 
 export class RecentRecords {
@@ -61,7 +61,9 @@ export class RecentRecords {
     }
     const knownBytes = known === -1 ? NO_VALUE : uint16At(ring, this.#startOf(known) + 2)
     const fits = known !== -1 && valueBytes <= (knownBytes === NO_VALUE ? 0 : knownBytes)
-    const start = fits ? this.#startOf(known) : this.#add(known === -1 ? this.#oldestFor(hash) : known, hash, key, sizeBytes)
+    const start = fits
+      ? this.#startOf(known)
+      : this.#add(known === -1 ? this.#oldestFor(hash) : known, hash, key, sizeBytes)
     ring.writeUInt16BE(value === undefined ? NO_VALUE : valueBytes, start + 2)
     if (value !== undefined) copyTo(ring, start + HEADER_BYTES + key.length, value)
   }

@@ -6,7 +6,7 @@ test('keys with the same hash stay apart, also after one of them is removed', ()
   const [one, other] = ['costarring', 'liquid']
   expect(hashOfBytes(Buffer.from(one))).toBe(hashOfBytes(Buffer.from(other)))
   const map = new BytesMap<number>()
-  const set = (key: string, value?: number): number | undefined => map.set(Buffer.from(key), value)
+  const set = (key: string, value: number): number | undefined => map.set(Buffer.from(key), value)
   expect([set(one, 1), map.get(Buffer.from(other)), set(other, 2), set('', 3), set(other, 4)]).toEqual([
     undefined,
     undefined,
@@ -15,6 +15,7 @@ test('keys with the same hash stay apart, also after one of them is removed', ()
     2,
   ])
   expect([map.size, map.values()]).toEqual([3, [1, 4, 3]])
-  expect([set(one), map.get(Buffer.from(one)), map.get(Buffer.from(other))]).toEqual([1, undefined, 4])
-  expect([map.size, map.values()]).toEqual([2, [4, 3]])
+  map.pop()
+  map.pop()
+  expect([map.get(Buffer.from(one)), map.get(Buffer.from(other)), map.values()]).toEqual([1, undefined, [1]])
 })

@@ -59,6 +59,15 @@ test('an unknown outcome is passed to all, and nothing is sent again', async () 
   expect([settled, count]).toMatchObject([[unknown, unknown], 1])
 })
 
+test('if the shared command finds no room, each write is tried alone', async () => {
+  const propose = node.replicator.propose.bind(node.replicator)
+  node.replicator.propose = () => {
+    node.replicator.propose = propose
+    return Promise.reject(insiError('OVERLOADED'))
+  }
+  expect(await outcomesOf(submit('replace', 'a'), submit('replace', 'b'))).toEqual(['ok', 'ok'])
+})
+
 test('a signed token does not share, because it can expire first', () => {
   expect(submit('replace', 'a', '1', { ...ROOT_CALLER, endsAtMs: 1 })).toBeUndefined()
 })
