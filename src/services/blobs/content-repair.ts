@@ -105,6 +105,8 @@ export class ContentRepair {
     const blob = reader.blob(entityId, key)
     if (blob === undefined) return
     const sha256 = await fetcher.fetch(contentNameOf(blob.contentId), channel.otherAddresses(), blob.sha256)
+    // The state may be closed by now.
+    if (this.#isStopped) return
     const name = nameIn(entityId, key)
     // Every failed download requests the content again.
     this.#endDelay(name)

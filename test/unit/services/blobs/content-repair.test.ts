@@ -1,6 +1,7 @@
-// When missing content stops delaying a new member.
+// When missing content stops delaying a new member, and what happens to copies when a node stops.
 import { ContentRepair } from '../../../../src/services/blobs/content-repair.ts'
 import type { ContentRepairDeps } from '../../../../src/services/blobs/content-repair.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 test.each([
@@ -25,4 +26,19 @@ test.each([
   for (let second = 0; second < 60; second += 1) await pass(1_000)
   expect([repair.missingCount, repair.availableCount]).toEqual([1, availableCount])
   repair.stop()
+})
+
+test('a copy that ends after the node has stopped does not read the closed state', async () => {
+  const fetched = Promise.withResolvers<null>()
+  let readCount = 0
+  const repair = new ContentRepair({
+    channel: { otherAddresses: () => ['n1:7000'] },
+    reader: { blob: () => ((readCount += 1) === 1 ? { contentId: Buffer.alloc(16) } : undefined) },
+    fetcher: { fetch: () => fetched.promise },
+  } as unknown as ContentRepairDeps)
+  repair.want(1, Buffer.from('late'))
+  repair.stop()
+  fetched.resolve(null)
+  await eventually('the copy has ended', () => repair.missingCount === 0 || undefined)
+  expect(readCount).toBe(1)
 })
