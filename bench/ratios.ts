@@ -1,6 +1,7 @@
 // `npm run bench`: the throughput of three nodes, divided by that of etcd, Valkey and an earlier commit in the same run.
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { mkdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
@@ -8,6 +9,7 @@ import { Redis } from 'ioredis'
 import { checkOut } from './compare.ts'
 import { insiRequests } from './http.ts'
 import { load } from './load.ts'
+import type { LoadRequest } from './load.ts'
 import { addedPerSecond, processedPerSecond } from './queue.ts'
 import { ROOT, findEtcd, startEtcd, startInsi, startValkey } from './targets.ts'
 import type { Target } from './targets.ts'
@@ -43,9 +45,15 @@ interface Settings {
 }
 
 export async function measureRatios({ only, runCount, seconds }: Settings): Promise<void> {
-  const folder = mkdtempSync(path.join(tmpdir(), 'insi-ratios-'))
-  const rows = rowsOf(folder).filter(([name]) => name.includes(only))
-  if (rows.length === 0) throw new Error(`No row contains "${only}"`)
+  const folder = path.join(tmpdir(), `insi-ratios-${randomUUID()}`)
+  const all = rowsOf(folder)
+  const rows = all.filter(([name]) => name.includes(only))
+  if (rows.length === 0) {
+    console.error(`No row contains "${only}". The rows are:\n${all.map(([name]) => `  ${name}`).join('\n')}`)
+    process.exitCode = 2
+    return
+  }
+  mkdirSync(folder)
   console.log('| operation | Insi per second | peer | peer per second | Insi ÷ peer |\n|---|---|---|---|---|')
   try {
     for (const [peer, own] of Map.groupBy(rows, (row) => row[1])) {
@@ -93,30 +101,39 @@ function rowsOf(folder: string): Row[] {
     (measure: Measure): Measure =>
     (target, seconds) =>
       measure({ ...target, redisPort: target.followerRedisPort ?? target.redisPort ?? 0 }, seconds)
+  const hasKeys = new Set<string>()
   const http =
     (operation: 'set' | 'get'): Measure =>
     async ({ token, url }, seconds) => {
-      const { errors, requestsPerSecond } = await load(insiRequests(url, token)[operation], CONNECTIONS, seconds)
-      if (errors > 0) throw new Error(`${errors} requests failed. Run "HTTP set" before "HTTP get"`)
+      const requests = insiRequests(url, token)
+      if (!hasKeys.has(url)) await writeKeys(requests.set)
+      hasKeys.add(url)
+      const { errors, requestsPerSecond } = await load(requests[operation], CONNECTIONS, seconds)
+      if (errors > 0) throw new Error(`${errors} requests failed`)
       return requestsPerSecond
     }
   // Insi's cache is database 1.
   const cache = ['--dbnum', '1', '-t']
   return [
-    ['SET, 64 in flight', 'etcd', redis(1, '-t', 'set'), etcd(1)],
-    ['SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
-    ['GET, 64 in flight', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
-    ['GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
+    ['durable SET', 'etcd', redis(1, '-t', 'set'), etcd(1)],
+    ['durable SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
+    ['durable GET', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
+    ['durable GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
     ['durable SET', 'durable', redis(1, '-t', 'set')],
     ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
     ['BullMQ, adding jobs', 'durable', addedPerSecond],
     ['BullMQ, processing jobs', 'durable', processedPerSecond],
     ['cache SET', 'memory', redis(1, ...cache, 'set')],
     ['cache GET on a follower', 'memory', withKeys(1, onFollower(redis(1, ...cache, 'get')))],
-    ['cache GET on a follower, 16 at a time', 'memory', withKeys(1, onFollower(redis(16, ...cache, 'get')))],
+    ['cache GET on a follower, 1,024 in flight', 'memory', withKeys(1, onFollower(redis(16, ...cache, 'get')))],
     ['HTTP set', 'earlier', http('set')],
     ['HTTP get', 'earlier', http('get')],
   ]
+}
+
+async function writeKeys({ body, headers, keyCount, method, url }: LoadRequest): Promise<void> {
+  for (let at = 0; at < keyCount; at += 1)
+    await (await fetch(url, { method, headers, body: body?.replace('%KEY%', String(at)) ?? null })).arrayBuffer()
 }
 
 /** Writes all keys first, with the names that valkey-benchmark uses. */
