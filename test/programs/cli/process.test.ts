@@ -11,7 +11,7 @@ import { must } from '../../../src/base/assert.ts'
 import { delay, systemClock } from '../../../src/base/clock.ts'
 import { BATCH_COMMANDS_MAX } from '../../../src/contract/limits.ts'
 import { eventually } from '../../support/eventually.ts'
-import { ScriptedServer, json } from '../../unit/client/scripted-server.ts'
+import { ScriptedServer, apiError, json } from '../../unit/client/scripted-server.ts'
 import { accept } from '../../unit/client/scripted-stream.ts'
 import type { ScriptedStream } from '../../unit/client/scripted-stream.ts'
 import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
@@ -200,8 +200,11 @@ test('Ctrl-C ends an import that waits for the writer of a pipe', async () => {
 test('Ctrl-C ends an import from an idle pipe, and the error says how to continue', async () => {
   const pipe = createPipe()
   server.script = ({ body }) => {
+    const { operations } = (body ?? {}) as { operations?: unknown[] }
+    // The import also asks which databases are caches.
+    if (operations === undefined) return apiError('ROUTE_NOT_FOUND')
     setImmediate(() => started.child.kill('SIGINT'))
-    return json({ results: (body as { operations: unknown[] }).operations.map(() => ({ ok: true })) })
+    return json({ results: operations.map(() => ({ ok: true })) })
   }
   const started = start(['import', pipe])
   const writer = await open(pipe, 'w')
