@@ -12,7 +12,7 @@ const TARGET = path.resolve(process.argv[2] ?? path.join(ROOT, 'build/client'))
 // Parts of the contract that only the server uses. The descriptions alone make up a tenth of the code.
 const DESCRIPTION = /\b(?:meaning|reason|unaudited):\s*(?:(['"`])(?:\\.|(?!\1)[^\\])*\1[\s+]*)+(?:,|(?=\}))/g
 const FIELD_MEANING =
-  /(?<=\b(?:required|optional)Field\(\s*'\w+',\s*'\w+'),\s*(?:(['"`])(?:\\.|(?!\1)[^\\])*\1[\s+]*)+,?(?=\s*\))/g
+  /(?<=\b(?:required|optional)Field\(\s*'\w+',\s*'\w+'),\s*(?:[A-Z_]+|(?:(['"`])(?:\\.|(?!\1)[^\\])*\1[\s+]*)+),?(?=\s*\))/g
 const SERVER_PARTS =
   /\b(?:(?:audited|required|linkable): (?:true|false)|(?:needs|methods): \[[^\]]*\]|type: '(?!token)\w+'|exactlyOneOf: \[[^\]]*\]|status: \d+|(?:isRepeatable|repeatable): true|(?:key|address)Limiter: '[a-z]+'|name: (?:'\w+\.[\w.]+'|`[^`]+`)|(?:answer|produces): (?:[A-Z_]+|'[^']*')|meaning)(?:,|(?= ?\}))/g
 const SCHEMA =

@@ -35,7 +35,7 @@ export const REDIS = {
 
 /** Each request begins in database 0. After an OK, the user's next command would change the wrong database. */
 export const LONE_SELECT_REPLY =
-  'ERR SELECT does not affect later requests. Use --db in insic, the database selector in the console, the db option of the client, or a pipeline'
+  'ERR SELECT does not affect later requests. Use --db, the db option or the database selector'
 
 export const UNKNOWN_OUTCOME_REPLY = 'ERR The outcome is unknown: the command may or may not have taken effect'
 
