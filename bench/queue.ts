@@ -57,7 +57,11 @@ export const processedPerSecond = (target: Target, seconds: number): Promise<num
       const passedMs = performance.now() - startMs
       if (passedMs >= seconds * 1_000 || count === BACKLOG_COUNT) resolve((1_000 * count) / passedMs)
     })
-    return promise.finally(() => worker.close())
+    try {
+      return await promise
+    } finally {
+      await worker.close()
+    }
   })
 
 const memberOf = (number: number): string => `${number}${MEMBER_PADDING}`

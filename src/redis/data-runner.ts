@@ -190,7 +190,10 @@ export class DataRunner {
 
   /** Like admit(), for `count` requests to one route. */
   admitMany(caller: Caller, route: Route, count: number): Promise<void> {
-    return this.admit(caller, new Array<Admitted>(Math.max(0, count)).fill({ route }))
+    return this.admit(
+      caller,
+      Array.from({ length: count }, () => ({ route })),
+    )
   }
 
   #requireValid(caller: Caller): void {

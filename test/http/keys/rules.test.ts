@@ -148,7 +148,7 @@ describe.each([
   test('rejects a misspelled restriction in a rule', async () => {
     const allow = [{ permissions: ['read'], keyPrefix: ['a'] }] as const
     await expect(create({ allow })).rejects.toThrow('unknown option keyPrefix')
-    await expect(create({ ...BOARD, ...{ keyPrefixes: ['a'] } })).rejects.toThrow(/allow/)
+    await expect(create({ ...BOARD, keyPrefixes: ['a'] })).rejects.toThrow(/allow/)
   })
 })
 

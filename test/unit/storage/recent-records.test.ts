@@ -1,5 +1,5 @@
 // The copies of recent records are never outdated, however they displace each other.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { RecentRecords } from '../../../src/storage/recent-records.ts'
 
 const key = fc.oneof(
