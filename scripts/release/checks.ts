@@ -26,7 +26,7 @@ export function faultsOf(sources: Sources): string[] {
     readonly appVersion: string
     readonly annotations: Readonly<Record<string, string>>
   }
-  const heading = /^## (\S+)/m.exec(sources.changelog)?.[1]
+  const heading = /^## (\S+(?: \(unreleased\))?)/m.exec(sources.changelog)?.[1]
   const record = `chart-${version}.json`
   const faults: (string | false)[] = [
     sources.changes.trim() !== '' && `the working tree has changes:\n${sources.changes.trimEnd()}`,

@@ -59,7 +59,7 @@ test(
       ...new Set(await Promise.all(pods(3).map((pod) => release.field(`pod/${pod}`, '.spec.containers[0].image')))),
     ]
     const before = await images()
-    await bash(forth.replace('image.tag=0.2.0', `image.tag=${tag}`))
+    await bash(forth.replace('image.tag=0.3.0', `image.tag=${tag}`))
     expect(await images()).toEqual([OTHER_IMAGE])
     await bash(back)
     await release.rolledOut()

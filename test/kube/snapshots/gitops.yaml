@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -114,8 +114,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -140,8 +140,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -165,8 +165,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -181,8 +181,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -198,8 +198,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -215,8 +215,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 type: Opaque
@@ -231,8 +231,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 data:
@@ -292,8 +292,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 ---
@@ -309,8 +309,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -328,8 +328,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -372,8 +372,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -393,8 +393,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -413,8 +413,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -436,8 +436,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -459,8 +459,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -483,8 +483,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -508,8 +508,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -547,8 +547,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -579,8 +579,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -607,8 +607,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -639,7 +639,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: reconciler
-          image: insi:0.1.0
+          image: insi:0.2.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -733,8 +733,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -791,7 +791,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.1.0
+          image: insi:0.2.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -946,14 +946,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-61f56592
+  name: insi-secret-b02f809a
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -979,7 +979,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.1.0
+          image: insi:0.2.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1069,8 +1069,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1120,7 +1120,7 @@ spec:
               type: RuntimeDefault
           initContainers:
             - name: backup
-              image: insi:0.1.0
+              image: insi:0.2.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1168,7 +1168,7 @@ spec:
                   mountPath: /backups
           containers:
             - name: verify
-              image: insi:0.1.0
+              image: insi:0.2.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1246,8 +1246,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1280,8 +1280,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1321,8 +1321,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1343,7 +1343,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.1.0
+      image: insi:0.2.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false

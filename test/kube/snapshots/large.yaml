@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -106,8 +106,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -133,8 +133,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -159,8 +159,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -183,8 +183,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -201,8 +201,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -219,8 +219,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -236,8 +236,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -318,8 +318,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -336,8 +336,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -356,8 +356,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -402,8 +402,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -423,8 +423,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -447,8 +447,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -472,8 +472,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -498,8 +498,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -538,8 +538,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -565,8 +565,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -594,8 +594,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -731,8 +731,8 @@ spec:
       "app.kubernetes.io/managed-by": "Helm",
       "app.kubernetes.io/name": "insi",
       "app.kubernetes.io/part-of": "insi",
-      "app.kubernetes.io/version": "0.1.0",
-      "helm.sh/chart": "insi-0.1.0",
+      "app.kubernetes.io/version": "0.2.0",
+      "helm.sh/chart": "insi-0.2.0",
       "team": "blue"
     },
     "name": "insi",
@@ -1048,8 +1048,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -1225,8 +1225,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.1.0
-    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue

@@ -41,6 +41,7 @@ describe('a commit', () => {
       /artifacthub/,
     ],
     ['has unreleased changes', { changelog: '## Unreleased\n\n## 0.0.1\n' }, /CHANGELOG\.md is Unreleased/],
+    ['has no release date', { changelog: `## ${version} (unreleased)\n` }, /CHANGELOG\.md is .*unreleased/],
     ['has no recorded chart', { recorded: ['chart-0.0.1.json'] }, /test\/kube\/released has no/],
   ])('that %s is rejected with the reason', (_, change, reason) => {
     expect(faultsOf({ ...READY, ...change })).toEqual([expect.stringMatching(reason)])
