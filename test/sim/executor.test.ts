@@ -1,21 +1,28 @@
-// Scripts of all nodes use the same keys as plain writes, and change lists and sorted sets, while leaders are killed, paused and cut off.
-// For more runs, set EXECUTOR_SEEDS.
+// Scripts of all nodes use the same keys as plain writes, change lists and sorted sets, and wake blocked clients, while leaders are killed,
+// paused and cut off. For other runs, set EXECUTOR_SEEDS and FIRST_SEED.
 import { must } from '../../src/base/assert.ts'
+import { delay } from '../../src/base/clock.ts'
 import { InsiError } from '../../src/base/errors.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
 import type { JobsRequest } from '../../src/redis/executor/executor.ts'
 import { OverlayPages } from '../../src/redis/executor/overlay-pages.ts'
 import type { Node } from '../../src/redis/collections/nodes.ts'
+import { KeyWaiters } from '../../src/services/streams/key-waiters.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
-import { STEP, commandOf, repliesOfStep } from './checks/queue-steps.ts'
+import { BLOCKING_QUEUES, QUEUE_KEYS } from './checks/blocking-queues.ts'
+import { STEP, repliesOfStep } from './checks/queue-steps.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { SimNode } from './world/sim-node.ts'
 import { SimRandom } from './world/sim-random.ts'
+import type { Words } from './world/sim-redis.ts'
 
 const SEED_COUNT = Number(process.env['EXECUTOR_SEEDS'] ?? 6)
+const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
 const FAULT_COUNT = 4
+/** Simulated time in which a blocked client must get the last number. */
+const DRAIN_MS = 5_000
 /** Only ends a trial that hangs. */
 const TRIAL_TIMEOUT_MS = 300_000
 /** The other keys need less than this, and a page needs more. */
@@ -30,15 +37,21 @@ const SCRIPTS = [
   'if #redis.call("KEYS", "a:*") ~= 2 * redis.call("EXISTS", "a:1") then return -1 end return redis.call("INCR", "n")',
 ]
 
-/** Each database has two counters: `n`, and the steps of its queue. */
-const COUNTERS = [0, 1].flatMap((number) => [
-  { number, kinds: ['script', 'write'] as const },
-  { number, kinds: ['queue'] as const },
+type Kind = 'script' | 'write' | 'queue' | 'add' | 'take'
+
+/** Each database has three counters: `n`, the steps of its queue, and the numbers that blocked clients get. */
+const COUNTERS = [0, 1].flatMap((number): { number: number; kinds: Kind[]; countMin: number }[] => [
+  { number, kinds: ['script', 'write'], countMin: 50 },
+  { number, kinds: ['queue'], countMin: 50 },
+  { number, kinds: ['add', 'take'], countMin: 20 },
 ])
+
+const numberIn = (reply: string): number => Number(/^[:#](-?\d+)/m.exec(reply)?.[1])
 
 class Trial {
   readonly cluster: PlainCluster
   readonly #random: SimRandom
+  readonly #blocking: (typeof BLOCKING_QUEUES)[number]
   /** What the clients have been told, for each counter. */
   readonly numbers = COUNTERS.map((): number[] => [])
   /** Requests whose node has died, and plain writes with an unknown outcome. */
@@ -46,12 +59,14 @@ class Trial {
   readonly unknown: unknown[] = []
   isQueueWrong = false
   #isOver = false
+  #isDrained = false
 
   constructor(seed: number) {
     const faults = { dropRate: 0, disconnectRate: 0.002, latencyMsMax: 5 }
     // Receipts are forgotten if the cluster's clock jumps by minutes.
     this.cluster = new PlainCluster(seed, 3, { faults, commandVersion: COMMAND_VERSION, hasSkew: false })
     this.#random = new SimRandom(seed)
+    this.#blocking = must(BLOCKING_QUEUES[seed % BLOCKING_QUEUES.length], 'it is in the list')
   }
 
   async run(faultCount = FAULT_COUNT): Promise<void> {
@@ -59,9 +74,18 @@ class Trial {
     const { clock, network, nodes } = cluster
     await cluster.formed()
     await clock.run(2_000)
-    const clients = nodes.flatMap((node) =>
-      COUNTERS.flatMap(({ kinds, number }, counter) => kinds.map((kind) => this.#client(node, number, counter, kind))),
-    )
+    for (const number of [0, 1]) await this.#ask(number, this.#blocking.setup)
+    const start = (isTaker: boolean) =>
+      nodes.flatMap((node) =>
+        COUNTERS.flatMap(({ kinds, number }, counter) =>
+          kinds
+            .filter((kind) => (kind === 'take') === isTaker)
+            .map((kind) => this.#client(node, number, counter, kind)),
+        ),
+      )
+    const clients = start(false)
+    // Their last commands block forever.
+    void Promise.all(start(true))
     for (let count = 0; count < faultCount; count += 1) {
       await clock.run(this.#random.between(300, 600))
       await cluster.until('there is a leader', () => nodes.some(({ role }) => role === 'leader'))
@@ -82,15 +106,36 @@ class Trial {
       await clock.run(1_500)
     }
     this.#isOver = true
+    await this.#finish(Promise.all(clients))
+    await clock.run(DRAIN_MS)
+    for (const [at, { kinds, number }] of COUNTERS.entries()) {
+      if (!kinds.includes('take')) continue
+      const count = numberIn(await this.#ask(number, [this.#blocking.count]))
+      if (count === 0) this.unknown.push('a client that was not woken')
+      // Otherwise, the loss of the last numbers would leave no gap.
+      else this.numbers[at]?.push(count + 1)
+    }
+    this.#isDrained = true
+  }
+
+  async #finish<Result>(requests: Promise<Result>): Promise<Result> {
     let isDone = false
-    void Promise.all(clients).then(() => (isDone = true))
-    await cluster.until('all requests end', () => isDone)
+    void requests.then(() => (isDone = true))
+    await this.cluster.until('all requests end', () => isDone)
+    return requests
+  }
+
+  #ask(number: number, commands: readonly Words[]): Promise<string> {
+    return this.#finish(must(this.cluster.pick('leader').redis, 'it runs')(number, commands))
   }
 
   /** Deletes the collections, and waits until no node has any of their pages. */
   async clear(): Promise<void> {
     const { cluster } = this
-    for (const number of [0, 1]) void this.#run(cluster.pick('leader'), number, [commandOf('DEL list zset')])
+    for (const number of [0, 1])
+      await this.#ask(number, [
+        ['EVAL', 'redis.call("DEL", unpack(ARGV))', '0', 'list', 'zset', 'added', ...QUEUE_KEYS],
+      ])
     await cluster.until('the pages are gone', () =>
       cluster.nodes.every(({ state }) => {
         const { diskBytes, memoryBytes } = must(state, 'it runs').reader.usage(ROOT_CALLER.entityId)
@@ -99,41 +144,37 @@ class Trial {
     )
   }
 
-  async #client(node: SimNode, number: number, counter: number, kind: 'script' | 'write' | 'queue'): Promise<void> {
-    while (!this.#isOver) {
-      await new Promise<void>((resolve) =>
-        this.cluster.clock.after(this.#random.int(kind === 'queue' ? 240 : 60), resolve),
-      )
+  async #client(node: SimNode, number: number, counter: number, kind: Kind): Promise<void> {
+    while (!(kind === 'take' ? this.#isDrained : this.#isOver)) {
+      await delay(this.cluster.clock, this.#random.int(kind === 'queue' || kind === 'add' ? 240 : 60))
       const { services } = node
       if (services === null || node.isPaused) continue
       const { promise: death, resolve } = Promise.withResolvers<'dead'>()
       const check = this.cluster.clock.every(50, () => node.services === services || resolve('dead'))
-      const request = kind === 'write' ? this.#write(node, number) : this.#script(node, number, kind)
+      const request = kind === 'write' ? this.#write(node, number) : this.#send(node, number, kind)
       const result = await Promise.race([request.catch((error: unknown) => error), death])
       check.cancel()
+      if (result === null || (kind === 'add' && result === 'dead')) continue
       const isUnknown = result instanceof InsiError && result.code === 'OUTCOME_UNKNOWN'
       if (typeof result === 'number') this.numbers[counter]?.push(result)
       else if (result === 'dead' || isUnknown) this.lostCounts[counter] = (this.lostCounts[counter] ?? 0) + 1
       else if (!(result instanceof InsiError)) this.unknown.push(result)
-      if (isUnknown && kind !== 'write' && node.services === services) this.unknown.push(result)
     }
   }
 
-  async #script(node: SimNode, number: number, kind: 'script' | 'queue'): Promise<number> {
-    const replies = await this.#run(
-      node,
-      number,
-      kind === 'queue' ? STEP : [commandOf('EVAL  0', this.#random.pick(SCRIPTS))],
-    )
-    const n = Number.parseInt(replies.slice(1), 10)
-    this.isQueueWrong ||= kind === 'queue' && replies !== repliesOfStep(n)
-    return n
-  }
-
-  async #run(node: SimNode, number: number, commands: typeof STEP): Promise<string> {
-    const job = { grants: [], version: 2, number, watched: [], commands }
-    const { replies } = await must(node.jobs, 'it runs').run({ caller: ROOT_CALLER, job, hints: [] })
-    return must(replies, 'it has replies').join('')
+  /** Null if there is no number to count. Throws any error reply that does not promise that nothing was changed. */
+  async #send(node: SimNode, number: number, kind: Exclude<Kind, 'write'>): Promise<number | null> {
+    const commands = {
+      queue: STEP,
+      script: [['EVAL', this.#random.pick(SCRIPTS), '0']],
+      add: [this.#blocking.add(this.#random.pick(QUEUE_KEYS))],
+      take: [this.#blocking.take(node.nodeId)],
+    }[kind]
+    const reply = (await must(node.redis, 'it runs')(number, commands)).replace(/^\+OK\r\n(\+QUEUED\r\n)+/, '')
+    if (reply.startsWith('-TRYAGAIN')) return null
+    if (!/^[:$*]/.test(reply)) throw new Error(`${kind}: ${reply}`)
+    this.isQueueWrong ||= kind === 'queue' && reply !== repliesOfStep(numberIn(reply))
+    return kind === 'add' ? null : numberIn(reply)
   }
 
   async #write(node: SimNode, number: number): Promise<number> {
@@ -155,7 +196,7 @@ class Trial {
     return this.numbers.flatMap((numbers, at) => {
       const skippedCount = Math.max(...numbers) - numbers.length
       return [
-        ...(numbers.length < 50 ? ['no progress'] : []),
+        ...(numbers.length < must(COUNTERS[at], 'it exists').countMin ? ['no progress'] : []),
         ...(numbers.every((one) => one > 0) ? [] : ['a wrong list']),
         ...(new Set(numbers).size < numbers.length ? ['a lost write'] : []),
         ...(skippedCount > (this.lostCounts[at] ?? 0) ? ['a write that ran twice'] : []),
@@ -164,8 +205,8 @@ class Trial {
   }
 }
 
-test.each(Array.from({ length: SEED_COUNT }, (_, at) => at + 1))(
-  'each script takes effect once, and gets its reply (seed %d)',
+test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
+  'each script and blocking command takes effect once, and gets its reply (seed %d)',
   async (seed) => {
     const trial = new Trial(seed)
     await trial.run()
@@ -217,6 +258,24 @@ test(
     const trial = new Trial(1)
     await trial.run(1).finally(restore)
     expect(trial.isQueueWrong).toBe(true)
+  },
+  TRIAL_TIMEOUT_MS,
+)
+
+test(
+  'the trial finds a node that watches only the first key of a blocked client',
+  async () => {
+    const restore = replaceMethod(
+      KeyWaiters.prototype,
+      'add',
+      (add) =>
+        function (this: KeyWaiters, wanted) {
+          return add.call(this, { ...wanted, places: wanted.places.slice(0, 1) })
+        },
+    )
+    const trial = new Trial(1)
+    await trial.run(1).finally(restore)
+    expect(trial.unknown).toContain('a client that was not woken')
   },
   TRIAL_TIMEOUT_MS,
 )

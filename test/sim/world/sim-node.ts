@@ -150,8 +150,8 @@ export class SimNode {
     return this.#process?.services?.services ?? null
   }
 
-  get jobs(): SimServices['jobs'] | null {
-    return this.#process?.services?.jobs ?? null
+  get redis(): SimServices['redis'] | null {
+    return this.#process?.services?.redis ?? null
   }
 
   /** Delivers an external event to the process. */

@@ -3,8 +3,6 @@ import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import type { Random } from '../../../src/base/random.ts'
-import type { JobSender } from '../../../src/redis/executor/job-sender.ts'
-import { createRedisService } from '../../../src/redis/redis-service.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
 import { createServices } from '../../../src/services/services.ts'
@@ -14,7 +12,8 @@ import { configOf } from '../../support/nodes/config-of.ts'
 import { unwatched } from '../../support/nodes/unwatched.ts'
 import { mountBlobFiles } from './sim-blob-files.ts'
 import type { SimDisk } from './sim-disk.ts'
-import { simEngine } from './sim-engine.ts'
+import { simRedis } from './sim-redis.ts'
+import type { SimRedis } from './sim-redis.ts'
 
 const CONFIG = configOf()
 /** How long services may take to stop, like in production. */
@@ -22,7 +21,7 @@ const STOP_MS_MAX = 2_000
 
 export interface SimServices {
   readonly services: Services
-  readonly jobs: JobSender
+  readonly redis: SimRedis
   start(): void
   /** Resolves after STOP_MS_MAX at the latest. */
   stop(): Promise<void>
@@ -52,7 +51,7 @@ export async function createSimServices(
   const redisDeps = { clock, config: CONFIG, random, reader: state.reader, replicator: replica, services }
   return {
     services,
-    jobs: createRedisService(redisDeps, simEngine(clock, random)).jobs,
+    redis: simRedis({ ...redisDeps, log: silentLog, version: '1.2.3' }),
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()

@@ -1,0 +1,44 @@
+// Redis connections to a simulated node, over sockets in memory.
+import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+import { rootKeyOf } from '../../../src/contract/root-key.ts'
+import { RedisConnection } from '../../../src/redis/connection.ts'
+import type { RedisDeps } from '../../../src/redis/deps.ts'
+import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
+import { simEngine } from './sim-engine.ts'
+
+/** The listener checks its connections regularly too. */
+const CHECK_MS = 1_000
+
+export type Words = readonly string[]
+
+/** Sends ASCII commands to a database of root on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
+export type SimRedis = (database: number, commands: readonly Words[]) => Promise<string>
+
+export const arrayOf = (words: Words): string =>
+  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
+
+export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'>): SimRedis {
+  const { clock, config, random } = node
+  const metrics = { onCommand: () => {}, onServerError: () => {} }
+  const service = createRedisService(node, simEngine(clock, random))
+  const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
+  const login = ['AUTH', rootKeyOf(config.instanceSecret)]
+  return async (database, commands) => {
+    let replies = ''
+    const socket = new Duplex({
+      read: () => {},
+      write: (chunk: Buffer, _encoding, done) => {
+        replies += chunk.toString()
+        done()
+      },
+    })
+    Object.assign(socket, { remoteAddress: '127.0.0.1', setNoDelay: () => {}, setTimeout: () => {} })
+    const connection = new RedisConnection(socket as Socket, deps.nextId(), deps)
+    const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
+    socket.push([login, ['SELECT', `${database}`], ...commands, ['QUIT']].map(arrayOf).join(''))
+    await new Promise((resolve) => socket.on('finish', () => socket.destroy()).on('close', resolve))
+    check.cancel()
+    return replies.replace(/^(\+OK\r\n){2}|\+OK\r\n$/g, '')
+  }
+}
