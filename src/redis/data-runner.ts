@@ -117,7 +117,7 @@ export class DataRunner {
     if (compare.length === 0 && operations.every(isRead)) {
       results = await transactions.read(caller, operations, (read) => readAll(operations, read))
     } else {
-      const outcome = await transactions.run(caller, operations, { compare, isGuarded: true })
+      const outcome = await transactions.run(caller, operations, { compare, isGuarded: true, isAtomic: true })
       if (!outcome.succeeded) return false
       ;({ results } = outcome)
     }

@@ -4,10 +4,13 @@ import { ERRORS, isErrorCode } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 import { UNKNOWN_OUTCOME_REPLY } from '../contract/redis-routes.ts'
 
-/** An error whose message is sent as it is. The client is to blame for it, unless its `cause` is a server error. */
+/** An error whose message is sent as it is. The client is to blame for it. */
 export class RedisError extends Error {
   override readonly name = 'RedisError'
 }
+
+/** A limit that Redis does not have. It undoes the whole script or transaction, and scripts cannot catch it. */
+export class Refusal extends RedisError {}
 
 export const SYNTAX_ERROR = 'ERR syntax error'
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'
@@ -58,6 +61,19 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Whether the node is to blame, not the client. */
 export function isServerError(error: unknown): boolean {
-  if (error instanceof RedisError) return error.cause !== undefined && isServerError(error.cause)
+  if (error instanceof RedisError) return false
   return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].status >= 500
+}
+
+const CODES_OF_REDIS: ReadonlySet<string> = new Set([
+  'INTEGER_OVERFLOW',
+  'NOT_AN_INTEGER',
+  'PERMISSION_DENIED',
+  'WRONG_TYPE',
+])
+
+/** False for the errors that Redis has too. Programs expect only those in the middle of a script or transaction. */
+export function isRefusal(error: unknown): boolean {
+  if (error instanceof InsiError) return !CODES_OF_REDIS.has(error.code)
+  return error instanceof Refusal || !(error instanceof RedisError)
 }

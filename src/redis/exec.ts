@@ -10,7 +10,7 @@ import { COLLECTION_COMMANDS } from './collections/commands.ts'
 import type { RedisConnection } from './connection.ts'
 import { DATA_COMMANDS } from './data-commands.ts'
 import type { Prepared } from './data-runner.ts'
-import { RedisError, errorReplyText } from './errors.ts'
+import { RedisError, errorReplyText, isRefusal } from './errors.ts'
 import { KEY_LIST_COMMANDS } from './executor/batch-lists.ts'
 import type { JobCommand, Place } from './executor/formats.ts'
 import { collectionPartOf } from './job-commands.ts'
@@ -37,9 +37,16 @@ export async function runTransaction(connection: RedisConnection, { commands, is
   for (const args of commands) {
     const prepared = Object.hasOwn(DATA_COMMANDS, word(args[0])) ? connection.prepare(args, context) : echoOf(args)
     if (prepared === null || hasComparisons(prepared)) return runAsJob(connection, caller, commands)
+    if (prepared.plan instanceof Error && isRefusal(prepared.plan)) throw prepared.plan
     plain.push(prepared)
   }
-  if (!(await runner.transact(caller, plain, watched.map(compareOf)))) out.nullArray()
+  try {
+    if (!(await runner.transact(caller, plain, watched.map(compareOf)))) out.nullArray()
+  } catch (error) {
+    // Nothing has changed. The executor knows which errors leave the other commands in effect.
+    if (!(error instanceof InsiError) || error.details['operation'] === undefined) throw error
+    await runAsJob(connection, caller, commands)
+  }
 }
 
 const hasComparisons = ({ plan }: Prepared): boolean =>

@@ -1,7 +1,7 @@
 // Patterns for keys and channels: * matches anything, ? one byte, [ab], [^a] and [a-c] one of several, and \ makes the next one literal.
 // Patterns and texts are Latin-1, with one character for each byte. Patterns are compared as they are, because a parsed pattern can need
 // hundreds of times its memory.
-import { RedisError } from './errors.ts'
+import { Refusal } from './errors.ts'
 
 const WILDCARD = /[*?[\\]/
 
@@ -64,7 +64,7 @@ function afterStars(pattern: string, start: number, effort: Effort): number {
 
 function spend(effort: Effort, count: number): void {
   effort.left -= count
-  if (effort.left < 0) throw new RedisError('ERR comparing this pattern takes too long. Use a simpler one')
+  if (effort.left < 0) throw new Refusal('ERR comparing this pattern takes too long. Use a simpler one')
 }
 
 /** Where the part of the pattern ends that one byte has to match. Negative if `code` does not match it. */

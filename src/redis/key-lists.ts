@@ -11,7 +11,7 @@ import type { Database } from '../state/database-keys.ts'
 import { integerOf, word } from './arguments.ts'
 import type { ClusterQuestions } from './cluster-questions.ts'
 import type { RedisDeps } from './deps.ts'
-import { OLD_CURSOR, RedisError, SYNTAX_ERROR } from './errors.ts'
+import { OLD_CURSOR, RedisError, Refusal, SYNTAX_ERROR } from './errors.ts'
 import { globOf, literalStart } from './glob.ts'
 import type { Replies } from './plan.ts'
 
@@ -148,7 +148,7 @@ export function replyKeys(out: Replies, keys: readonly Buffer[]): void {
 }
 
 export function checkKeyCount(count: number): void {
-  if (count > REDIS_KEYS_MAX) throw new RedisError(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`)
+  if (count > REDIS_KEYS_MAX) throw new Refusal(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`)
 }
 
 /** `hold` counts the memory of each page. */

@@ -10,7 +10,7 @@ import type { AppliedResult } from '../services/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../state/commands/commands.ts'
 import type { Update } from '../state/commands/update-codec.ts'
 import type { Database } from '../state/database-keys.ts'
-import { RedisError, errorReplyText } from './errors.ts'
+import { Refusal } from './errors.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
 const MS_PER_SECOND = 1_000
@@ -42,7 +42,7 @@ export function planContextOf(number: number, surroundings: Surroundings): PlanC
 /** The database that COPY or MOVE names. */
 export function targetOf(number: number, { space, spaceOf }: PlanContext): Database {
   if (spaceOf(number) === space) return { space, number }
-  throw new RedisError('ERR keys cannot be copied or moved between a cache and a durable database')
+  throw new Refusal('ERR keys cannot be copied or moved between a cache and a durable database')
 }
 
 /** The routes whose rules apply to the data in a database. */
@@ -110,8 +110,7 @@ export function isRead(operation: StoreOperation): operation is UpdateOperation 
 /** Throws the error of a rejected operation. */
 export function applied(result: CommandResult | undefined): AppliedResult {
   if (result?.ok === true) return result
-  const cause = result === undefined ? new Error('an operation has no result') : insiError(result.code)
-  throw new RedisError(errorReplyText(cause), { cause })
+  throw result === undefined ? new Error('an operation has no result') : insiError(result.code)
 }
 
 /** The record that the operation found. Undefined if there was none. */

@@ -126,8 +126,8 @@ test('a script that is ended leaves its collections as they were', async () => {
   await client.send('RPUSH', 'list', ...members(1_000))
   const text = 'redis.call("LTRIM", "list", 400, 500) redis.call("SADD", "set", "x") while true do end'
   const replies = await client.sendAll([['MULTI'], ['RPOP', 'list'], ['EVAL', text, 0], ['EXEC']])
-  expect(replies.at(-1)).toEqual(['member-999', expect.any(Error)])
-  expect(await lines('LRANGE list 0 -1', 'EXISTS set')).toEqual([members(999), 0])
+  expect(replies.at(-1)).toEqual(expect.any(Error))
+  expect(await lines('LRANGE list 0 -1', 'EXISTS set')).toEqual([members(1_000), 0])
 })
 
 test('a full queue can be emptied, and a command over the quota does not fail those around it', async () => {

@@ -247,14 +247,10 @@ test('a script cannot multiply a long text by passing it many times', async () =
   )
 })
 
-test('a script that is ended undoes only its own part of a transaction', async () => {
+test('a script that is ended undoes its whole transaction', async () => {
   const script = (end: string) => ['EVAL', `redis.call("INCR", "n") redis.call("INCR", "n") ${end}`, '0']
-  expect((await exec('INCR n', script(''), script('while true do end'), 'GET n')) as unknown[]).toEqual([
-    1,
-    null,
-    expect.any(Error),
-    '3',
-  ])
+  expect(await exec('INCR n', script(''), script('while true do end'), 'GET n')).toBeInstanceOf(Error)
+  expect(await client.line('GET n')).toBeNull()
 })
 
 test('the replies about the connection have a limit in a transaction', async () => {

@@ -1,6 +1,7 @@
 // What hashes, sets and sorted sets do in the same way with a tree that has their members as keys.
 import { must } from '../../base/assert.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
+import { Refusal } from '../errors.ts'
 import { globOf, literalStart } from '../glob.ts'
 import type { Call } from './call.ts'
 import { fail, integerOf, oneOf, upper } from './options.ts'
@@ -48,7 +49,8 @@ export function scan(
 export function randomEntries(call: Call, tree: Tree, count: number): Entry[] {
   if (tree.count === 0) return []
   if (count >= tree.count) return [...tree.range()]
-  if (-count > RANDOM_COUNT_MAX) fail(`ERR value is out of range. The limit is ${RANDOM_COUNT_MAX} repeated members`)
+  if (-count > RANDOM_COUNT_MAX)
+    throw new Refusal(`ERR value is out of range. The limit is ${RANDOM_COUNT_MAX} repeated members`)
   // Shuffles only the ranks that are needed.
   const moved = new Map<number, number>()
   return Array.from({ length: Math.abs(count) }, (_, at) => {

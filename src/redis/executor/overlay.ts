@@ -11,7 +11,7 @@ import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult, Space } from '../../state/commands/commands.ts'
 import { decodeState } from '../collections/collection.ts'
 import type { PageStore } from '../collections/collection.ts'
-import { RedisError } from '../errors.ts'
+import { Refusal } from '../errors.ts'
 import { isRead } from '../plan.ts'
 import type { PlannedOperation } from '../plan.ts'
 import { MIB } from '../scripts/lua-stack.ts'
@@ -29,8 +29,8 @@ const FULL_BYTES = MIB
 const FULL_VISITS = 500_000
 const OPERATION_BYTES = 64
 
-/** A job needs more than is left of a batch. Scripts cannot catch this. */
-export class NoRoom extends RedisError {}
+/** A job needs more than is left of a batch. */
+export class NoRoom extends Refusal {}
 
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}
@@ -54,8 +54,8 @@ export class Overlay {
   readonly #changes = new Map<string, Omit<Change, 'before'>>()
   readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
-  /** For the current job, and for its current script: the changes that it has replaced. */
-  readonly #replaced: Map<string, Omit<Change, 'before'> | undefined>[] = []
+  /** The changes that the current job has replaced. */
+  readonly #replaced = new Map<string, Omit<Change, 'before'> | undefined>()
   #readBytes = 0
   #commitBytes = 0
   #visitCount = 0
@@ -83,24 +83,23 @@ export class Overlay {
   ask<Asked extends Question>(question: Asked): AnswerTo<Asked['type']> {
     const answer = this.#ask(question)
     if (answer.type === 'end') throw new Ended()
-    if (answer.type === 'error') throw new RedisError(answer.text)
+    if (answer.type === 'error') throw new Refusal(answer.text)
     return answer as AnswerTo<Asked['type']>
   }
 
-  /** Call this when a job or one of its scripts begins. Returns a function that undoes it. What a script has read still counts then. */
-  mark(kind: 'job' | 'script'): () => void {
+  /** Call this when a job begins. Returns a function that undoes it. If its reply depends on what it has read, that still counts. */
+  mark(): (keepsReads: boolean) => void {
     const [eventCount, readCount] = [this.#events.length, this.#reads.size]
     const [readBytes, commitBytes] = [this.#readBytes, this.#commitBytes]
     const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
-    const replaced = new Map<string, Omit<Change, 'before'> | undefined>()
-    this.#replaced.splice(kind === 'job' ? 0 : 1, Number.POSITIVE_INFINITY, replaced)
-    return () => {
-      for (const [id, before] of replaced) {
+    this.#replaced.clear()
+    return (keepsReads) => {
+      for (const [id, before] of this.#replaced) {
         if (before === undefined) this.#changes.delete(id)
         else this.#changes.set(id, before)
       }
       this.#events.length = eventCount
-      if (kind === 'script') return
+      if (keepsReads) return
       for (const id of [...this.#reads.keys()].slice(readCount)) this.#reads.delete(id)
       this.#readBytes = readBytes
       this.#commitBytes = commitBytes
@@ -296,7 +295,7 @@ export class Overlay {
     const id = placeId(space, key)
     const before = this.#changes.get(id)
     this.#changes.set(id, { space, key, content })
-    for (const replaced of this.#replaced) if (!replaced.has(id)) replaced.set(id, before)
+    if (!this.#replaced.has(id)) this.#replaced.set(id, before)
     const addedBytes = sizeOf(content) - sizeOf(before?.content)
     this.#count(before === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
   }

@@ -9,11 +9,11 @@ import type { CollectionCommand } from '../collections/call.ts'
 import { COLLECTION_COMMANDS } from '../collections/commands.ts'
 import { upper } from '../collections/options.ts'
 import { DATA_COMMANDS } from '../data-commands.ts'
-import { NO_DATABASE, RedisError, errorReplyText } from '../errors.ts'
+import { NO_DATABASE, RedisError, errorReplyText, isRefusal } from '../errors.ts'
 import { authorize, isRead, planContextOf, routesOf, writeTime } from '../plan.ts'
 import type { PlanContext, Replies } from '../plan.ts'
 import { ReplyWriter } from '../reply-writer.ts'
-import { MIB, ScriptEnd } from '../scripts/lua-stack.ts'
+import { MIB } from '../scripts/lua-stack.ts'
 import type { Lua } from '../scripts/lua.ts'
 import { ReplyValue, writeValue } from '../scripts/script-values.ts'
 import type { ScriptValue } from '../scripts/script-values.ts'
@@ -63,15 +63,15 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
     const own: Buffer[] = []
     outcomes.push(own)
     for (const job of decodeJobs(jobs)) {
-      const undo = overlay.mark('job')
+      const undo = overlay.mark()
       let outcome: Buffer
       try {
         outcome = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length }).run()
       } catch (error) {
-        if (!(error instanceof NoRoom || error instanceof Ended)) throw error
-        undo()
+        const isCut = error instanceof NoRoom || error instanceof Ended
+        undo(!isCut)
         // It will be the first job of the next batch.
-        if (jobCount > 0 || error instanceof Ended) break all
+        if (isCut && (jobCount > 0 || error instanceof Ended)) break all
         outcome = failedOutcome(error)
       }
       own.push(outcome)
@@ -158,21 +158,14 @@ class JobRun {
   }
 
   #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {
-    const { lua, overlay } = this.#parts
+    const { lua } = this.#parts
     const { hasNoWrites, text } = withoutShebang(source)
     if (word(name) === 'SCRIPT') return lua.check(text)
     if (number === null) throw new RedisError(NO_DATABASE)
     const scope: Scope = { number, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
     const keyCount = integerOf(count)
     const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
-    const undo = overlay.mark('script')
-    try {
-      return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
-    } catch (error) {
-      if (!(error instanceof ScriptEnd)) throw error
-      undo()
-      return { err: Buffer.from(error.message) }
-    }
+    return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
   }
 
   /** Runs a command for a script. */
@@ -286,6 +279,6 @@ function passesCheck({ check }: CollectionCommand, args: readonly string[]): boo
 
 /** Throws what ends the whole job. */
 function textOf(error: unknown): string {
-  if (error instanceof NoRoom || error instanceof Ended) throw error
+  if (isRefusal(error)) throw error
   return errorReplyText(error)
 }

@@ -1,4 +1,5 @@
 // How functions that are written in TypeScript exchange values with Lua. Text is Latin-1, so that it can contain any bytes.
+import { Refusal } from '../errors.ts'
 
 export const [NIL, BOOLEAN, LIGHT_USERDATA, NUMBER, STRING, TABLE] = [0, 1, 2, 3, 4, 5]
 export const MIB = 1024 * 1024
@@ -10,7 +11,7 @@ const TYPE_NAMES = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', '
 const SLOTS_PER_LEVEL = 3
 
 /** Ends a script. The script cannot catch it, because it is not an error of Lua. */
-export class ScriptEnd extends Error {}
+export class ScriptEnd extends Refusal {}
 
 /** An error that the script can catch. */
 export class LuaError extends Error {}
