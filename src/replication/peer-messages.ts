@@ -98,6 +98,8 @@ export const peerMessage = tagged({
    * commands come from (see proposals/origins.ts). Without commands, it only asks for such a note.
    */
   TrackedProposal: struct({ requestId: uint, commands: list(bytes), traced: boolean, senderId: uint, term: uint }),
+  /** The command version that each member had in its latest run that the sender knows of. See membership/command-versions.ts. */
+  VersionReport: struct({ versions: list(struct({ memberId: string, version: uint, runNumber: uint })) }),
 })
 
 export type PeerMessage = ValueOf<typeof peerMessage>

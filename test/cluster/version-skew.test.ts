@@ -27,7 +27,7 @@ const MIXES = [
 ] as const
 
 async function withMix(versions: readonly number[], work: (cluster: ReplicaCluster) => Promise<void>): Promise<void> {
-  const cluster = await ReplicaCluster.create(3, OPTIONS)
+  const cluster = await ReplicaCluster.create(versions.length, OPTIONS)
   try {
     for (const [at, nodeId] of cluster.nodeIds.entries()) {
       cluster.commandVersions.set(nodeId, must(versions[at], 'every node has a version'))
@@ -197,6 +197,27 @@ test(
         await lead(cluster, nodeId)
         expect(await cluster.copy(nodeId, 'k0', `led by ${nodeId}`)).toMatchObject({ succeeded: true })
       }
+    })
+  },
+  TEST_TIMEOUT_MS,
+)
+
+test.each([
+  { outcome: 'accepts', version: CURRENT },
+  { outcome: 'refuses', version: FIRST },
+])(
+  'a leader that joined while a node of version $version was down $outcome newer kinds of writes',
+  async ({ version }) => {
+    await withMix([CURRENT, CURRENT, CURRENT, CURRENT, version], async (cluster) => {
+      await cluster.set('n0', 'k0', VALUE)
+      for (const nodeId of ['n4', 'n3']) await cluster.stop(nodeId)
+      await cluster.wipe('n3')
+      await cluster.start('n3')
+      await cluster.formed(30_000)
+      await lead(cluster, 'n3')
+      const copy = () => cluster.copy('n3', 'k0', 'k1')
+      if (version === CURRENT) await eventually('it is accepted', () => accepted(copy()))
+      else await expect(copy()).rejects.toMatchObject(isRefused)
     })
   },
   TEST_TIMEOUT_MS,

@@ -300,6 +300,10 @@ export const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
     isClusterFull: fc.boolean(),
   }),
   fc.record({ type: type('ClockReport'), wallMs: double, timeMs: double, isQuestion: fc.boolean() }),
+  fc.record({
+    type: type('VersionReport'),
+    versions: fc.array(fc.record({ memberId: fc.string(), version: fc.nat(), runNumber: fc.nat() })),
+  }),
   fc.record({ type: type('Introduction') }),
   fc.record({ type: type('RemovedNotice') }),
   fc.record({ type: type('OutdatedNotice'), run: text }),

@@ -1,9 +1,11 @@
 // Tracks which commands the whole cluster supports. A command's first byte is the state machine version that it needs, and members announce
 // their version when they connect. The leader does not log commands that a member does not support, because that member would have to stop.
-// Versions are stored, so that a member that is down when this node restarts does not keep everyone from using newer commands.
+// Members store the versions and tell each other about them, so that a member that is down does not keep a restarted or new leader from
+// using newer commands.
 import { InsiError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { MemberId } from '../../raft/types.ts'
+import type { PeerMessageOf } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
 import type { PeerMemory } from './peer-memory.ts'
 
@@ -34,18 +36,35 @@ export class CommandVersions {
   }
 
   /** Call this for every message from a peer. */
-  heard({ commandVersion = FIRST_COMMAND_VERSION, memberId }: PeerIdentity): void {
-    if (this.#peers.versionOf(memberId) !== commandVersion) {
-      void this.#peers.rememberVersion(memberId, commandVersion, this.#log)
+  heard({ commandVersion = FIRST_COMMAND_VERSION, memberId, runs }: PeerIdentity): void {
+    const runNumber = runs?.number ?? 0
+    if (this.#peers.versionOf(memberId) !== commandVersion || this.#peers.versionRunOf(memberId) < runNumber) {
+      void this.#peers.rememberVersion(memberId, commandVersion, runNumber, this.#log)
     }
   }
 
-  /** The highest version that all `members` support. Members that this node has never heard from count as the lowest version. */
+  reportOn(members: readonly MemberId[]): PeerMessageOf<'VersionReport'> {
+    const versions = members.flatMap((memberId) => {
+      const version = this.#peers.versionOf(memberId)
+      return version === undefined ? [] : { memberId, version, runNumber: this.#peers.versionRunOf(memberId) }
+    })
+    return { type: 'VersionReport', versions }
+  }
+
+  /** The latest run counts, not the highest version, because a member can be rolled back. */
+  onReport({ versions }: PeerMessageOf<'VersionReport'>): void {
+    for (const { memberId, runNumber, version } of versions) {
+      if (this.#peers.versionRunOf(memberId) < runNumber)
+        void this.#peers.rememberVersion(memberId, version, runNumber, this.#log)
+    }
+  }
+
+  /** The highest version that all `members` support. Unknown members count as the lowest version. */
   lowestOf(members: readonly MemberId[]): number {
     return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? FIRST_COMMAND_VERSION))
   }
 
-  /** The same for members that this node has heard from. */
+  /** The same for members whose version is known. */
   lowestKnownOf(members: readonly MemberId[]): number {
     return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? Number.POSITIVE_INFINITY))
   }

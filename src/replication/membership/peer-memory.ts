@@ -37,8 +37,8 @@ export function judgeRuns(runs: MemberRuns, met: MetRun | undefined): RunVerdict
 interface MemoryContent {
   readonly clusterId: string | null
   readonly met: readonly (readonly [MemberId, MetRun])[]
-  /** The command version of each member. Earlier releases did not store it, and ignore it. */
-  readonly versions?: readonly (readonly [MemberId, number])[]
+  /** The command version of each member, and the run that has announced it. Earlier releases ignore what they did not store. */
+  readonly versions?: readonly (readonly [member: MemberId, version: number, runNumber?: number])[]
 }
 
 /** The content has a checksum, because a wrong number would make healthy members discard their data. */
@@ -52,7 +52,7 @@ export class PeerMemory {
   /** The cluster that this node belongs to, in case the identity file is lost. */
   #clusterId: string | null
   readonly #met: Map<MemberId, MetRun>
-  readonly #versions: Map<MemberId, number>
+  readonly #versions: Map<MemberId, readonly [version: number, runNumber: number]>
   /** The file was damaged, so it is not known which members this node has met. */
   readonly #isDamaged: boolean
   /** Writes are made one at a time. */
@@ -63,7 +63,12 @@ export class PeerMemory {
     this.#isDamaged = isDamaged
     this.#clusterId = clusterId
     this.#met = new Map(met)
-    this.#versions = new Map(versions)
+    this.#versions = new Map(
+      versions.map(([member, version, runNumber]) => [
+        member,
+        [version, runNumber ?? this.#met.get(member)?.number ?? 0],
+      ]),
+    )
   }
 
   /** A damaged file is treated as empty, because it is only an additional safeguard against disks that lose acknowledged data. */
@@ -97,14 +102,19 @@ export class PeerMemory {
     return this.#clusterId
   }
 
-  /** Undefined if the member has never announced its command version to this node. */
+  /** Undefined if this node has never learned the member's command version. */
   versionOf(member: MemberId): number | undefined {
-    return this.#versions.get(member)
+    return this.#versions.get(member)?.[0]
+  }
+
+  /** The number of the run that has announced versionOf(). -1 if there is none. */
+  versionRunOf(member: MemberId): number {
+    return this.#versions.get(member)?.[1] ?? -1
   }
 
   /** Records the command version of `member`. Applies immediately. Resolves when it is durable. Never rejects. */
-  rememberVersion(member: MemberId, version: number, log: Log): Promise<void> {
-    setNewest(this.#versions, member, version, MEMBERS_MAX)
+  rememberVersion(member: MemberId, version: number, runNumber: number, log: Log): Promise<void> {
+    setNewest(this.#versions, member, [version, runNumber], MEMBERS_MAX)
     this.#written = this.#written.then(async () => {
       try {
         await this.#save(this.#clusterId, this.#met)
@@ -149,7 +159,8 @@ export class PeerMemory {
   }
 
   #save(clusterId: string | null, met: ReadonlyMap<MemberId, MetRun>): Promise<void> {
-    const memory: MemoryContent = { clusterId, met: [...met], versions: [...this.#versions] }
+    const versions = [...this.#versions].map(([member, known]) => [member, ...known] as const)
+    const memory: MemoryContent = { clusterId, met: [...met], versions }
     const text = JSON.stringify({ crc32: checksum(memory), memory })
     return this.#disk.writeFileAtomic(PEER_MEMORY_PATH, Buffer.from(`${text}\n`))
   }

@@ -5,7 +5,7 @@ import { joinRequest } from './joining.ts'
 import type { PeerRequestOf, PeerResponseTo } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
 import type { MemberParts } from './member-parts.ts'
-import type { MemberId, MembershipChange, RaftStatus } from '../../raft/types.ts'
+import type { Member, MemberId, MembershipChange, RaftStatus } from '../../raft/types.ts'
 import { nodeIdOf } from '../membership/peers.ts'
 
 /** How often this node checks its own address in the membership and introduces itself to its peers. */
@@ -23,6 +23,7 @@ export class MembershipKeeper {
   #nextAddressCheckMs = 0
   #nextRemovedNoticeMs = 0
   #quietUntilMs = 0
+  #reportedTo: readonly Member[] = []
 
   constructor(parts: MemberParts) {
     this.#parts = parts
@@ -34,7 +35,10 @@ export class MembershipKeeper {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#nextAddressCheckMs) return
+    const isDue = nowMs >= this.#nextAddressCheckMs
+    // A new member may become the leader right away.
+    if (isDue || this.#parts.raft.membership.members !== this.#reportedTo) this.#reportVersions()
+    if (!isDue) return
     this.#nextAddressCheckMs = nowMs + ADDRESS_CHECK_INTERVAL_MS
     this.#correctOwnAddress()
     this.#introduce()
@@ -49,6 +53,13 @@ export class MembershipKeeper {
     for (const { id } of raft.membership.members) {
       if (id !== identity.memberId) send(id, { type: 'Introduction' })
     }
+  }
+
+  #reportVersions(): void {
+    const { identity, raft, send, versions } = this.#parts
+    this.#reportedTo = raft.membership.members
+    const others = this.#reportedTo.map(({ id }) => id).filter((id) => id !== identity.memberId)
+    for (const to of others) send(to, versions.reportOn(others.filter((id) => id !== to)))
   }
 
   /** Responds to a node that wants to become a member, or to a member that has moved to a new address. */

@@ -317,6 +317,9 @@ export class Replica {
           if (this.#quarantined === null && !this.#hasFailed) this.#member?.onMessage(from, message)
         })
         break
+      case 'VersionReport':
+        this.#versions.onReport(message)
+        break
       case 'OutdatedNotice':
         if (message.run === this.#deps.identity.runs?.ids.at(-1)) this.#quarantine(OUTDATED, 'member')
         break

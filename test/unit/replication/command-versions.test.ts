@@ -13,3 +13,24 @@ test('a member of the first release that has connected counts, others may be unk
   versions.heard({ nodeId: 'n1', memberId: 'n1/a', raftAddress: 'n1:1' })
   expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([1, 1])
 })
+
+test('reports spread the version of the latest run, also after a rollback', async () => {
+  const witnessOf = async (number: number, commandVersion: number): Promise<CommandVersions> => {
+    const fixture = createSimDisk(1)
+    const versions = new CommandVersions(await fixture.run(PeerMemory.open(fixture.disk.mount())), silentLog)
+    versions.heard({
+      nodeId: 'n2',
+      memberId: 'n2/a',
+      raftAddress: 'n2:1',
+      commandVersion,
+      runs: { number, ids: ['r'] },
+    })
+    return versions
+  }
+  const [own, upgraded, rolledBack] = [await witnessOf(1, 5), await witnessOf(2, 6), await witnessOf(3, 5)]
+  const learned = [upgraded, rolledBack, upgraded].map((other) => {
+    own.onReport(other.reportOn(['n1/a', 'n2/a']))
+    return own.lowestOf(['n2/a'])
+  })
+  expect(learned).toEqual([6, 5, 5])
+})
