@@ -23,7 +23,7 @@ test('reports spread the version of the latest run, also after a rollback', asyn
       memberId: 'n2/a',
       raftAddress: 'n2:1',
       commandVersion,
-      runs: { number, ids: ['r'] },
+      runs: { number, ids: ['r'], logEnd: { term: 0, index: 0, lastTerm: 0 } },
     })
     return versions
   }
