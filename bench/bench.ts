@@ -15,6 +15,7 @@ import { measureNoisy } from './noisy.ts'
 import { measureRetries } from './retries.ts'
 import { measureScaling } from './scaling.ts'
 import { measureStartup } from './startup.ts'
+import { measureSteadyJobs } from './steady-jobs.ts'
 import { parseCommandLine, wholeNumber } from '../scripts/command-line.ts'
 
 const HELP = `npm run bench -- [options]
@@ -38,6 +39,8 @@ To measure something else instead:
   --backup         backup and restore of 300,000 values under load
   --blobs          uploads and downloads of 64 MB, and memory during an upload of 5 GB
   --memory         memory, speed and startup time with many values
+  --steady-jobs N  resident memory of three nodes during N minutes of 50 BullMQ jobs a second
+  --image NAME     with --steady-jobs, run the nodes in containers of 1 GiB. Needs Docker on this Linux machine
   --retries        sets with and without an Idempotency-Key
   --kills N        events that 200 subscribers lose or get twice while nodes are killed N times
   --failover       how long writes stop when the leader is killed
@@ -63,6 +66,8 @@ const options = parseCommandLine(
     collections: { type: 'boolean', default: false },
     http: { type: 'boolean', default: false },
     memory: { type: 'boolean', default: false },
+    'steady-jobs': { type: 'string' },
+    image: { type: 'string' },
     events: { type: 'boolean', default: false },
     growth: { type: 'boolean', default: false },
     keys: { type: 'string', default: '1000000' },
@@ -88,6 +93,8 @@ async function main(): Promise<void> {
   if (options.blobs) return measureBlobs(runCount)
   if (options.calls) return measureCalls()
   if (options.memory) return measureMemory(wholeNumber('keys', options.keys, 1_000, HELP), insiRequests, seconds)
+  if (options['steady-jobs'] !== undefined)
+    return measureSteadyJobs(wholeNumber('steady-jobs', options['steady-jobs'], 1, HELP), options.image)
   if (options.collections) return measureCollections(wholeNumber('keys', options.keys, 10_000, HELP))
   if (options.events) return measureEvents()
   if (options.growth) return measureGrowth(wholeNumber('keys', options.keys, 10_000, HELP))

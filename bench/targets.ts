@@ -3,7 +3,7 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
+import { tmpdir, userInfo } from 'node:os'
 import path from 'node:path'
 
 export interface Target {
@@ -19,7 +19,7 @@ export interface Target {
   readonly token: string
   readonly pids: readonly number[]
   /** The Insi nodes, starting with the leader. */
-  readonly nodes?: readonly { readonly url: string; readonly pid: number }[]
+  readonly nodes?: readonly { readonly url: string; readonly pid: number; readonly redisPort: number }[]
   stop(): Promise<void>
 }
 
@@ -91,12 +91,16 @@ export function rootKey(secret: string): string {
   return Buffer.from(createHash('sha256').update(secret).digest('hex')).toString('base64')
 }
 
-/** Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. `checkout` has the source. */
+/**
+ * Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. `checkout` has the source. With
+ * `image`, each node runs in a container of 1 GiB instead.
+ */
 export async function startInsi(
   count: number,
   folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-')),
   keep = false,
   checkout = ROOT,
+  image?: string,
 ): Promise<Target> {
   // Earlier commits reject the option.
   const hasRedis = existsSync(path.join(checkout, 'src/redis'))
@@ -112,11 +116,15 @@ export async function startInsi(
     file,
     `instanceSecret: ${SECRET}\ndefaultLeader: node0\ninsiHome: ${folder}/data\nlogging: { level: error }\nrateLimiters: {}\nnodes:\n${nodes.join('')}`,
   )
-  const children = Array.from({ length: count }, (_, at) =>
-    spawn(process.execPath, [path.join(checkout, 'src/bin/insid.ts'), '--as', `node${at}`, '--config', file], {
-      stdio: ['ignore', 'ignore', 'inherit'],
-    }),
-  )
+  const containerOf = (at: number): string => `${path.basename(folder)}-${at}`
+  const flags = ['--rm', '--network=host', '--memory=1g', `--user=${userInfo().uid}`, `--volume=${folder}:${folder}`]
+  const children = Array.from({ length: count }, (_, at) => {
+    const [program, ...words] =
+      image === undefined
+        ? [process.execPath, path.join(checkout, 'src/bin/insid.ts')]
+        : ['docker', 'run', ...flags, `--env=INSI_HOME=${folder}/data`, `--name=${containerOf(at)}`, image]
+    return spawn(program, [...words, '--as', `node${at}`, '--config', file], { stdio: ['ignore', 'ignore', 'inherit'] })
+  })
   const token = rootKey(SECRET)
   const headers = { authorization: token }
   const publicUrls = Array.from({ length: count }, (_, at) => `http://127.0.0.1:${ports[at * 3]}`)
@@ -138,7 +146,11 @@ export async function startInsi(
     await stopAll(children, keep ? null : folder)
     throw error
   })
-  const pids = pidsOf(children)
+  const pids = pidsOf(children).map((pid, at) =>
+    image === undefined
+      ? pid
+      : Number(spawnSync('docker', ['inspect', '-f', '{{.State.Pid}}', containerOf(at)]).stdout),
+  )
   return {
     name: `insi, ${count} node${count > 1 ? 's' : ''}`,
     url: publicUrls[leader] ?? '',
@@ -149,7 +161,7 @@ export async function startInsi(
     token,
     pids,
     nodes: publicUrls
-      .map((url, at) => ({ url, pid: pids[at] ?? 0 }))
+      .map((url, at) => ({ url, pid: pids[at] ?? 0, redisPort: redisPorts[at] ?? 0 }))
       .toSorted((one, other) => Number(other.url === publicUrls[leader]) - Number(one.url === publicUrls[leader])),
     stop: () => stopAll(children, keep ? null : folder),
   }
