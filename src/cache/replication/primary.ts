@@ -9,6 +9,7 @@ import type { TriedTxn } from '../../state/apply/transactions.ts'
 import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy } from '../../state/commands/command-needs.ts'
 import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
+import { Slabs } from '../../storage/slabs.ts'
 import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
 import { InSyncSet } from './in-sync-set.ts'
@@ -91,6 +92,7 @@ export class CachePrimary {
   readonly #open = new Set<WriteName & { readonly result: Promise<CommandResult> }>()
   /** The senders of the writes that have been sent again, by their sequence. */
   readonly #repeated = new RecentMap<number, Set<number>>(REPEATED_COUNT_MAX)
+  readonly #slabs = new Slabs()
   readonly #timer: Timer
   isEnded = false
 
@@ -331,10 +333,10 @@ export class CachePrimary {
     if (this.isEnded) for (const { reject } of taken) reject(noPrimary())
     else this.#queue.unshift(...taken)
     this.#makeRoom(applied[0]?.isTrim === true ? results[0] : undefined)
-    const records = stores.lastOps.map(recordOf)
+    const records = stores.lastOps.map((op) => recordOf(op, this.#slabs))
     const replies: [WriteName, CommandResult][] = []
     applied.forEach(({ name }, at) => name && replies.push([name, must(results[at], 'a command has a result')]))
-    if (replies.length > 0) records.push(recordOfReplies(replies))
+    if (replies.length > 0) records.push(recordOf({ type: 'del', ...recordOfReplies(replies) }, this.#slabs))
     this.#inSync.add({ through: { index: machine.appliedIndex, term }, records })
     this.#writing = null
     end()
@@ -382,9 +384,12 @@ export class CachePrimary {
   }
 }
 
-function recordOf(op: CacheState['stores']['lastOps'][number]): CacheBatch['records'][number] {
-  const { key } = op
-  return op.type === 'put' ? { key, value: op.value, revision: 0 } : { key, value: null, revision: op.revision ?? 0 }
+/** Records are kept for members that are behind. */
+function recordOf(op: CacheState['stores']['lastOps'][number], slabs: Slabs): CacheBatch['records'][number] {
+  const key = slabs.keep(op.key)
+  return op.type === 'put'
+    ? { key, value: slabs.keep(op.value), revision: 0 }
+    : { key, value: null, revision: op.revision ?? 0 }
 }
 
 export function noPrimary(): InsiError {

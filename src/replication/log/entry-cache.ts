@@ -1,6 +1,7 @@
 // Caches the newest log entries in memory, up to a size limit. Entries that are not durable yet are always kept.
 import { assert, must } from '../../base/assert.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
+import { Slabs } from '../../storage/slabs.ts'
 
 /** Memory overhead of an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 160
@@ -21,6 +22,7 @@ function countWithin(entries: readonly Entry[], start: number, end: number, size
 
 export class LogEntryCache {
   readonly #sizeBytesMax: number
+  readonly #slabs = new Slabs()
   /** #entries[#dropped + i] has index #firstIndex + i. */
   #entries: Entry[] = []
   #dropped = 0
@@ -47,7 +49,7 @@ export class LogEntryCache {
   push(entry: Entry): void {
     if (this.#count === 0) this.#firstIndex = entry.index
     assert(entry.index === this.#firstIndex + this.#count, `entry ${entry.index} does not follow in the cache`)
-    this.#entries.push(entry)
+    this.#entries.push({ ...entry, data: this.#slabs.keep(entry.data) })
     this.#sizeBytes += entry.data.length + ENTRY_OVERHEAD_BYTES
   }
 

@@ -10,6 +10,7 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { isMarked } from '../../state/database-keys.ts'
+import { Slabs } from '../../storage/slabs.ts'
 
 /** Number of other entities for which the node remembers only the time of their last change. */
 export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000
@@ -41,14 +42,14 @@ export class RecordedChange {
   readonly #keyBytes: number
   readonly #hasValue: boolean
 
-  constructor({ space, key, value, expiresAtMs, collection }: WatchedChange) {
+  constructor({ space, key, value, expiresAtMs, collection }: WatchedChange, slabs: Slabs) {
     this.type = collection?.type
     this.space = space
     this.expiresAtMs = expiresAtMs
     this.#keyBytes = key.length
     this.#hasValue = value !== null
     // Copy the data, because the change may share memory with a much larger buffer.
-    this.#bytes = Buffer.allocUnsafe(key.length + (value?.length ?? 0))
+    this.#bytes = slabs.allocate(key.length + (value?.length ?? 0))
     this.#bytes.set(key, 0)
     if (value !== null) this.#bytes.set(value, key.length)
   }
@@ -94,6 +95,7 @@ interface EntityChanges {
 
 /** Limits the total size of several entities' changes. Holds their revisions in the order in which they will be dropped. */
 class Budget {
+  readonly slabs = new Slabs()
   readonly #revisionsMax: number
   readonly #bytesMax: number
   #queue = new Fifo<RecordedRevision>()
@@ -177,7 +179,7 @@ export class ChangeWindow {
       revisions.push(recorded)
       budget.add(recorded)
     }
-    const added = new RecordedChange(change)
+    const added = new RecordedChange(change, budget.slabs)
     recorded.changes.push(added)
     recorded.sizeBytes += added.sizeBytes
     budget.sizeBytes += added.sizeBytes

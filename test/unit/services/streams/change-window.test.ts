@@ -8,6 +8,7 @@ import {
   WATCH_UNWATCHED_REVISIONS_MAX,
 } from '../../../../src/services/streams/change-window.ts'
 import type { WriteChange } from '../../../../src/state/changes.ts'
+import { Slabs } from '../../../../src/storage/slabs.ts'
 
 const BEGIN = 100
 
@@ -109,7 +110,7 @@ test('a snapshot clears all earlier changes, and deleted entities are forgotten'
 
 test('a change has every prefix of its key, and no other', () => {
   const key = `${'long'.repeat(40)}/key`
-  const recorded = new RecordedChange(change(1, 101, key, Buffer.from('value')))
+  const recorded = new RecordedChange(change(1, 101, key, Buffer.from('value')), new Slabs())
   const has = (prefix: string): boolean => recorded.hasPrefix(Buffer.from(prefix))
   for (let length = 0; length <= key.length; length += 1) expect(has(key.slice(0, length))).toBe(true)
   for (const other of ['x', `${key.slice(0, 62)}x`, `${key.slice(0, 100)}x`, `${key}v`]) expect(has(other)).toBe(false)
