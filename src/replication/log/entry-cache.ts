@@ -1,7 +1,7 @@
 // Caches the newest log entries in memory, up to a size limit. Entries that are not durable yet are always kept.
 import { assert, must } from '../../base/assert.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
-import { Slabs } from '../../storage/slabs.ts'
+import { Slabs } from '../../base/fifo.ts'
 
 /** Memory overhead of an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 160

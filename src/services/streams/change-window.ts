@@ -5,12 +5,11 @@
 //
 //   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
-import { Fifo } from '../../base/fifo.ts'
+import { Fifo, Slabs } from '../../base/fifo.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { isMarked } from '../../state/database-keys.ts'
-import { Slabs } from '../../storage/slabs.ts'
 
 /** Number of other entities for which the node remembers only the time of their last change. */
 export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000

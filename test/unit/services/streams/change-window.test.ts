@@ -8,7 +8,7 @@ import {
   WATCH_UNWATCHED_REVISIONS_MAX,
 } from '../../../../src/services/streams/change-window.ts'
 import type { WriteChange } from '../../../../src/state/changes.ts'
-import { Slabs } from '../../../../src/storage/slabs.ts'
+import { Slabs } from '../../../../src/base/fifo.ts'
 
 const BEGIN = 100
 
