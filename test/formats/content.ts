@@ -1,17 +1,52 @@
 // The content of the data in this directory. It is read with plain HTTP requests, which every release understands.
+import { hash } from 'node:crypto'
 import { RedisClient } from '../../src/client/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
+import { MEMBERS } from '../support/large-collections.ts'
 import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const API = '/db/api/v1'
 const NINE_YEARS_MS = 9 * 365 * 24 * 60 * 60 * 1000
 const TOPICS = ['orders.new', 'orders.paid', 'ünïcode']
+const DATABASES = [0, 1, 2, 15]
+const CACHE_DATABASES = [1, 15]
+/** A small collection fits into one record, and a large one has pages. */
+const SIZES = Object.entries({ small: ['a', 'b', 'c'], large: MEMBERS.slice(0, 60).map((one) => one.slice(-150)) })
+
+const COLLECTION_WRITES = SIZES.flatMap(([size, members]) => [
+  ...members.flatMap((member, at) => [
+    `RPUSH ${size}:list ${member}`,
+    `HSET ${size}:hash ${at} ${member}`,
+    `SADD ${size}:set ${member}`,
+    `ZADD ${size}:zset ${1.5 - at} ${member}`,
+    `XADD ${size}:stream ${at}-1 field ${member}`,
+  ]),
+  `LPOP ${size}:list`,
+  `PEXPIRE ${size}:hash ${NINE_YEARS_MS}`,
+  `XGROUP CREATE ${size}:stream group 0`,
+  `XREADGROUP GROUP group consumer COUNT 2 STREAMS ${size}:stream >`,
+  `XACK ${size}:stream group 0-1`,
+  `XDEL ${size}:stream 2-1`,
+])
+
+const COLLECTION_READS = SIZES.flatMap(([size, members]) => [
+  `LRANGE ${size}:list 0 -1`,
+  `HGETALL ${size}:hash`,
+  `PEXPIRETIME ${size}:hash`,
+  `SMEMBERS ${size}:set`,
+  `ZRANGE ${size}:zset 0 -1 WITHSCORES`,
+  `ZSCORE ${size}:zset ${members[1]}`,
+  `XRANGE ${size}:stream - +`,
+  `XINFO GROUPS ${size}:stream`,
+  `XPENDING ${size}:stream group`,
+])
 
 /** A request and its response from the release that wrote the data. Later releases must give the same response. */
 export interface Reading {
   readonly target: string
   readonly isPrivate: boolean
   readonly token: string
+  readonly body?: readonly (readonly string[])[]
   readonly response: unknown
 }
 
@@ -78,7 +113,7 @@ async function writeFile(cluster: ProcessCluster, token: string): Promise<void> 
   if (answer.status !== 200 && answer.status !== 404) throw new Error(`the upload returned ${answer.status}`)
 }
 
-/** Redis commands have their own kinds of log entries. */
+/** Redis commands have their own kinds of log entries. Scripts and changes to collections also leave receipts of the executor. */
 async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<void> {
   const lines = [
     `SET redis:text first PX ${NINE_YEARS_MS}`,
@@ -93,12 +128,21 @@ async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<v
     'INCR redis:one',
     'GETDEL redis:two',
     'EXEC',
+    'SETBIT redis:bits 9 1',
+    'MULTI',
+    ...COLLECTION_WRITES,
+    'EXEC',
   ]
   const script = ['EVAL', "redis.call('SET', KEYS[1], string.char(0, 255, 254))", '1', 'redis:bytes']
-  for (const database of [0, 1]) {
-    const url = `redis://${cluster.layout.host}:${cluster.node('node0').redisPort}/${database}`
+  for (const database of DATABASES) {
+    const { redisPort } = cluster.node(cluster.nodeIds[database % cluster.nodeIds.length] ?? '')
+    const url = `redis://${cluster.layout.host}:${redisPort}/${database}`
     const client = await RedisClient.connect(url, token, new AbortController().signal)
-    await client.ask([...lines.map((line) => line.split(' ')), script])
+    await client.ask([
+      ...lines.map((line) => line.split(' ')),
+      script,
+      ['SET', Buffer.from([0, 255]), `in ${database}`],
+    ])
     client.close()
   }
 }
@@ -114,6 +158,7 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
   await root.send('/admin/limits/set', { api_key: token, limits }, true)
   await writeData(tenant)
   await writeFile(cluster, token)
+  await tenant.send('/settings/set', { cache_databases: CACHE_DATABASES })
   await writeWithRedis(cluster, token)
   const { alias } = (await tenant.send('/alias/set', {})) as { alias: string }
   const { alias: deleted } = (await tenant.send('/alias/set', {})) as { alias: string }
@@ -121,6 +166,8 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
   await new Caller(cluster, alias).send('/set', { key: 'by-alias', value: 'written with an alias' })
   const rights = { permissions: ['read'], spaces: ['value', 'blob'], key_prefixes: ['files/', 'te'] }
   const reader = (await tenant.send('/keys/create', { name: 'reader', ...rights })) as { key: string } | undefined
+  const uploads = { permissions: ['write'], spaces: ['blob'], max_upload_bytes: 1_000, upload_types: ['image/*'] }
+  await tenant.send('/keys/create', { name: 'two-rules', allow: [rights, uploads] })
   await root.send('/admin/api/delete', { key: await cluster.createKey('deleted') }, true)
   await eventually('the data of the deleted entity is removed', async () => {
     const { entities } = (await root.send('/admin/insight/entities', {}, true)) as { entities: readonly unknown[] }
@@ -140,7 +187,15 @@ export async function readContent(cluster: ProcessCluster, tokens: readonly stri
     ask(token, '/iterate/entries?limit=1000', '/cache/iterate/entries?limit=1000', '/count', '/cache/count', '/limits')
     ask(token, '/blob/iterate/prefix', '/blob/get?key=files/a.txt', '/events/subscribe?topic=%3E&since=0')
   }
-  ask(tenant, '/alias/list', '/keys/list')
+  ask(tenant, '/alias/list', '/keys/list', '/settings')
+  for (const database of DATABASES) {
+    ask(
+      tenant,
+      `${CACHE_DATABASES.includes(database) ? '/cache' : ''}/iterate/entries?limit=1000&db=${database}&key_encoding=escaped`,
+    )
+    const body = [`SELECT ${database}`, ...COLLECTION_READS].map((line) => line.split(' '))
+    asked.push({ target: '/pipeline', token: tenant, isPrivate: false, body })
+  }
   for (const token of others) ask(token, '/get?key=text&meta=1')
   ask(root, '/admin/insight/entities', '/admin/audit?entity=sample')
   const readings: Reading[] = []
@@ -154,14 +209,27 @@ export async function readContent(cluster: ProcessCluster, tokens: readonly stri
 /** Returns undefined if the release does not have the route. */
 export async function read(
   cluster: ProcessCluster,
-  { isPrivate, target, token }: Omit<Reading, 'response'>,
+  { body, isPrivate, target, token }: Omit<Reading, 'response'>,
 ): Promise<unknown> {
   if (target.startsWith('/events')) return readEvents(cluster, target, token)
+  if (body !== undefined) return readWithRedis(cluster, target, { body, token })
   const answer = await cluster.call('node0', API + target, { token, private: isPrivate })
   if (answer.status === 404) return undefined
   if (answer.status !== 200) throw new Error(`${target} returned ${answer.status}: ${answer.text}`)
   if (target.startsWith('/blob/get')) return answer.text
   return JSON.parse(answer.text, (name, value: unknown) => (CHANGING.has(name) ? undefined : value))
+}
+
+/** Long replies are recorded as hashes. The text of an error may change. */
+async function readWithRedis(
+  cluster: ProcessCluster,
+  target: string,
+  options: { body: object; token: string },
+): Promise<unknown> {
+  const replies = (await cluster.call('node0', target, options)).json() as readonly { result?: unknown }[]
+  return replies
+    .map(({ result = 'error' }) => JSON.stringify(result))
+    .map((text) => (text.length > 200 ? hash('sha256', text) : text))
 }
 
 /** These depend on when they are read. */

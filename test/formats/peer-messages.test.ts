@@ -5,14 +5,18 @@ import path from 'node:path'
 import { SERVICE_REQUESTS } from '../../src/peers/service-messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { stableText } from '../sim/stable-text.ts'
+import { expectExecutorMessages } from './executor-messages.ts'
+import type { ExecutorMessages } from './executor-messages.ts'
 import { sentMessages } from './peer-messages.ts'
 import type { SentMessage } from './peer-messages.ts'
 
-const FILES = (await readdir(import.meta.dirname, { recursive: true })).filter((name) =>
-  name.endsWith('peer-messages.json'),
-)
+const FILES = await readdir(import.meta.dirname, { recursive: true })
 
-test.each(FILES)('%s', async (file) => {
+test.each(FILES.filter((name) => name.endsWith('executor-messages.json')))('%s', async (file) => {
+  expectExecutorMessages(JSON.parse(await readFile(path.join(import.meta.dirname, file), 'utf8')) as ExecutorMessages)
+})
+
+test.each(FILES.filter((name) => name.endsWith('peer-messages.json')))('%s', async (file) => {
   const sent = JSON.parse(await readFile(path.join(import.meta.dirname, file), 'utf8')) as readonly SentMessage[]
   expect(sent.length).toBeGreaterThan(20)
   for (const { bytes, kind, text } of sent) {

@@ -1,4 +1,4 @@
-// A cluster of the latest release is upgraded to the current code, one node at a time, while clients write.
+// A cluster of an earlier release is upgraded to the current code, one node at a time, while clients write.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
@@ -18,9 +18,13 @@ const TEST_TIMEOUT_MS = 300_000
 /** So that the test still works while other programs use the processor. */
 const WRITE_PAUSE_MS = 10
 
+const RELEASES = [
+  { commit: (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim(), hasCollections: true },
+  { commit: 'c5b82d34e2a707134caa5104d75a65f6f1ae4035', hasCollections: false },
+]
+
 let checkout: string
-beforeAll(async () => {
-  const commit = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
+async function build(commit: string): Promise<void> {
   checkout = await mkdtemp(path.join(tmpdir(), 'insi-release-'))
   const git = (...words: string[]): Buffer => execFileSync('git', words, { cwd: ROOT, maxBuffer: 1 << 28 })
   try {
@@ -33,8 +37,8 @@ beforeAll(async () => {
   // A generated file that the nodes in this test do not need.
   await writeFile(path.join(checkout, 'src/http/console.html'), '')
   await bundle(checkout, path.join(checkout, 'programs'), ['insid'])
-}, TEST_TIMEOUT_MS)
-afterAll(() => rm(checkout, { recursive: true, force: true }))
+}
+afterEach(() => rm(checkout, { recursive: true, force: true }))
 
 async function expectCollectionsRefused(cluster: ProcessCluster, nodeId: string): Promise<void> {
   const client = await cluster.redis(nodeId)
@@ -42,6 +46,19 @@ async function expectCollectionsRefused(cluster: ProcessCluster, nodeId: string)
     await client.send('SELECT', number)
     for (const line of ['RPUSH list a', 'EVAL redis.call("SADD","list","a") 0']) {
       expect(await client.line(line)).toHaveProperty('message', expect.stringMatching(/^TRYAGAIN/))
+    }
+  }
+}
+
+/** Each node sends jobs to the executor of the leader, whichever releases they run. */
+async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void> {
+  for (const [at, nodeId] of cluster.nodeIds.entries()) {
+    const client = await cluster.redis(nodeId)
+    for (const number of [0, 1]) {
+      await client.send('SELECT', number)
+      expect(await client.send('RPUSH', key, 'a', 'b', 'c')).toBe(at + 3)
+      expect(await client.send('BRPOP', key, 0)).toEqual([key, 'c'])
+      expect(await client.send('EVAL', 'return redis.call("RPOP", KEYS[1])', 1, key)).toBe('b')
     }
   }
 }
@@ -65,9 +82,10 @@ async function expectNoWayBack(cluster: ProcessCluster, nodeId: string): Promise
   expect(await dataOf(cluster, nodeId)).toEqual(before)
 }
 
-test(
-  'no acknowledged write is lost, and all nodes keep the same state. Collections need all nodes, and rule out the earlier release',
-  async () => {
+test.each(RELEASES)(
+  'from $commit, no acknowledged write is lost, and all nodes keep the same state. Collections rule out releases without them',
+  async ({ commit, hasCollections }) => {
+    await build(commit)
     const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true })
     try {
       cluster.nodeProgram = path.join(checkout, 'programs/insid.js')
@@ -83,10 +101,12 @@ test(
       }
       cluster.nodeProgram = INSID
       for (const nodeId of cluster.nodeIds) {
-        // A new leader knows collections, so it has to refuse them for the sake of the last member.
-        if (nodeId === 'node2') await cluster.insic('--root', 'cluster', 'transfer', 'node0')
+        // First an old node leads a new one. Then a new one leads, and has to refuse what the last member does not know.
+        if (nodeId !== 'node0')
+          await cluster.insic('--root', 'cluster', 'transfer', nodeId === 'node1' ? 'node1' : 'node0')
         await moreWrites()
-        if (nodeId !== 'node0') await expectCollectionsRefused(cluster, 'node0')
+        if (hasCollections) await expectJobsRun(cluster, `before ${nodeId}`)
+        else if (nodeId !== 'node0') await expectCollectionsRefused(cluster, 'node0')
         await cluster.end(nodeId, 'SIGTERM')
         cluster.start(nodeId)
         await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
@@ -102,7 +122,7 @@ test(
       expect(await writer.lost(targets)).toEqual([])
       for (const nodeId of cluster.nodeIds) expect(cluster.output(nodeId)).not.toContain('its state at index')
       await expectCollections(await cluster.redis('node0'))
-      await expectNoWayBack(cluster, 'node0')
+      if (!hasCollections) await expectNoWayBack(cluster, 'node0')
     } finally {
       await cluster.destroy()
     }

@@ -7,6 +7,7 @@ import type { encodePeerMessage } from '../../src/replication/transport/peer-cod
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { readContent, writeContent } from './content.ts'
+import { executorMessages } from './executor-messages.ts'
 import { sentMessages } from './peer-messages.ts'
 
 interface PeerCodec {
@@ -14,8 +15,8 @@ interface PeerCodec {
 }
 
 /** Small enough to be truncated after a few writes, but not during writeContent(). */
-const LOG = 'raft: { segmentSize: 64KiB, logEntriesMax: 150, logRetainedEntries: 10 }\n'
-const FILLER_COUNT = 200
+const LOG = 'raft: { segmentSize: 64KiB, logEntriesMax: 300, logRetainedEntries: 10 }\n'
+const FILLER_COUNT = 350
 /** Neither locks nor LevelDB's own messages are data. */
 const NO_DATA = ['LOG', 'LOG.old', 'LOCK', 'lock', 'lock-holder'].map((name) => `--exclude=${name}`)
 
@@ -31,6 +32,10 @@ await mkdir(home)
 const codec = (await import(path.resolve(checkout, 'src/replication/transport/peer-codec.ts'))) as PeerCodec
 const messages = sentMessages((message) => codec.encodePeerMessage(message))
 await writeFile(path.join(home, 'peer-messages.json'), `${JSON.stringify(messages, null, 2)}\n`)
+const jobs = executorMessages(
+  (await import(path.resolve(checkout, 'src/redis/executor/formats.ts'))) as Parameters<typeof executorMessages>[0],
+)
+await writeFile(path.join(home, 'executor-messages.json'), `${JSON.stringify(jobs, null, 2)}\n`)
 await store('one-node', 1)
 await store('three-nodes', 3)
 

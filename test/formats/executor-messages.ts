@@ -1,0 +1,46 @@
+// A request to the executor and its answer. Their jobs and outcomes have their own formats, which are only bytes in peer-messages.ts.
+import { ANY_UPLOAD } from '../../src/contract/grant.ts'
+import * as current from '../../src/redis/executor/formats.ts'
+
+/** In hexadecimal. */
+export interface ExecutorMessages {
+  readonly work: string
+  readonly outcomes: readonly string[]
+}
+
+const buffers = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text))
+const PLACE = { space: 'cache', key: Buffer.from('list') } as const
+const READ = { permissions: ['read'], spaces: ['value'], keyPrefixes: ['a'], topics: null, ...ANY_UPLOAD } as const
+const SCRIPT = { args: buffers('EVAL', '', '1', 'list'), text: Buffer.from('return 1') }
+const JOBS: readonly current.Job[] = [
+  { grants: [], version: 2, number: 0, watched: [], commands: [SCRIPT] },
+  {
+    grants: [
+      { rules: [READ, { ...READ, permissions: ['publish'], topics: ['news.*'] }], requestsPerSecond: 100 },
+      { rules: [{ ...READ, keyPrefixes: null }], requestsPerSecond: null },
+    ],
+    version: 3,
+    number: 1,
+    watched: [{ ...PLACE, revision: 300 }],
+    commands: [{ args: buffers('RPUSH', 'list', 'a'), text: null }, SCRIPT],
+  },
+]
+const WORK = { spaces: ['value', 'cache'], hints: [PLACE], jobCount: JOBS.length } as const
+const OUTCOMES = [
+  { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },
+  { failure: null, replies: null, operationCount: 0 },
+  { failure: { code: 'DISK_FULL', text: 'the disk is full' }, replies: null, operationCount: 0 },
+]
+
+/** `formats` are those of the release. */
+export const executorMessages = (formats: typeof current): ExecutorMessages => ({
+  work: formats.workFormat.encode({ ...WORK, jobs: formats.encodeJobs(JOBS) }).toString('hex'),
+  outcomes: OUTCOMES.map((outcome) => formats.outcomeFormat.encode(outcome).toString('hex')),
+})
+
+export function expectExecutorMessages(sent: ExecutorMessages): void {
+  const work = current.workFormat.decode(Buffer.from(sent.work, 'hex'))
+  expect(work).toMatchObject(WORK)
+  expect(current.decodeJobs(work.jobs)).toMatchObject(JOBS)
+  expect(sent.outcomes.map((one) => current.outcomeFormat.decode(Buffer.from(one, 'hex')))).toMatchObject(OUTCOMES)
+}
