@@ -9,29 +9,6 @@ const ROOT = path.resolve(import.meta.dirname, '..')
 const CLIENT = path.join(ROOT, 'src/client')
 const TARGET = path.resolve(process.argv[2] ?? path.join(ROOT, 'build/client'))
 
-// Parts of the contract that only the server uses. The descriptions alone make up a tenth of the code.
-const DESCRIPTION = /\b(?:meaning|reason|unaudited):\s*(?:(['"`])(?:\\.|(?!\1)[^\\])*\1[\s+]*)+(?:,|(?=\}))/g
-const FIELD_MEANING =
-  /(?<=\b(?:required|optional)Field\(\s*'\w+',\s*'\w+'),\s*(?:[A-Z_]+|(?:(['"`])(?:\\.|(?!\1)[^\\])*\1[\s+]*)+),?(?=\s*\))/g
-const SERVER_PARTS =
-  /\b(?:(?:audited|required|linkable): (?:true|false)|(?:needs|methods): \[[^\]]*\]|type: '(?!token)\w+'|exactlyOneOf: \[[^\]]*\]|status: \d+|(?:isRepeatable|repeatable): true|(?:key|address)Limiter: '[a-z]+'|name: (?:'\w+\.[\w.]+'|`[^`]+`)|(?:answer|produces): (?:[A-Z_]+|'[^']*')|meaning)(?:,|(?= ?\}))/g
-const SCHEMA =
-  /^ +schema(?:: .*)?,$|^ +const \{ schema \} = .*$|\bschema(?:: shape\.schema)?, |^ +(?:errors: \[\]|needs: null),$/gm
-const SCALAR_SCHEMA = /(?<=\bscalar(?:<\w+>)?\('\w+'), \{[^}]*\}(?=\))/g
-const ERROR_CODES = /\berrors:\s*(?:\[(?:\s*(?:'[A-Z_]+'|(?:\.\.\.)?[A-Z_]+(?:\[noun\])?),?)+\s*\]|[A-Z_]+),?/g
-const GROUP =
-  /(?<=\bgroup\()(?:noun|'[a-z]+')[^()]*(?=\))|, addressLimiter: space === [^}]*|\.\.\.\(noun === 'value'[^()]*\),/g
-const EXAMPLE = /\b(string|count|integer|boolean|choice)\((?:'[^'()]*'(?:, )?|[\d_]+|true|false)*\)/g
-const SCALAR = /(?<=^export const (?:string|integer|count|boolean|choice) = )(?:<.*>)?\([^)]*\): Shape<\w+> =>\s*/gm
-/** The client only has to know which fields are secret. */
-const FIELD_TYPE = /\b(required|optional)Field\(\s*('\w+'),\s*'(?!token)\w+'/g
-const VARIANTS =
-  /\b(?:variants: [A-Z]+|countMax: [A-Z_]+),?|(?<=^export const (?:OPERATIONS|COMPARISONS) = \{).*?^(?=\} as const)/gms
-const DEFINITION =
-  /(?<![\w.]|function )(?=(?:scalar|string|count|integer|boolean|choice|always|nullable|listOf|memberOf|nullableList|optional|absentOrNull|named|object|route|requiredField|optionalField|onKey)(?:<\w+>)?\()/g
-/** esbuild keeps constants like 32 * 1024 even if nothing uses them. */
-const PRODUCT = /(?<== )\d+(?: \* \d+)+$/gm
-
 rmSync(TARGET, { recursive: true, force: true })
 mkdirSync(TARGET, { recursive: true })
 await build({
@@ -42,31 +19,6 @@ await build({
   format: 'esm',
   platform: 'neutral',
   target: 'es2024',
-  plugins: [
-    {
-      name: 'without-descriptions',
-      setup({ onLoad }) {
-        onLoad({ filter: /\/src\/contract\/.*\.ts$/ }, ({ path: file }) => ({
-          contents: readFileSync(file, 'utf8')
-            .replace(DESCRIPTION, '')
-            .replace(FIELD_MEANING, '')
-            .replace(ERROR_CODES, '')
-            .replace(SERVER_PARTS, '')
-            .replace(SCHEMA, '')
-            .replace(SCALAR_SCHEMA, '')
-            .replace(GROUP, '')
-            .replace(EXAMPLE, '$1')
-            .replace(SCALAR, '')
-            .replace(VARIANTS, '')
-            .replace(FIELD_TYPE, '$1Field($2')
-            // Lets esbuild drop unused constants.
-            .replace(DEFINITION, '/* @__PURE__ */ ')
-            .replace(PRODUCT, (text) => String(text.split(' * ').reduce((product, one) => product * Number(one), 1))),
-          loader: 'ts',
-        }))
-      },
-    },
-  ],
   logLevel: 'warning',
 })
 execFileSync(

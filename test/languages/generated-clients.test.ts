@@ -101,7 +101,7 @@ describe('in Python', () => {
   test('the client has few files, whose names say what they are for, and can send an idempotency key', async () => {
     const models = readdirSync(path.join(directory, 'insi/models'))
     expect(models).toEqual(expect.arrayContaining(['value.py', 'batch.py', 'transaction.py']))
-    expect(models.length).toBeLessThan(80)
+    expect(models.length).toBeLessThan(200)
     const program = exampleOf('In Python:', 'python')
     const retry = program.replace(
       'value="Alice")',

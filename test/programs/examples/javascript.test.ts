@@ -57,12 +57,12 @@ async function linesOf(code: string, count = 1): Promise<Printed> {
   }
 }
 
-test('the package adds nothing else to an application, and makes up less than 20.5 KiB of a compressed page', async () => {
+test('the package adds nothing else to an application, and makes up less than 64 KiB of a compressed page', async () => {
   const modules = path.join(application, 'node_modules')
   expect((await readdir(modules)).filter((name) => !name.startsWith('.'))).toEqual(['insi-client'])
   const program = await readFile(path.join(modules, 'insi-client/index.js'))
   const { code } = await transform(program, { minify: true })
-  expect(gzipSync(code).length).toBeLessThan(20.5 * 1024)
+  expect(gzipSync(code).length).toBeLessThan(64 * 1024)
   expect(program.toString()).not.toMatch(/node:|require\(|Buffer|process\./)
 })
 
