@@ -10,14 +10,14 @@ import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-lev
 import { FaultCluster, type Fault, type Outcome } from './fault-cluster.ts'
 import { requirePrometheus } from './prometheus.ts'
 import { shortened } from './shortened-rules.ts'
-import { StallableDisk, mayMount } from './stallable-disk.ts'
+import { StallableDisk } from './stallable-disk.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
 const FACTOR = 20
 const SLOW_FACTOR = 60
 const START_TIMEOUT_MS = 90_000
 const FAULT_TIMEOUT_MS = 180_000
-const NEXT_VERSION = '0.1.999'
+const NEXT_VERSION = '0.2.999'
 const QUOTA_BYTES = 100_000
 
 const outcomes: Outcome[] = []
@@ -38,8 +38,7 @@ async function suffer(fault: Fault): Promise<void> {
 beforeAll(async () => {
   requirePrometheus()
   faults = await FaultCluster.create()
-  if (mayMount)
-    disk = await StallableDisk.mount(path.join(faults.cluster.layout.home, 'disk'), faults.cluster.dataOf('insi-2'))
+  disk = await StallableDisk.mount(path.join(faults.cluster.layout.home, 'disk'), faults.cluster.dataOf('insi-2'))
   await faults.start()
   await faults.watch(FACTOR)
 }, START_TIMEOUT_MS)
@@ -114,10 +113,7 @@ test(
       name: 'the disk of one node hangs',
       alerts: { InsiDiskStalled: 'insi-2' },
       unused: ['insi-2'],
-      inject: async () => {
-        if (disk === undefined) throw new Error('only root may freeze a disk: run this suite as root')
-        await disk.freeze()
-      },
+      inject: () => must(disk, 'it is mounted').freeze(),
       cure: async () => disk?.thaw(),
     }),
   FAULT_TIMEOUT_MS,

@@ -5,7 +5,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
-import { StallableDisk, mayMount } from './stallable-disk.ts'
+import { StallableDisk } from './stallable-disk.ts'
 
 const DISK_MIB = 640
 /** Part of the disk that another program uses from the beginning, so that the test has to write less. */
@@ -71,7 +71,6 @@ const takesData = (): Promise<true> =>
   )
 
 beforeAll(async () => {
-  if (!mayMount) throw new Error('this test mounts small disks, which needs root')
   cluster = await ProcessCluster.create({ nodeCount: 3 })
   for (const nodeId of cluster.nodeIds) {
     const file = path.join(cluster.layout.home, `${nodeId}.disk`)

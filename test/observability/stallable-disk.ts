@@ -1,6 +1,7 @@
-// A file system for a single node, which a test can freeze to simulate a hanging disk. Needs root.
+// A file system for a single node, which a test can freeze to simulate a hanging disk. Needs root, or sudo without a password.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdir } from 'node:fs/promises'
+import { userInfo } from 'node:os'
 import { promisify } from 'node:util'
 
 const SIZE_MIB = 256
@@ -9,7 +10,9 @@ const THAW_AFTER_SECONDS = 90
 
 const execute = promisify(execFile)
 
-export const mayMount = process.getuid?.() === 0
+const { uid, gid } = userInfo()
+const AS_ROOT = uid === 0 ? [] : ['sudo', '--non-interactive']
+const asRoot = (...words: string[]) => execute('env', [...AS_ROOT, ...words])
 
 export class StallableDisk {
   readonly #folder: string
@@ -23,28 +26,29 @@ export class StallableDisk {
   static async mount(file: string, folder: string, sizeMib = SIZE_MIB): Promise<StallableDisk> {
     await mkdir(folder, { recursive: true })
     await execute('truncate', ['--size', `${sizeMib}M`, file])
-    await execute('mkfs.ext4', ['-q', '-m', '0', file])
-    await execute('mount', ['-o', 'loop', file, folder])
+    await asRoot('mkfs.ext4', '-q', '-m', '0', file)
+    await asRoot('mount', '-o', 'loop', file, folder)
+    await asRoot('chown', '--recursive', `${uid}:${gid}`, folder)
     return new StallableDisk(folder)
   }
 
   async freeze(): Promise<void> {
-    const command = `sleep ${THAW_AFTER_SECONDS}; fsfreeze --unfreeze "$0"`
+    const command = `sleep ${THAW_AFTER_SECONDS}; ${AS_ROOT.join(' ')} fsfreeze --unfreeze "$0"`
     this.#guard = spawn('sh', ['-c', command, this.#folder], { detached: true, stdio: 'ignore' })
     this.#guard.unref()
-    await execute('fsfreeze', ['--freeze', this.#folder])
+    await asRoot('fsfreeze', '--freeze', this.#folder)
   }
 
   async thaw(): Promise<void> {
     const guard = this.#guard
     if (guard?.pid === undefined) return
     this.#guard = undefined
-    await execute('fsfreeze', ['--unfreeze', this.#folder])
+    await asRoot('fsfreeze', '--unfreeze', this.#folder)
     process.kill(-guard.pid, 'SIGKILL')
   }
 
   async unmount(): Promise<void> {
     await this.thaw()
-    await execute('umount', [this.#folder])
+    await asRoot('umount', this.#folder)
   }
 }

@@ -6,7 +6,8 @@ Redis.silence_deprecations = true
 # By default, Sidekiq gives up on a reply after 5 seconds. On a busy machine, a failover can take longer.
 Sidekiq.redis = { network_timeout: 60 }
 # Otherwise, the worker waits up to 15 seconds before it looks for delayed jobs.
-Sidekiq.options[:poll_interval_average] = 0.2
+# Sidekiq 6.5 prints a warning if `options` is used, and 6.4 has nothing else.
+(Sidekiq.respond_to?(:[]=) ? Sidekiq : Sidekiq.options)[:poll_interval_average] = 0.2
 Sidekiq.configure_server do |config|
   config.death_handlers << ->(job, error) { report('failure', "#{error.message} after #{job['retry_count']} retry") }
 end
