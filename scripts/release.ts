@@ -27,7 +27,7 @@ const HELP = `node scripts/release.ts --registry HOST[/PATH] [options]: release 
   --identity WHO --issuer URL    sign without keys, as this identity from this OIDC issuer
   --no-transparency-log   with --key: sign and verify offline
   --plain-http            use HTTP instead of HTTPS for the registry
-Needs git, docker with buildx, helm and cosign 3. Does not run the tests. Run .ci/run on the same commit first.
+Needs git, docker with buildx, helm and cosign 3. Does not run the tests. Run .ci/run --all on the same commit first.
 Examples:
   node scripts/release.ts --registry registry.example.org --dry-run --identity me@example.org --issuer https://accounts.example.org
   node scripts/release.ts --registry registry.example.org --identity me@example.org --issuer https://accounts.example.org

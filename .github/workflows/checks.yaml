@@ -1,11 +1,16 @@
-# Runs .ci/run for pull requests, for the main branch, and before a release.
+# Runs .ci/run for pull requests and for the main branch, and with --all every night and before a release.
 name: Checks
 
 on:
   pull_request:
   push:
     branches: [main]
+  schedule:
+    - cron: '17 2 * * *'
   workflow_call:
+    inputs:
+      all:
+        type: boolean
 
 permissions:
   contents: read
@@ -13,7 +18,7 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with:
@@ -25,4 +30,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - name: Allow the user namespaces that some tests need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run ${{ (inputs.all || github.event_name == 'schedule') && '--all' || '' }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs
+          path: build/ci

@@ -11,6 +11,8 @@ permissions:
 jobs:
   checks:
     uses: ./.github/workflows/checks.yaml
+    with:
+      all: true
 
   release:
     needs: checks

@@ -1,4 +1,4 @@
-// Jest reporter that prints the measurements of all scenarios at the end, and the tests that were skipped.
+// Jest reporter that prints the measurements of all scenarios at the end.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import path from 'node:path'
@@ -7,11 +7,6 @@ const MS_PER_SECOND = 1_000
 
 export default class MeasurementsReporter {
   #directory = ''
-  #leftOut
-
-  constructor(_globalConfig, { leftOut }) {
-    this.#leftOut = leftOut
-  }
 
   onRunStart() {
     this.#directory = mkdtempSync(path.join(tmpdir(), 'insi-kube-'))
@@ -26,7 +21,6 @@ export default class MeasurementsReporter {
     if (rows.length > 0) process.stdout.write(`\n${table(rows)}\n`)
     const load = loadavg().map((value) => value.toFixed(1))
     process.stdout.write(`\n${availableParallelism()} cores, load average ${load.join(', ')} (1, 5, 15 min)\n`)
-    if (this.#leftOut.length > 0) process.stdout.write(`Not included in this subset: ${this.#leftOut.join(', ')}\n`)
   }
 }
 

@@ -1,4 +1,4 @@
-// Simulates a few clusters with random faults; see simulation.ts. `.ci/run` simulates hundreds of others.
+// Simulates a few clusters with random faults; see simulation.ts. `.ci/run --all` simulates hundreds of others.
 import { runCount } from '../support/run-count.ts'
 import { simulate } from './simulation.ts'
 
