@@ -139,15 +139,16 @@ export const SESSION_CHECK_INTERVAL_MS = 1_000
 /**
  * A node accepts keys based on its own state for the duration of the lease. The lease starts whenever the node confirms that it has
  * seen all acknowledged deletions, and is renewed in the background from AUTHORIZATION_RENEW_MS on. If not every member confirms
- * a deletion, it is acknowledged after REVOCATION_WAIT_MS, which exceeds the lease by more than two clocks can drift apart.
+ * a deletion, it is acknowledged after REVOCATION_WAIT_MS, which exceeds the lease by 20%, because chrony can slow one clock
+ * down by 8.3% while it speeds another one up.
  */
 export const AUTHORIZATION_LEASE_MS = 2_000
 export const AUTHORIZATION_RENEW_MS = 1_000
-export const REVOCATION_WAIT_MS = 2_100
+export const REVOCATION_WAIT_MS = 2_400
 
 /** The same for the leases with which nodes read their own copies of the cache. */
 export const CACHE_LEASE_MS = 250
-export const CACHE_LEASE_WAIT_MS = 265
+export const CACHE_LEASE_WAIT_MS = 300
 
 /** Log lines per second for requests that failed with a 5xx. */
 export const FAILURE_LINES_PER_SECOND_MAX = 100

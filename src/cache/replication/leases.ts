@@ -1,5 +1,5 @@
 // Read leases. A copy with a lease answers reads without asking anyone, because the primary keeps it in the in-sync set until the lease has
-// ended, and acknowledges no write without that set. The only assumption is that no clock runs 6% faster than another.
+// ended, and acknowledges no write without that set. The only assumption is that no clock runs 20% faster than another.
 //
 //   requested ── primary confirms that it leads ── granted ── local reads ── ends for the holder ── ends for the primary
 //       |<──────────────────────────── LEASE_MS ───────────────────────────────────>|

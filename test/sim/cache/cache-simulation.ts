@@ -10,8 +10,8 @@ const STEP_COUNT = 300
 const KEYS = ['x', 'y']
 const RESTART_MS_MAX = 2_000
 const READ_ATTEMPTS_MAX = 20
-/** Leases allow for this difference. */
-const CLOCK_RATES = [0.975, 1, 1.025]
+/** Leases allow for clocks that chrony corrects at its highest default rate. */
+const CLOCK_RATES = [0.917, 1, 1.083]
 const PAUSES_MS = [100, 300, 300, 600, 2_000, 15_000]
 
 /** What a reader of a key may see. Each write of a key has a higher number than the one before. */

@@ -1,6 +1,11 @@
 // When a deletion can be acknowledged, depending on the responses of members.
 import { silentLog } from '../../../src/base/log.ts'
-import { AUTHORIZATION_LEASE_MS, REVOCATION_WAIT_MS } from '../../../src/contract/limits.ts'
+import {
+  AUTHORIZATION_LEASE_MS,
+  CACHE_LEASE_MS,
+  CACHE_LEASE_WAIT_MS,
+  REVOCATION_WAIT_MS,
+} from '../../../src/contract/limits.ts'
 import type { AppliedMembers } from '../../../src/contract/replica-status.ts'
 import type { ServiceResponder } from '../../../src/peers/service-messages.ts'
 import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
@@ -158,4 +163,12 @@ test('a member responds when it has caught up, and does not respond if it cannot
   expect(await response).toEqual({ type: 'catch-up', memberId: 'a/1' })
   peers.barrier = () => Promise.reject(new Error('no leader'))
   expect(await peers.responder({ type: 'catch-up' }, 'b')).toBeNull()
+})
+
+test.each([
+  [AUTHORIZATION_LEASE_MS, REVOCATION_WAIT_MS],
+  [CACHE_LEASE_MS, CACHE_LEASE_WAIT_MS],
+])('a lease of %i ms ends in time while chrony slows its clock down and speeds the others up', (leaseMs, waitMs) => {
+  const slew = 1 / 12
+  expect(leaseMs / (1 - slew)).toBeLessThan(waitMs / (1 + slew))
 })
