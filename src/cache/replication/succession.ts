@@ -7,6 +7,7 @@ import { CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { Command } from '../../state/commands/commands.ts'
+import { ExpiryRounds } from '../../state/expiry-rounds.ts'
 import type { CacheState } from '../cache-state.ts'
 import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
@@ -41,6 +42,7 @@ export class CacheSuccession {
   readonly #onCommon: (index: number) => void
   readonly #stored: StoredCache
   readonly #leases: GrantedLeases
+  readonly #rounds: ExpiryRounds
   readonly mixed: MixedCommands
   /** When this node last found that the cache was lost. 0 if it never has. */
   emptiedAtMs = 0
@@ -69,6 +71,7 @@ export class CacheSuccession {
     this.#onCommon = onCommon
     this.#stored = new StoredCache(deps)
     this.#leases = new GrantedLeases(deps.clock, deps.replicator.channel)
+    this.#rounds = new ExpiryRounds(deps.clock, deps.machine)
     this.mixed = new MixedCommands(deps)
   }
 
@@ -320,7 +323,7 @@ export class CacheSuccession {
         await this.#stored.removeMoved(() => this.#primary === primary)
         if (this.#primary !== primary) return
         this.#isWritable = true
-        await this.#sweep(primary)
+        while (!(await this.#sweep(primary)));
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'removal of old cache entries interrupted')
       }
@@ -328,8 +331,8 @@ export class CacheSuccession {
     }
   }
 
-  /** Removes a few entries of each entity in turn, so that one with many does not delay the others. */
-  async #sweep(primary: CachePrimary): Promise<void> {
+  /** Removes a few entries of each entity in turn, so that one with many does not delay the others. Resolves with true if that was all. */
+  async #sweep(primary: CachePrimary): Promise<boolean> {
     const { clock, machine } = this.#deps
     const timeMs = clock.nowMs()
     const limits = { timeMs, countMax: CLEANED_COUNT }
@@ -339,19 +342,12 @@ export class CacheSuccession {
     const departed = [...this.#departedMs].flatMap(([one, sinceMs]) =>
       nowMs - sinceMs > CACHE_LEASE_WAIT_MS ? one : [],
     )
-    let open: Command[] = [
-      ...departed.map((entityId) => ({ type: 'entity.purge', entityId, ...limits }) as const),
-      ...machine.reader
-        .expiredEntities(timeMs)
-        .map((entityId) => ({ type: 'expiry.sweep', entityId, ...limits }) as const),
-    ]
-    while (open.length > 0) {
-      const unfinished: Command[] = []
-      for (const command of open) {
-        const result = await primary.propose(encodeCommand(command))
-        if (result.ok && result.done === false && result.removedCount !== 0) unfinished.push(command)
-      }
-      open = unfinished
+    const submit = (command: Command) => primary.propose(encodeCommand(command))
+    let isDone = await this.#rounds.run(machine.reader.expiredEntities(timeMs), submit)
+    for (const entityId of departed) {
+      const result = await submit({ type: 'entity.purge', entityId, ...limits })
+      isDone &&= !result.ok || result.done !== false || result.removedCount === 0
     }
+    return isDone
   }
 }

@@ -3,6 +3,8 @@
 import { messageOf } from '../../base/errors.ts'
 import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { ExpiryRounds } from '../../state/expiry-rounds.ts'
+import type { StateMachine } from '../../state/state-machine.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
 import { regularWork } from '../regular-work.ts'
@@ -11,10 +13,6 @@ import type { RegularWork } from '../regular-work.ts'
 /** How often the leader removes old audit records, and how many at a time. */
 export const AUDIT_SWEEP_INTERVAL_MS = 60_000
 const AUDIT_RECORDS_PER_SWEEP = 1_000
-/** Expired records removed per round, shared between all entities that have any. */
-const EXPIRED_RECORDS_PER_ROUND = 2_000
-const EXPIRED_RECORDS_PER_COMMAND_MIN = 16
-const EXPIRY_COMMANDS_AT_ONCE_MAX = 100
 /** Records deleted by one purge command, and how often the node checks for entities to purge. */
 const PURGE_RECORDS_PER_COMMAND = 1_000
 export const PURGE_POLL_INTERVAL_MS = 500
@@ -28,9 +26,13 @@ export class PurgeDriver {
   /** There was nothing to do at this index, so there is no need to check again until it changes. */
   #idleAtIndex = -1
 
-  constructor(deps: CommonParts, options: { readonly auditRetainMs: number }) {
+  constructor(
+    deps: CommonParts & { readonly snapshots: Pick<StateMachine, 'loaded'> },
+    options: { readonly auditRetainMs: number },
+  ) {
     this.#deps = deps
     this.#auditRetainMs = options.auditRetainMs
+    const rounds = new ExpiryRounds(deps.clock, deps.snapshots)
     this.#tasks = [
       leaderTask(deps, {
         name: 'purge of deleted entities',
@@ -42,7 +44,7 @@ export class PurgeDriver {
         name: 'removal of expired records',
         intervalMs: EXPIRY_POLL_INTERVAL_MS,
         isDue: () => this.#expiredEntities().length > 0,
-        step: () => this.#removeExpired(this.#expiredEntities()),
+        step: () => rounds.run(this.#expiredEntities(), (command) => deps.proposer.submit(command)),
       }),
       leaderTask(deps, {
         name: 'removal of old audit records',
@@ -97,25 +99,6 @@ export class PurgeDriver {
     if (timeMs < createdAtMs + RESTORE_SILENCE_MS_MAX) return
     await proposer.submit({ type: 'restore.end', timeMs, entityId, ending: { type: 'discard' } })
     log.warn({ entityId }, 'the restore of an entity was interrupted, so its data will be removed')
-  }
-
-  /** Removes a few records of each entity, so that one entity's backlog does not delay the others. */
-  async #removeExpired(entityIds: readonly EntityId[]): Promise<boolean> {
-    const countMax = Math.max(EXPIRED_RECORDS_PER_COMMAND_MIN, Math.floor(EXPIRED_RECORDS_PER_ROUND / entityIds.length))
-    let isDone = true
-    for (let from = 0; from < entityIds.length; from += EXPIRY_COMMANDS_AT_ONCE_MAX) {
-      const sweeps = entityIds
-        .slice(from, from + EXPIRY_COMMANDS_AT_ONCE_MAX)
-        .map((entityId) => this.#sweepEntity(entityId, countMax))
-      for (const isSwept of await Promise.all(sweeps)) isDone &&= isSwept
-    }
-    return isDone
-  }
-
-  async #sweepEntity(entityId: EntityId, countMax: number): Promise<boolean> {
-    const { clock, proposer } = this.#deps
-    const result = await proposer.submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId, countMax })
-    return !result.ok || result.done === true
   }
 
   #expiredEntities(): EntityId[] {

@@ -24,6 +24,8 @@ export class ExpiryIndex {
   readonly #windows = new Map<EntityId, MarkerWindow>()
   /** Lower bound of each entity's next expiration. It can be too early, but never too late. */
   readonly #leastMs = new StagedMap<EntityId, number>()
+  /** How many keys were added since the index was loaded. It is not part of the state. */
+  addedCount = 0
 
   constructor(keys: ExpiryKeys) {
     this.#keys = keys
@@ -89,6 +91,7 @@ export class ExpiryIndex {
       this.#windows.set(entityId, window)
     }
     window.add(key)
+    this.addedCount += 1
     this.#update(entityId)
   }
 
