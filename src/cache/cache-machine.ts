@@ -6,7 +6,7 @@ import { tryTxn } from '../state/apply/transactions.ts'
 import type { TriedTxn } from '../state/apply/transactions.ts'
 import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
 import type { WriteChange } from '../state/changes.ts'
-import { isPage } from '../state/collection-records.ts'
+import { isPage, mayBeQueue } from '../state/collection-records.ts'
 import type { CommandResult, TxnCommand } from '../state/commands/commands.ts'
 import { loadState } from '../state/loaded-state.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
@@ -167,9 +167,6 @@ export class CacheMachine extends StateMachine {
         if (key[0] !== PREFIXES.cache || isPage(key)) continue
         const isNew = store.get(key) === undefined
         if (isNew === (type === 'put')) tables.cacheCount.add(isNew ? 1 : -1)
-        const [entityId, text] = [entityIdOfKey(key as Buffer), (key as Buffer).toString('latin1')]
-        if (type === 'put') this.#parts.useOrder.note(entityId, text)
-        else this.#parts.useOrder.remove(entityId, text)
       }
       const written = store.batch(ops, { sync: false })
       // Readers see the new content from here on.
@@ -180,11 +177,23 @@ export class CacheMachine extends StateMachine {
       for (const op of ops) {
         const key = op.key as Buffer
         if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
-        else if (!isPage(key)) changed.push(changeOf(op))
+        else if (!isPage(key)) changed.push(this.#noteAbsorbed(op))
       }
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
       changes.tell()
     })
+  }
+
+  #noteAbsorbed(op: WriteOp): WriteChange {
+    const storeKey = op.key as Buffer
+    const [entityId, text] = [entityIdOfKey(storeKey), latin1Of(storeKey)]
+    if (op.type === 'del') {
+      this.#parts.useOrder.remove(entityId, text)
+      return writeChangeOf(storeKey, op.revision ?? 0, null)
+    }
+    const record = decodeRecord(storeKey, op.value as Buffer)
+    this.#parts.useOrder.note(entityId, text, mayBeQueue(record))
+    return writeChangeOf(storeKey, record.revision, record)
   }
 
   /** Replaces everything with what `fill` adds, and continues after `point`. Returns false and changes nothing if `fill` returns false. */
@@ -246,11 +255,4 @@ async function loadCache(store: OrderedStore, parts: MemoryParts): Promise<Loade
   const state = await loadState(store, parts)
   state.tables.resultMemory.entityBytesMax = CACHE_RESULTS_BYTES_MAX
   return state
-}
-
-function changeOf(op: WriteOp): WriteChange {
-  const storeKey = op.key as Buffer
-  if (op.type === 'del') return writeChangeOf(storeKey, op.revision ?? 0, null)
-  const record = decodeRecord(storeKey, op.value as Buffer)
-  return writeChangeOf(storeKey, record.revision, record)
 }

@@ -1,6 +1,6 @@
 // The order in which the entries of a cache in memory were last used, so that the others are evicted first. It is not part of the state:
 // each node has its own, and only the one that applies commands evicts.
-import { isPage } from '../state/collection-records.ts'
+import { isPage, mayBeQueue } from '../state/collection-records.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { EvictionOrder } from '../state/tables/tables.ts'
 import { PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
@@ -33,28 +33,33 @@ interface Keys {
 
 export class UseOrder implements EvictionOrder {
   readonly heldAtMs = new Map<string, number>()
-  readonly #keys = new Map<EntityId, Keys>()
+  readonly #others = new Map<EntityId, Keys>()
+  readonly #queues = new Map<EntityId, Keys>()
+  /** In the order of eviction. */
+  readonly #tiers = [this.#others, this.#queues]
   readonly #read = new Set<string>()
 
   /** Starts again with the entries of a store, roughly in the order in which they were written. */
   async load(store: OrderedStore): Promise<void> {
-    const found: { readonly key: Buffer; readonly revision: number }[] = []
+    const found: { readonly key: Buffer; readonly revision: number; readonly isQueue: boolean }[] = []
     for await (const { key, value } of entriesOf(store, prefixRange(PREFIXES.cache))) {
-      if (!isPage(key)) found.push({ key, revision: decodeRecord(key, value).revision })
+      if (isPage(key)) continue
+      const record = decodeRecord(key, value)
+      found.push({ key, revision: record.revision, isQueue: mayBeQueue(record) })
     }
-    this.#keys.clear()
+    for (const tier of this.#tiers) tier.clear()
     // Sorting millions of entries would stop everything else for seconds.
     const [least, most] = found.reduce(
       ([low, high], { revision }) => [Math.min(low, revision), Math.max(high, revision)],
       [Number.POSITIVE_INFINITY, 0],
     )
-    const groups: Buffer[][] = Array.from({ length: GROUP_COUNT }, () => [])
+    const groups: (typeof found)[] = Array.from({ length: GROUP_COUNT }, () => [])
     const groupOf = (revision: number): number => Math.floor(((revision - least) / (most - least + 1)) * GROUP_COUNT)
-    for (const { key, revision } of found) groups[groupOf(revision)]?.push(key)
+    for (const one of found) groups[groupOf(one.revision)]?.push(one)
     for (const keys of groups) {
-      for (const [at, key] of keys.entries()) {
+      for (const [at, { isQueue, key }] of keys.entries()) {
         if (at % PAUSE_COUNT === 0) await new Promise<void>((resolve) => void setImmediate(resolve))
-        this.note(entityIdOfKey(key), key.toString('latin1'))
+        this.note(entityIdOfKey(key), key.toString('latin1'), isQueue)
       }
     }
   }
@@ -62,10 +67,12 @@ export class UseOrder implements EvictionOrder {
   /** Call this when an entry is read. */
   touch(bytes: Buffer): void {
     const storeKey = bytes.toString('latin1')
-    const keys = this.#keys.get(entityIdOfKey(bytes))
-    if (keys === undefined || !(keys.rest.has(storeKey) || keys.first.has(storeKey))) return
-    moveToEnd(keys, storeKey)
-    if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
+    for (const tier of this.#tiers) {
+      const keys = tier.get(entityIdOfKey(bytes))
+      if (!has(keys, storeKey)) continue
+      moveToEnd(keys, storeKey)
+      if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
+    }
   }
 
   /** The entries that were read since the last call, or some of them if there are many. */
@@ -76,20 +83,18 @@ export class UseOrder implements EvictionOrder {
   }
 
   /** Call this when an entry is written. */
-  note(entityId: EntityId, storeKey: string): void {
-    moveToEnd(this.#keysOf(entityId), storeKey)
+  note(entityId: EntityId, storeKey: string, isQueue = false): void {
+    removeFrom(isQueue ? this.#others : this.#queues, entityId, storeKey)
+    moveToEnd(this.#keysOf(entityId, isQueue), storeKey)
   }
 
   /** Undoes remove(), roughly. */
-  putBack(entityId: EntityId, storeKey: string): void {
-    this.#keysOf(entityId).first.add(storeKey)
+  putBack(entityId: EntityId, storeKey: string, isQueue: boolean): void {
+    this.#keysOf(entityId, isQueue).first.add(storeKey)
   }
 
   remove(entityId: EntityId, storeKey: string): void {
-    const keys = this.#keys.get(entityId)
-    if (keys === undefined) return
-    takeOut(keys, storeKey)
-    if (keys.first.size + keys.rest.size === 0) this.#keys.delete(entityId)
+    for (const tier of this.#tiers) removeFrom(tier, entityId, storeKey)
   }
 
   /**
@@ -97,7 +102,10 @@ export class UseOrder implements EvictionOrder {
    * of all entries that have been removed.
    */
   oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined {
-    const keys = this.#keys.get(entityId)
+    return this.#oldestOf(this.#others.get(entityId), kept) ?? this.#oldestOf(this.#queues.get(entityId), kept)
+  }
+
+  #oldestOf(keys: Keys | undefined, kept: ReadonlySet<string>): string | undefined {
     if (keys === undefined) return undefined
     const isFree = (key: string): boolean => !kept.has(key) && !this.heldAtMs.has(key)
     for (const key of keys.first) if (isFree(key)) return key
@@ -109,17 +117,29 @@ export class UseOrder implements EvictionOrder {
     return undefined
   }
 
-  #keysOf(entityId: EntityId): Keys {
-    const keys = this.#keys.get(entityId) ?? {
+  #keysOf(entityId: EntityId, isQueue: boolean): Keys {
+    const tier = isQueue ? this.#queues : this.#others
+    const keys = tier.get(entityId) ?? {
       first: new Set(),
       rest: new Set(),
       newest: new Set(),
       position: null,
       changeCount: 0,
     }
-    this.#keys.set(entityId, keys)
+    tier.set(entityId, keys)
     return keys
   }
+}
+
+function has(keys: Keys | undefined, storeKey: string): keys is Keys {
+  return keys !== undefined && (keys.rest.has(storeKey) || keys.first.has(storeKey))
+}
+
+function removeFrom(tier: Map<EntityId, Keys>, entityId: EntityId, storeKey: string): void {
+  const keys = tier.get(entityId)
+  if (!has(keys, storeKey)) return
+  takeOut(keys, storeKey)
+  if (keys.first.size + keys.rest.size === 0) tier.delete(entityId)
 }
 
 /** A Set keeps a trace of each deletion until it is rebuilt, so moving one key of a large set again and again gets slower every time. */

@@ -65,6 +65,17 @@ export function summaryOf(payload: Buffer): CollectionSummary {
   return { type, memberCount, sizeBytes: payload.length + pagesBytes }
 }
 
+const QUEUE_TYPES = new Set((['list', 'zset', 'stream'] as const).map((type) => COLLECTION_TYPES.indexOf(type)))
+
+/** Applications keep jobs in such keys, and cannot compute those again. */
+export function mayBeQueue(record: {
+  readonly payload: Uint8Array
+  readonly expiresAtMs: number
+  readonly isCollection: boolean
+}): boolean {
+  return record.isCollection && record.expiresAtMs === 0 && QUEUE_TYPES.has(record.payload[0] ?? 0)
+}
+
 export function pageKeyOf(id: Buffer, number: number): Buffer {
   const key = Buffer.concat([PAGE_MARK, id], PAGE_KEY_BYTES)
   key.writeUIntBE(number, PAGES_KEY_BYTES, NUMBER_BYTES)

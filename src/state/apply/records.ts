@@ -10,7 +10,7 @@ import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
-import { isPage, pagesKeyOf } from '../collection-records.ts'
+import { isPage, mayBeQueue, pagesKeyOf } from '../collection-records.ts'
 import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
@@ -92,14 +92,15 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   }
   removeEvictable(tx, cell)
   const isKey = !isPage(storeKey)
-  if (space === 'cache' && isKey && (write.evict || tx.tables.useOrder !== null)) addEvictable(tx, entityId, storeKey)
+  const content = { payload: value, expiresAtMs, isCollection }
+  if (space === 'cache' && isKey && (write.evict || tx.tables.useOrder !== null))
+    addEvictable(tx, cell, mayBeQueue(content))
   tx.writes.put(storeKey, (isCollection ? encodeHeadRecord : encodeRecord)(storeKey, tx.index, expiresAtMs, value), raw)
   tx.hasCollections ||= isCollection
   if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
   if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
-  if (tx.changes.isHeard && isKey)
-    tx.changes.add(writeChangeOf(storeKey, tx.index, { payload: value, expiresAtMs, isCollection }))
+  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, content))
   if (write.keepsPages !== true) releasePages(tx, cell)
   return undefined
 }
@@ -155,11 +156,11 @@ function removeExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): 
 // entries written with `evict`, so it costs nothing without them.
 
 /** Adds a cache entry written by the current log entry to the end of the eviction index. */
-function addEvictable(tx: EntryContext, entityId: EntityId, storeKey: Buffer): void {
+function addEvictable(tx: EntryContext, { entityId, storeKey }: Cell, isQueue: boolean): void {
   const { usage, useOrder, evictionWindows } = tx.tables
   if (useOrder !== null) {
     const text = storeKey.toString('latin1')
-    useOrder.note(entityId, text)
+    useOrder.note(entityId, text, isQueue)
     if (tx.writes.isTentative) tx.writes.onRollback(() => useOrder.remove(entityId, text))
     return
   }
@@ -183,7 +184,8 @@ function removeEvictable(tx: EntryContext, cell: Cell): void {
     const text = cell.storeKey.toString('latin1')
     useOrder.remove(cell.entityId, text)
     if (tx.writes.isTentative && cell.stored !== undefined) {
-      tx.writes.onRollback(() => useOrder.putBack(cell.entityId, text))
+      const isQueue = mayBeQueue(cell.stored)
+      tx.writes.onRollback(() => useOrder.putBack(cell.entityId, text, isQueue))
     }
     return
   }

@@ -20,8 +20,9 @@ export interface EvictionOrder {
   /** The time at which a mixed write has looked at each of its entries. It must find them unchanged when it ends. */
   readonly heldAtMs: ReadonlyMap<string, number>
   touch(storeKey: Buffer): void
-  note(entityId: EntityId, storeKey: string): void
-  putBack(entityId: EntityId, storeKey: string): void
+  /** Entries with `isQueue` are evicted after all others. */
+  note(entityId: EntityId, storeKey: string, isQueue: boolean): void
+  putBack(entityId: EntityId, storeKey: string, isQueue: boolean): void
   remove(entityId: EntityId, storeKey: string): void
   oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined
 }
