@@ -8,7 +8,6 @@ import { CACHE_LEASE_MS } from '../contract/limits.ts'
 import type { ChangeListener, Change } from '../state/changes.ts'
 import { COMMAND_VERSION, TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
-import { directOf, operationsIn } from '../state/commands/commands.ts'
 import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
@@ -376,9 +375,9 @@ export class CacheGroup {
     // It was applied before the cache moved into memory.
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     const [version = 0] = command
-    // Copies only store records, so their members need not know the command. But they would take a collection for a damaged record.
-    const isUnreadable = version > this.#deps.replicator.channel.commandVersion && storesCollection(command)
-    if (version > COMMAND_VERSION || isUnreadable) throw insiError('UPGRADE_PENDING')
+    // Copies only store records, so their members need not know the command. But they must know holds and collections.
+    if (version > COMMAND_VERSION || this.#deps.replicator.channel.commandVersion < LEASE_VERSION)
+      throw insiError('UPGRADE_PENDING')
     if (this.#succession.primary === null || !this.#succession.isWritable) throw noPrimary()
     return { primary: this.#succession.primary, mixed }
   }
@@ -468,12 +467,4 @@ function isNoLeader(error: unknown): boolean {
 
 function storeKeysOf(entityId: EntityId, keys: readonly Uint8Array[]): string[] {
   return keys.map((key) => dataKey(PREFIXES.cache, entityId, key).toString('latin1'))
-}
-
-function storesCollection(data: Uint8Array): boolean {
-  const command = decodeCommand(data)
-  if (command === undefined) return false
-  const direct = directOf(command)
-  const parts = direct.type === 'restore.write' ? direct.records : (operationsIn(direct) ?? [direct])
-  return parts.some((part) => 'isCollection' in part && part.isCollection)
 }

@@ -1,13 +1,13 @@
 // Brings a write to the primary, under a name that lets any primary recognize it if it is sent again. See replication/replies.ts.
+import { insiError } from '../contract/errors.ts'
 import { LeaderRequests, codeOf, errorOf } from '../peers/leader-requests.ts'
 import type { Attempt } from '../peers/leader-requests.ts'
-import { ResultReader, ResultWriter } from '../peers/result-text.ts'
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
 import { stampCommand } from '../state/commands/command-codec.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CacheParts } from './parts.ts'
 import { LEASE_VERSION } from './replication/leases.ts'
-import { noPrimary, unconfirmedWrite } from './replication/primary.ts'
+import { noPrimary } from './replication/primary.ts'
 import { decodeResult, encodeResult } from './replication/replies.ts'
 
 export type TrackedWrite = Omit<ServiceRequestOf<'cache-propose'>, 'type'>
@@ -51,18 +51,13 @@ export class ForwardedWrites {
         return { ...answer, outcome: 'failed', errorCode: codeOf(error) }
       }
     })
-    channel.respond('cache-write', async ({ command }) => {
-      const answer = { type: 'cache-write', result: null, errorCode: '' } as const
-      try {
-        const result = await hooks.runUntracked(Buffer.from(command))
-        if (result === null) return { ...answer, outcome: 'log' }
-        const writer = new ResultWriter()
-        writer.add(0, result)
-        return { ...answer, outcome: 'applied', result: Buffer.concat(writer.take()) }
-      } catch (error) {
-        return { ...answer, outcome: 'failed', errorCode: codeOf(error) }
-      }
-    })
+    // Only sent beside a member without leases.
+    channel.respond('cache-write', () => ({
+      type: 'cache-write',
+      outcome: 'failed',
+      result: null,
+      errorCode: 'UPGRADE_PENDING',
+    }))
   }
 
   /** Resolves with null if the command belongs in the log. */
@@ -77,7 +72,11 @@ export class ForwardedWrites {
         Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION,
       attempt: async (attempt) => {
         const { address, canRepeat, isRepeated } = attempt
-        if (!canRepeat) return address === null ? this.#hooks.runUntracked(command) : this.#askOnce(command, attempt)
+        if (!canRepeat) {
+          if (address === null) return this.#hooks.runUntracked(command)
+          if ((await this.#hooks.addressOfPrimary()) === null) return null
+          if ((channel.leaderCommandVersion ?? LEASE_VERSION) < LEASE_VERSION) throw insiError('UPGRADE_PENDING')
+        }
         if (!isRepeated) {
           sequence = this.#sequence += 1
           afterIndex = Math.max(this.#commonIndex, this.#hooks.commonIndex())
@@ -98,29 +97,11 @@ export class ForwardedWrites {
     const epoch = channel.leadershipEpoch
     const answer = await channel.ask(address, { type: 'cache-propose', ...write }, timeoutMs)
     if (answer?.outcome === 'forgotten') return 'forgotten'
-    if (answer?.outcome === 'log') return this.#belongsInLog(epoch)
+    // What an earlier leader says may no longer hold.
+    if (answer?.outcome === 'log' && channel.leadershipEpoch !== epoch) throw noPrimary()
+    if (answer?.outcome === 'log') return null
     if (!answer?.result) throw errorOf(answer?.errorCode)
     this.#commonIndex = answer.commonIndex
     return decodeResult(answer.result)
-  }
-
-  /** For clusters in which a member runs an earlier release. */
-  async #askOnce(command: Uint8Array, { timeoutMs }: Attempt): Promise<CommandResult | null> {
-    const { channel } = this.#deps.replicator
-    const address = await this.#hooks.addressOfPrimary()
-    if (address === null) return null
-    const epoch = channel.leadershipEpoch
-    const answer = await channel.ask(address, { type: 'cache-write', command }, timeoutMs)
-    if (answer?.outcome === 'log') return this.#belongsInLog(epoch)
-    if (!answer?.result) throw errorOf(answer?.errorCode)
-    const [found] = new ResultReader().read(answer.result, true)
-    if (found === undefined) throw unconfirmedWrite()
-    return found[1] as CommandResult
-  }
-
-  /** What an earlier leader says may no longer hold. */
-  #belongsInLog(epoch: number): null {
-    if (this.#deps.replicator.channel.leadershipEpoch !== epoch) throw noPrimary()
-    return null
   }
 }

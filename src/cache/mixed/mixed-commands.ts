@@ -161,14 +161,13 @@ export class MixedCommands {
 
   /** Stores the hold in all in-sync copies. Resolves with the command for the log, which leaves the receipt of the hold. Null if it must start again. */
   async #hold(primary: CachePrimary, part: Command, endings: Endings, holding: Holding): Promise<Command | null> {
-    const { clock, machine, random, replicator } = this.#deps
+    const { clock, machine, random } = this.#deps
     const operations = [endings.ifTrue, endings.ifFalse].flatMap((one) => operationsIn(directOf(one)) ?? [])
     const { receiptId } = holding
     const isOnlyRead = operations.every(isRead)
     // What a write has read is only kept if it can be sent again.
     const needsHold = receiptId === null ? !isOnlyRead : operations.length > 0
-    if (replicator.channel.commandVersion < LEASE_VERSION || !needsHold)
-      return receiptId === null ? part : withReceipt(part, receiptId).command
+    if (!needsHold) return receiptId === null ? part : withReceipt(part, receiptId).command
     holding.timeMs ??= Math.max(clock.nowMs(), machine.reader.timeMs)
     const id = receiptId ?? randomHoldId(random, clock.nowMs())
     const { command, receipt } = withReceipt(part, id)

@@ -15,8 +15,8 @@ const ATTEMPTS_MAX = 8
 /** How soon the cache must work after the last fault. */
 const RECOVERY_MS_MAX = 15_000
 
-/** Resolves with the number of acknowledged writes. Without `commandVersion`, all members run this release. */
-export async function simulateChurn(seed: number, commandVersion?: number): Promise<number> {
+/** Resolves with the number of acknowledged writes. */
+export async function simulateChurn(seed: number): Promise<number> {
   const random = new SeededRandom(seed)
   const world = new CacheWorld(random)
   const { clock, nodes } = world
@@ -24,10 +24,7 @@ export async function simulateChurn(seed: number, commandVersion?: number): Prom
   const pass = (ms: number): Promise<void> => world.run(new Promise((resolve) => void clock.after(ms, resolve)))
   const delaysMs = new Map<unknown, number>()
   world.delayOf = (to) => random.int((delaysMs.get(to) ?? 0) + 1)
-  for (const node of nodes) {
-    node.commandVersion = commandVersion ?? node.commandVersion
-    await world.start(node)
-  }
+  for (const node of nodes) await world.start(node)
   const acknowledged: string[] = []
 
   /** A batch with a value and a cache entry that no other write uses. It is retried with its idempotency key. */

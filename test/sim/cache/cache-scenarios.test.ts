@@ -82,6 +82,23 @@ test('what was written during a rollback remains', async () => {
   expect([await read(b, 'y'), await read(b, 'z')]).toEqual(['during the rollback', 'at once'])
 })
 
+test('beside a member without leases, writes are refused and all entries are kept', async () => {
+  await startAll()
+  world.elect(a)
+  await submit(a, set('x', 'old'))
+  c.commandVersion = LEASE_VERSION - 1
+  for (const leader of [c, a]) {
+    world.elect(leader)
+    for (const node of [a, b]) {
+      await expect(submit(node, set('x', 'new'))).rejects.toMatchObject({ code: 'UPGRADE_PENDING' })
+      expect(await read(node, 'x')).toBe('old')
+    }
+  }
+  c.commandVersion = a.commandVersion
+  await submit(b, set('y', 'new'))
+  expect([await read(c, 'x'), await read(c, 'y')]).toEqual(['old', 'new'])
+})
+
 test('a stored copy does not count if an earlier release has run since', async () => {
   await startAll()
   world.elect(a)
@@ -477,10 +494,11 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     void world.submit(a, request(world.clock.nowMs())).catch(() => null)
     await untilValue('v')
     world.kill(a)
-    b.commandVersion = LEASE_VERSION - 1
     const restore = replaceMethod(MixedCommands.prototype, 'resumeAll', () => async () => {})
     world.elect(b)
     await submit(b, remove('x')).finally(restore)
+    // Only now, because this release would have refused the deletion.
+    b.commandVersion = LEASE_VERSION - 1
     expect(await read(c, 'x')).toBeUndefined()
     world.elect(c)
     expect(await read(c, 'x')).toBeUndefined()

@@ -1,5 +1,4 @@
 // The cache in memory under faults: no read is outdated, no transaction is half done, and nothing is lost unless most nodes restart.
-import { LEASE_VERSION } from '../../../src/cache/replication/leases.ts'
 import { simulateChurn } from './cache-churn.ts'
 import { CACHE_BUGS } from './cache-planted-bugs.ts'
 import { simulateCache } from './cache-simulation.ts'
@@ -24,15 +23,12 @@ test(
   180_000 + 2_000 * SEED_COUNT,
 )
 
-test.each([
-  ['this release', undefined],
-  ['a member without holds', LEASE_VERSION - 1],
-])(
-  'with many terms and long pauses, every node keeps every entry: %s',
-  async (_name, commandVersion) => {
+test(
+  'with many terms and long pauses, every node keeps every entry',
+  async () => {
     let count = 0
     for (let seed = 1; seed <= SEED_COUNT / 4; seed += 1) {
-      count += await simulateChurn(seed, commandVersion).catch((error: unknown) => {
+      count += await simulateChurn(seed).catch((error: unknown) => {
         throw new Error(`seed ${seed}`, { cause: error })
       })
     }
