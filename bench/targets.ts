@@ -117,7 +117,14 @@ export async function startInsi(
     `instanceSecret: ${SECRET}\ndefaultLeader: node0\ninsiHome: ${folder}/data\nlogging: { level: error }\nrateLimiters: {}\nnodes:\n${nodes.join('')}`,
   )
   const containerOf = (at: number): string => `${path.basename(folder)}-${at}`
-  const flags = ['--rm', '--network=host', '--memory=1g', `--user=${userInfo().uid}`, `--volume=${folder}:${folder}`]
+  const flags = [
+    '--rm',
+    '--no-healthcheck',
+    '--network=host',
+    '--memory=1g',
+    `--user=${userInfo().uid}`,
+    `--volume=${folder}:${folder}`,
+  ]
   const children = Array.from({ length: count }, (_, at) => {
     const [program, ...words] =
       image === undefined
