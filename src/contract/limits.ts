@@ -157,7 +157,7 @@ export const FAILURE_LINES_PER_SECOND_MAX = 100
 export const LOAD_KEPT_MS = 60 * 60 * 1000
 export const LOAD_STEP_MS = 10_000
 
-/** The time between removals of expired records. Watchers learn about an expiration within a second. */
+/** The time between removals of expired records. Watchers learn about an expiration within a second, unless thousands expire together. */
 export const EXPIRY_POLL_INTERVAL_MS = 250
 
 /** Entities that the purge driver or an insight page reads at a time. */
