@@ -1,7 +1,7 @@
 // The commands for Redis clients.
-import { COLLECTION_COMMANDS } from '../../src/redis/collections/commands.ts'
-import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
-import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
+import { COLLECTION_COMMANDS } from '../../src/redis/commands/table.ts'
+import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
+import { SESSION_COMMANDS } from '../../src/redis/commands/connections.ts'
 import type { SurfaceMap } from './surface.ts'
 
 export function redisSurface(): SurfaceMap {

@@ -74,7 +74,7 @@ export const SERVICE_REQUESTS = {
   /** Ask a member which requests it has served, and which problems it has. See services/observe/node-reports.ts. */
   requests: struct({}),
   problems: struct({}),
-  /** See redis/cluster-questions.ts. */
+  /** See redis/cluster/questions.ts. */
   redis: struct({ json: string }),
   /** Asks a member for the unfinished uploads of an entity. */
   uploads: struct({ entityId: uint }),

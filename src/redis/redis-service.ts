@@ -1,12 +1,12 @@
 // The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
-import { ClusterQuestions } from './cluster-questions.ts'
-import type { ConnectionDeps } from './connection.ts'
-import type { RedisDeps } from './deps.ts'
+import { ClusterQuestions } from './cluster/questions.ts'
+import type { ConnectionDeps } from './session/connection.ts'
+import type { RedisDeps } from './cluster/deps.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { Threads } from './executor/threads.ts'
-import { SESSION_COMMANDS } from './session-commands.ts'
-import { Tenants } from './tenants.ts'
+import { SESSION_COMMANDS } from './commands/connections.ts'
+import { Tenants } from './session/tenants.ts'
 
 export interface RedisService {
   readonly questions: ClusterQuestions

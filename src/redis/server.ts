@@ -10,10 +10,10 @@ import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
-import type { ChannelCounts } from './cluster-questions.ts'
-import { RedisConnection } from './connection.ts'
-import type { ConnectionDeps } from './connection.ts'
-import { TOO_MANY_CLIENTS } from './errors.ts'
+import type { ChannelCounts } from './cluster/questions.ts'
+import { RedisConnection } from './session/connection.ts'
+import type { ConnectionDeps } from './session/connection.ts'
+import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
 
 const KEEP_ALIVE_MS = 60_000
 

@@ -1,8 +1,8 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
-import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
-import { SESSION_COMMANDS } from '../../src/redis/session-commands.ts'
+import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
+import { SESSION_COMMANDS } from '../../src/redis/commands/connections.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 

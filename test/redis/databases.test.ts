@@ -1,8 +1,8 @@
 // A database that does not exist is never database 0.
-import { COLLECTION_COMMANDS } from '../../src/redis/collections/commands.ts'
+import { COLLECTION_COMMANDS } from '../../src/redis/commands/table.ts'
 import { Redis } from 'ioredis'
-import { DATA_COMMANDS } from '../../src/redis/data-commands.ts'
-import { NO_DATABASE } from '../../src/redis/errors.ts'
+import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
+import { NO_DATABASE } from '../../src/redis/protocol/errors.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 

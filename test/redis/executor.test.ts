@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis'
 import { batchFormat } from '../../src/redis/executor/formats.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
-import { Lua } from '../../src/redis/scripts/lua.ts'
+import { Lua } from '../../src/redis/lua/lua.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'

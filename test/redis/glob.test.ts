@@ -1,5 +1,5 @@
 import { REDIS_PATTERN_EFFORT_MAX } from '../../src/contract/limits.ts'
-import { globOf, literalStart } from '../../src/redis/glob.ts'
+import { globOf, literalStart } from '../../src/redis/protocol/glob.ts'
 
 const TEXTS = ['', 'a', 'b', 'ab', 'abc', 'a.b.c', 'a*', 'a\\', ']', '-', '^', 'ü', 'user:1', 'user:12']
 

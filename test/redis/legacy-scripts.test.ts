@@ -2,7 +2,7 @@
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../src/base/peer-message-size.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { Replicator } from '../../src/peers/replicator.ts'
-import { ClusterQuestions } from '../../src/redis/cluster-questions.ts'
+import { ClusterQuestions } from '../../src/redis/cluster/questions.ts'
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { LegacyScripts } from '../../src/redis/executor/legacy-scripts.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'

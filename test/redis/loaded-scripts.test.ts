@@ -1,4 +1,4 @@
-import { LoadedScripts } from '../../src/redis/scripts/loaded-scripts.ts'
+import { LoadedScripts } from '../../src/redis/cluster/loaded-scripts.ts'
 
 test('a tenant that sends many different scripts only loses its own', () => {
   const scripts = new LoadedScripts()

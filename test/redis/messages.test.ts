@@ -1,5 +1,5 @@
 import * as fc from 'fast-check'
-import { fromEventData, toEventData } from '../../src/redis/messages.ts'
+import { fromEventData, toEventData } from '../../src/redis/protocol/messages.ts'
 import { unicodeText } from '../support/text-arbitrary.ts'
 
 const jsonOf = (message: string | Buffer): unknown => JSON.parse(toEventData(Buffer.from(message)).toString())

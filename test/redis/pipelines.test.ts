@@ -1,5 +1,5 @@
 // Commands that work one by one also work in a pipeline, and a pipeline delays no one else.
-import { ConnectionMemory } from '../../src/redis/connection-memory.ts'
+import { ConnectionMemory } from '../../src/redis/session/connection-memory.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
-import { ProtocolError, RequestParser } from '../../src/redis/request-parser.ts'
-import type { ReceivedCommand } from '../../src/redis/request-parser.ts'
+import { ProtocolError, RequestParser } from '../../src/redis/protocol/request-parser.ts'
+import type { ReceivedCommand } from '../../src/redis/protocol/request-parser.ts'
 import { encoded } from '../support/connections/redis-client.ts'
 
 const SIZE_MAX = 1_000

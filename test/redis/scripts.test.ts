@@ -1,8 +1,8 @@
 // Lua scripts. The replies and errors are those of Valkey 9.1, unless a test says otherwise.
 import { Threads } from '../../src/redis/executor/threads.ts'
-import { ReplyWriter } from '../../src/redis/reply-writer.ts'
-import { Lua } from '../../src/redis/scripts/lua.ts'
-import { writeValue } from '../../src/redis/scripts/script-values.ts'
+import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
+import { Lua } from '../../src/redis/lua/lua.ts'
+import { writeValue } from '../../src/redis/lua/script-values.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'

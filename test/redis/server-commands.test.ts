@@ -1,5 +1,5 @@
 // What INFO and its relatives say about a tenant, and what they do not.
-import { codeText } from '../../src/redis/errors.ts'
+import { codeText } from '../../src/redis/protocol/errors.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'

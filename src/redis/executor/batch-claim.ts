@@ -5,7 +5,7 @@ import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CLAIM_PAUSE_MS_MAX } from '../../services/proposer.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
-import type { RedisDeps } from '../deps.ts'
+import type { RedisDeps } from '../cluster/deps.ts'
 import type { Leading } from './attempt.ts'
 import type { Place } from './formats.ts'
 

@@ -6,10 +6,17 @@ import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limi
 import { accessOf, permittedPrefixes } from '../../services/authorization/grants.ts'
 import { DATABASE_COUNT, databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
-import { globOf } from '../glob.ts'
-import { ALL_KEYS, checkFlushOptions, checkKeyCount, replyKeys, replyScan, scanOptionsOf } from '../key-lists.ts'
-import { typeOf, updateOf } from '../plan.ts'
-import type { Replies } from '../plan.ts'
+import { globOf } from '../protocol/glob.ts'
+import {
+  ALL_KEYS,
+  checkFlushOptions,
+  checkKeyCount,
+  replyKeys,
+  replyScan,
+  scanOptionsOf,
+} from '../cluster/stored-keys.ts'
+import { typeOf, updateOf } from '../commands/plan.ts'
+import type { Replies } from '../commands/plan.ts'
 import type { Overlay } from './overlay.ts'
 
 const NO_BYTES = Buffer.alloc(0)

@@ -3,7 +3,7 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { must } from '../../base/assert.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
-import { Lua } from '../scripts/lua.ts'
+import { Lua } from '../lua/lua.ts'
 import { runBatch } from './run-batch.ts'
 import { bufferOf, copyOf } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'

@@ -1,8 +1,8 @@
 // Turns what a batch has changed into records.
 import { pageKeyOf } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
-import { encodeState } from '../collections/collection.ts'
-import type { CollectionState, PageStore } from '../collections/collection.ts'
+import { encodeState } from '../trees/collection.ts'
+import type { CollectionState, PageStore } from '../trees/collection.ts'
 import type { Effects, Place } from './formats.ts'
 
 export interface Content {

@@ -18,7 +18,7 @@ import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
-import { RedisError, errorReplyText } from '../errors.ts'
+import { RedisError, errorReplyText } from '../protocol/errors.ts'
 
 /** Byte strings are always read as buffers. */
 const buffer = bytes as unknown as Field<Buffer>

@@ -2,9 +2,9 @@
 import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
 import { pageKeyOf } from '../../state/collection-records.ts'
-import type { PageStore } from '../collections/collection.ts'
-import { decodeNode } from '../collections/nodes.ts'
-import type { Node } from '../collections/nodes.ts'
+import type { PageStore } from '../trees/collection.ts'
+import { decodeNode } from '../trees/nodes.ts'
+import type { Node } from '../trees/nodes.ts'
 
 export interface PageSource extends Pick<PageStore, 'count' | 'visit'> {
   /** Null if the record is missing or damaged. */

@@ -5,7 +5,7 @@ import type { Random } from '../../../src/base/random.ts'
 import { answerFormat } from '../../../src/redis/executor/formats.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { runBatch } from '../../../src/redis/executor/run-batch.ts'
-import { Lua } from '../../../src/redis/scripts/lua.ts'
+import { Lua } from '../../../src/redis/lua/lua.ts'
 
 const STEP_MS_MAX = 5
 

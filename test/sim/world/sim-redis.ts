@@ -2,8 +2,8 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
-import { RedisConnection } from '../../../src/redis/connection.ts'
-import type { RedisDeps } from '../../../src/redis/deps.ts'
+import { RedisConnection } from '../../../src/redis/session/connection.ts'
+import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import { simEngine } from './sim-engine.ts'
 

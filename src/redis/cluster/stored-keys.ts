@@ -1,0 +1,202 @@
+// The commands for many keys at once: SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHDB. They only see the keys that the caller may use.
+import { latin1Of } from '../../base/latin1.ts'
+import type { Random } from '../../base/random.ts'
+import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
+import { permittedPrefixes } from '../../services/authorization/grants.ts'
+import type { Access } from '../../services/authorization/grants.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { KeyValueService } from '../../services/key-values.ts'
+import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedPrefixesOf } from '../../state/database-keys.ts'
+import type { Database } from '../../state/database-keys.ts'
+import { integerOf, word } from '../protocol/arguments.ts'
+import type { ClusterQuestions } from './questions.ts'
+import type { RedisDeps } from './deps.ts'
+import { OLD_CURSOR, RedisError, Refusal, SYNTAX_ERROR } from '../protocol/errors.ts'
+import { globOf, literalStart } from '../protocol/glob.ts'
+import type { Replies } from '../commands/plan.ts'
+
+/** Keys that KEYS returns. */
+const REDIS_KEYS_MAX = 100_000
+/** Pages of this size are read fastest. COUNT can ask for larger ones. */
+const PAGE_KEYS_MIN = 200
+const NO_BYTES = Buffer.alloc(0)
+export const ALL_KEYS = Buffer.from('*')
+
+export interface KeyLists {
+  readonly store: KeyValueService
+  readonly caller: Caller
+  readonly access: Access
+  readonly database: Database
+  readonly questions: ClusterQuestions
+}
+
+export function keyListsOf(
+  { questions, services }: Pick<RedisDeps, 'services'> & Pick<KeyLists, 'questions'>,
+  caller: Caller,
+  database: Database,
+  access: Access,
+): KeyLists {
+  return { store: database.space === 'value' ? services.values : services.cache, caller, access, database, questions }
+}
+
+/** What each number means for the caller's tenant. */
+export const databasesOf = ({ reader }: Pick<RedisDeps, 'reader'>, { entityId }: Caller): Database[] =>
+  Array.from({ length: DATABASE_COUNT }, (_, number) => reader.databaseOf(entityId, number))
+
+/** All keys here are stored keys. */
+interface Page {
+  readonly keys: readonly Buffer[]
+  /** The next page begins after this key. Null if this is the last one. */
+  readonly last: Buffer | null
+}
+
+interface PageOptions {
+  readonly pattern: Buffer
+  readonly limit: number
+}
+
+/** The stored prefixes of the names that begin with `start`, in order. */
+function prefixesOf({ access, database }: KeyLists, start: Buffer = NO_BYTES): Buffer[] {
+  const prefixes = permittedPrefixes(access, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
+  return prefixes.toSorted((one, other) => one.compare(other))
+}
+
+/** Leaves out the marked prefixes without keys. Most of them have none, and earlier releases cannot delete them. */
+async function usedPrefixesOf(lists: KeyLists): Promise<Buffer[]> {
+  const used: Buffer[] = []
+  for (const prefix of prefixesOf(lists)) {
+    const request = { prefix, after: null, offset: 0, limit: 1 }
+    if (!isMarked(prefix) || (await lists.store.list(lists.caller, request, 'linearizable')).keys.length > 0)
+      used.push(prefix)
+  }
+  return used
+}
+
+/** The next keys that match `pattern`. A page can be empty although others follow. */
+export async function pageOf(
+  lists: KeyLists,
+  { after, limit, pattern }: PageOptions & { readonly after: Buffer },
+): Promise<Page> {
+  const { caller, store } = lists
+  const matches = globOf(latin1Of(pattern))
+  const effort = { left: REDIS_PATTERN_EFFORT_MAX }
+  const found: Buffer[] = []
+  let leftCount = limit
+  for (const prefix of prefixesOf(lists, Buffer.from(literalStart(latin1Of(pattern)), 'latin1'))) {
+    const isInside =
+      after.length > 0 && isMarked(after) === isMarked(prefix) && after.subarray(0, prefix.length).equals(prefix)
+    if (!isInside && after.compare(prefix) > 0) continue
+    const request = { prefix, after: isInside ? after : null, offset: 0, limit: leftCount }
+    const { keys, nextOffset } = await store.list(caller, request, 'linearizable')
+    for (const key of keys) if (matches(latin1Of(nameOf(key)), effort)) found.push(key)
+    leftCount -= keys.length
+    const last = keys.at(-1)
+    if (last !== undefined && (leftCount === 0 || nextOffset !== null)) return { keys: found, last }
+  }
+  return { keys: found, last: null }
+}
+
+/** `typeName` is null for all types. */
+export function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]): PageOptions & {
+  readonly cursor: number
+  readonly typeName: string | null
+} {
+  const cursor = integerOf(cursorText, 'ERR invalid cursor')
+  if (!Number.isSafeInteger(cursor) || cursor < 0) throw new RedisError('ERR invalid cursor')
+  let pattern: Buffer = ALL_KEYS
+  let limit = PAGE_KEYS_MIN
+  let typeName: string | null = null
+  for (let at = 0; at < options.length; at += 2) {
+    const [name, value] = [word(options[at]), options[at + 1]]
+    if (value === undefined) throw new RedisError(SYNTAX_ERROR)
+    if (name === 'MATCH') pattern = value
+    else if (name === 'COUNT' && integerOf(value) > 0) {
+      limit = Math.min(Math.max(integerOf(value), PAGE_KEYS_MIN), ITERATE_LIMIT_MAX)
+    } else if (name === 'TYPE') typeName = word(value).toLowerCase()
+    else throw new RedisError(SYNTAX_ERROR)
+  }
+  return { cursor, pattern, limit, typeName }
+}
+
+/** The page at a cursor, which begins after the key `after`, and the next cursor. */
+export async function scanPage(
+  lists: KeyLists,
+  { cursor, limit, pattern }: PageOptions & { readonly cursor: number },
+): Promise<Page & { readonly cursor: number; readonly after: Buffer }> {
+  const { caller, database, questions } = lists
+  const owner = { entityId: caller.entityId, space: database.space }
+  const place = cursor === 0 ? undefined : await questions.placeOf(cursor)
+  const isOwn =
+    place?.entityId === owner.entityId &&
+    place.space === owner.space &&
+    databaseOfKey(place.space, place.after).number === database.number
+  if (cursor !== 0 && !isOwn) throw new RedisError(OLD_CURSOR)
+  const after = place?.after ?? NO_BYTES
+  const page = await pageOf(lists, { pattern, after, limit })
+  return { ...page, after, cursor: page.last === null ? 0 : questions.remember({ ...owner, after: page.last }) }
+}
+
+export function replyScan(out: Replies, { cursor, keys }: Pick<Page, 'keys'> & { readonly cursor: number }): void {
+  out.array(2)
+  out.bytes(String(cursor))
+  replyKeys(out, keys)
+}
+
+export function replyKeys(out: Replies, keys: readonly Buffer[]): void {
+  out.array(keys.length)
+  for (const key of keys) out.bytes(nameOf(key))
+}
+
+export function checkKeyCount(count: number): void {
+  if (count > REDIS_KEYS_MAX) throw new Refusal(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`)
+}
+
+/** `hold` counts the memory of each page. */
+export async function keysMatching(
+  lists: KeyLists,
+  pattern: Buffer,
+  hold: (keys: readonly Buffer[]) => void,
+): Promise<readonly Buffer[]> {
+  const found: Buffer[] = []
+  for (let after: Buffer | null = NO_BYTES; after !== null;) {
+    const page: Page = await pageOf(lists, { pattern, after, limit: ITERATE_LIMIT_MAX })
+    hold(page.keys)
+    found.push(...page.keys)
+    checkKeyCount(found.length)
+    after = page.last
+  }
+  return found
+}
+
+export async function permittedKeyCount(lists: KeyLists): Promise<number> {
+  let count = 0
+  for (const prefix of await usedPrefixesOf(lists))
+    count += await lists.store.count(lists.caller, prefix, 'linearizable')
+  return count
+}
+
+export async function randomKey(lists: KeyLists, random: Random): Promise<Buffer | undefined> {
+  const { caller, store } = lists
+  const count = await permittedKeyCount(lists)
+  if (count === 0) return undefined
+  let offset = random.int(count)
+  for (const prefix of prefixesOf(lists)) {
+    const { keys } = await store.list(caller, { prefix, after: null, offset, limit: 1 }, 'linearizable')
+    if (keys[0] !== undefined) return keys[0]
+    offset -= await store.count(caller, prefix, 'linearizable')
+    if (offset < 0) break
+  }
+  // Keys have been deleted in the meantime.
+  return (await pageOf(lists, { pattern: ALL_KEYS, after: NO_BYTES, limit: 1 })).keys[0]
+}
+
+export function checkFlushOptions([, mode, ...more]: readonly Buffer[]): void {
+  if (more.length > 0 || !['', 'ASYNC', 'SYNC'].includes(word(mode))) throw new RedisError(SYNTAX_ERROR)
+}
+
+export async function flush(lists: KeyLists): Promise<void> {
+  const { caller, store } = lists
+  for (const prefix of await usedPrefixesOf(lists)) {
+    while (!(await store.deleteRange(caller, prefix)).done);
+  }
+}

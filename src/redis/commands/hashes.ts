@@ -1,0 +1,78 @@
+// The commands for hashes. The tree has the fields as keys.
+import { addDecimals } from '../../base/decimals.ts'
+import { isInt64 } from '../../base/int64.ts'
+import { NOT_A_FLOAT } from '../protocol/errors.ts'
+import { command } from './call.ts'
+import type { Call, CollectionCommands } from './call.ts'
+import { deleteAll, keysIn, replyRandom, scan } from './members.ts'
+import { bigIntegerOf, fail, floatOf, pairsOf } from './options.ts'
+import type { Tree } from '../trees/tree.ts'
+
+const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
+
+/** Returns the number of new fields. */
+function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): number {
+  const pairs = pairsOf(name, texts)
+  const hash = hashOf(call, key)
+  return pairs.filter(([field, value]) => hash.set(field, value) === undefined).length
+}
+
+export const HASH_COMMANDS: CollectionCommands = {
+  HSET: command(-4, 'set', (call, args) => call.out.integer(setAll(call, 'HSET', args))),
+  HMSET: command(-4, 'set', (call, args) => {
+    setAll(call, 'HMSET', args)
+    call.out.status('OK')
+  }),
+  HSETNX: command(4, 'set', (call, [key, field = '', value = '']) => {
+    const hash = hashOf(call, key)
+    const isNew = hash.get(field) === undefined
+    if (isNew) hash.set(field, value)
+    call.out.integer(Number(isNew))
+  }),
+  HDEL: command(-3, 'delete', (call, [key, ...fields]) => call.out.integer(deleteAll(hashOf(call, key), fields))),
+  HINCRBY: command(4, 'cas', (call, [key, field = '', by]) => {
+    const delta = bigIntegerOf(by)
+    const hash = hashOf(call, key)
+    const sum = bigIntegerOf(hash.get(field) ?? '0', 'ERR hash value is not an integer') + delta
+    if (!isInt64(sum)) fail('ERR increment or decrement would overflow')
+    hash.set(field, String(sum))
+    call.out.integer(sum)
+  }),
+  HINCRBYFLOAT: command(4, 'cas', (call, [key, field = '', by = '']) => {
+    if (!Number.isFinite(floatOf(by))) fail('ERR value is NaN or Infinity')
+    const delta = addDecimals('0', by) === undefined ? fail(NOT_A_FLOAT) : by
+    const hash = hashOf(call, key)
+    const sum = addDecimals(hash.get(field) ?? '0', delta) ?? fail('ERR hash value is not a float')
+    hash.set(field, sum)
+    call.text(sum)
+  }),
+
+  HGET: command(3, 'get', (call, [key, field = '']) => call.text(hashOf(call, key).get(field))),
+  HMGET: command(-3, 'get', (call, [key, ...fields]) => {
+    const hash = hashOf(call, key)
+    call.texts(fields.map((field) => hash.get(field)))
+  }),
+  HEXISTS: command(3, 'get', (call, [key, field = '']) =>
+    call.out.integer(Number(hashOf(call, key).get(field) !== undefined)),
+  ),
+  HSTRLEN: command(3, 'get', (call, [key, field = '']) => call.out.integer(hashOf(call, key).get(field)?.length ?? 0)),
+  HLEN: command(2, 'get', (call, [key]) => call.out.integer(hashOf(call, key).count)),
+  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(hashOf(call, key).range()))),
+  HVALS: command(2, 'get', (call, [key]) => call.texts(Array.from(hashOf(call, key).range(), ([, value]) => value))),
+  HGETALL: command(2, 'get', (call, [key]) => {
+    const hash = hashOf(call, key)
+    call.out.map(hash.count)
+    for (const entry of hash.range()) for (const text of entry) call.text(text)
+  }),
+  HRANDFIELD: command(-2, 'get', (call, [key, ...options]) =>
+    replyRandom(call, options, () => hashOf(call, key), { option: 'WITHVALUES', write: (value) => call.text(value) }),
+  ),
+  HSCAN: command(-3, 'get', (call, [key, ...options]) =>
+    scan(
+      call,
+      options,
+      () => hashOf(call, key),
+      (entry) => entry,
+    ),
+  ),
+}

@@ -1,0 +1,93 @@
+// What hashes, sets and sorted sets do in the same way with a tree that has their members as keys.
+import { must } from '../../base/assert.ts'
+import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
+import { Refusal } from '../protocol/errors.ts'
+import { globOf, literalStart } from '../protocol/glob.ts'
+import type { Call } from './call.ts'
+import { fail, integerOf, oneOf, upper } from './options.ts'
+import { boundBetween } from '../trees/tree.ts'
+import type { Entry, Tree } from '../trees/tree.ts'
+
+/** Redis returns a collection of up to this size in one page. */
+const SCAN_COUNT_MIN = 128
+const RANDOM_COUNT_MAX = 1_000_000
+
+export const keysIn = (entries: Iterable<Entry>): string[] => Array.from(entries, ([key]) => key)
+
+/** How many of the members were there. */
+export const deleteAll = (tree: Tree, members: readonly string[]): number =>
+  members.filter((member) => tree.delete(member) !== undefined).length
+
+/** Replies with a page of HSCAN, SSCAN or ZSCAN. `textsOf` returns the strings to send for an entry. */
+export function scan(
+  call: Call,
+  [cursorText, ...options]: readonly string[],
+  open: () => Tree,
+  textsOf: (entry: Entry) => readonly string[],
+): void {
+  if (!/^\+?\d{1,20}$/.test(cursorText ?? '')) fail('ERR invalid cursor')
+  const tree = open()
+  let [pattern, count] = ['*', SCAN_COUNT_MIN]
+  for (let at = 0; at < options.length && tree.count > 0; at += 2) {
+    const value = options[at + 1] ?? fail()
+    if (oneOf(options[at], 'MATCH', 'COUNT') === 'MATCH') pattern = value
+    else count = integerOf(value) < 1 ? fail() : Math.min(Math.max(integerOf(value), SCAN_COUNT_MIN), ITERATE_LIMIT_MAX)
+  }
+  const prefix = literalStart(pattern)
+  const cursor = tree.count <= SCAN_COUNT_MIN ? 0 : Number(cursorText)
+  const start = Math.max(tree.rankOf(prefix), cursor === 0 ? 0 : tree.rankOf(call.keyAt(cursor)))
+  // One more, to find out where the next page begins.
+  const entries = [...tree.range(start, Math.min(start + count + 1, tree.rankAfter(prefix)))]
+  const next = entries.length > count ? entries.pop() : undefined
+  const [matches, effort] = [globOf(pattern), { left: REDIS_PATTERN_EFFORT_MAX }]
+  call.out.array(2)
+  call.text(String(next === undefined ? 0 : call.cursorAt(boundBetween(entries.at(-1)?.[0] ?? '', next[0]))))
+  call.texts(entries.filter(([member]) => matches(member, effort)).flatMap(textsOf))
+}
+
+/** With a negative count, entries can be repeated. */
+export function randomEntries(call: Call, tree: Tree, count: number): Entry[] {
+  if (tree.count === 0) return []
+  if (count >= tree.count) return [...tree.range()]
+  if (-count > RANDOM_COUNT_MAX)
+    throw new Refusal(`ERR value is out of range. The limit is ${RANDOM_COUNT_MAX} repeated members`)
+  // Shuffles only the ranks that are needed.
+  const moved = new Map<number, number>()
+  return Array.from({ length: Math.abs(count) }, (_, at) => {
+    const chosen = count < 0 ? call.random(tree.count) : at + call.random(tree.count - at)
+    const rank = moved.get(chosen) ?? chosen
+    if (count > 0) moved.set(chosen, moved.get(at) ?? at)
+    return must(tree.at(rank), 'the rank is in range')
+  })
+}
+
+/** Replies with names and what `write` makes of their values. In RESP3, each pair is a list. */
+export function replyPairs<Value>(
+  call: Call,
+  pairs: readonly (readonly [string, Value])[],
+  write: (value: Value) => void,
+  isNested = call.out.version === 3,
+): void {
+  call.out.array((isNested ? 1 : 2) * pairs.length)
+  for (const [name, value] of pairs) {
+    if (isNested) call.out.array(2)
+    call.text(name)
+    write(value)
+  }
+}
+
+/** Runs HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. `values`: the option that adds them to the reply, and how. */
+export function replyRandom(
+  call: Call,
+  [countText, option, ...more]: readonly string[],
+  open: () => Tree,
+  values?: { readonly option: string; readonly write: (value: string) => void },
+): void {
+  if (countText === undefined) return call.text(randomEntries(call, open(), -1)[0]?.[0])
+  if (values === undefined && option !== undefined) fail()
+  const count = integerOf(countText)
+  if (more.length > 0 || (option !== undefined && upper(option) !== values?.option)) fail()
+  const entries = randomEntries(call, open(), count)
+  if (option === undefined || values === undefined) call.texts(keysIn(entries))
+  else replyPairs(call, entries, values.write)
+}

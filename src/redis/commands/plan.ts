@@ -1,0 +1,156 @@
+// What a command does to the data, and how its results become a reply.
+import { insiError } from '../../contract/errors.ts'
+import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
+import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import type { Route } from '../../contract/route.ts'
+import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { StoreOperation } from '../../services/operation-commands.ts'
+import type { AppliedResult } from '../../services/proposer.ts'
+import type { CommandResult, Compare, FoundRecord, Space } from '../../state/commands/commands.ts'
+import type { Update } from '../../state/commands/update-codec.ts'
+import type { Database } from '../../state/database-keys.ts'
+import { Refusal } from '../protocol/errors.ts'
+import type { ReplyWriter } from '../protocol/reply-writer.ts'
+
+const MS_PER_SECOND = 1_000
+
+/** What commands depend on besides their arguments. */
+interface Surroundings {
+  /** By the number of a database. */
+  readonly spaceOf: (number: number) => Space
+  readonly nowMs: () => number
+  readonly valueBytesMax: number
+  /** For cache entries without a TTL. 0 means that they never expire. */
+  readonly cacheTtlMs: number
+  /** How many messages the subscribers of this node receive for an event on a topic. */
+  readonly receiverCount: (topic: string) => number
+}
+
+export interface PlanContext extends Surroundings, Database {
+  /** For keys without a TTL in this database. */
+  readonly standardTtlMs: number
+}
+
+export function planContextOf(number: number, surroundings: Surroundings): PlanContext {
+  const { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
+  const space = spaceOf(number)
+  const standardTtlMs = space === 'cache' ? cacheTtlMs : 0
+  return { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax, number, space, standardTtlMs }
+}
+
+/** The database that COPY or MOVE names. */
+export function targetOf(number: number, { space, spaceOf }: PlanContext): Database {
+  if (spaceOf(number) === space) return { space, number }
+  throw new Refusal('ERR keys cannot be copied or moved between a cache and a durable database')
+}
+
+/** The routes whose rules apply to the data in a database. */
+export const routesOf = (space: Space): StoreRoutes => (space === 'value' ? VALUES : CACHE)
+
+/** What the replies to data commands consist of. */
+export type Replies = Pick<
+  ReplyWriter,
+  'array' | 'bytes' | 'double' | 'integer' | 'map' | 'null' | 'nullArray' | 'set' | 'status' | 'text' | 'version'
+>
+
+/** What all data commands consist of. */
+export type PlannedOperation = Extract<
+  StoreOperation,
+  { readonly op: 'copy' | 'count' | 'publish' | 'replace' | 'setnx' | 'update' }
+>
+
+export interface CommandPlan {
+  readonly operations: readonly PlannedOperation[]
+  /** All operations take effect, or none, and only if the comparisons are true. */
+  readonly together?: { readonly compare: readonly Compare[] }
+  /** `results` are those of the operations. Empty if a comparison was false. */
+  readonly reply: (out: Replies, results: readonly CommandResult[]) => void
+}
+
+export interface DataCommand {
+  /** Number of arguments including the command's name. At least that many if it is negative. */
+  readonly arity: number
+  /** The route whose rules apply: permissions, limits, and how it is counted. */
+  readonly route: (space: Space, args: readonly Buffer[]) => Route
+  readonly plan: (args: readonly Buffer[], context: PlanContext) => CommandPlan
+}
+
+export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }>
+
+// All operations share these, because one command can have thousands.
+const NO_CONDITIONS: Update['conditions'] = []
+const NO_CHANGE: Update['change'] = { type: 'none' }
+const SAME_EXPIRY: Update['expiry'] = { type: 'keep', ms: 0 }
+
+/** Reads a record and, with `more`, changes it. */
+export function updateOf(
+  key: Buffer,
+  { space, valueBytesMax }: Pick<PlanContext, 'space' | 'valueBytesMax'>,
+  more: Partial<Update> = {},
+): UpdateOperation {
+  const { change = NO_CHANGE, conditions = NO_CONDITIONS, expiry = SAME_EXPIRY, withValue = false } = more
+  return {
+    op: 'update',
+    space,
+    key,
+    conditions,
+    change,
+    expiry,
+    withValue,
+    valueBytesMax: more.valueBytesMax ?? valueBytesMax,
+  }
+}
+
+/** Whether the operation only reads. */
+export function isRead(operation: StoreOperation): operation is UpdateOperation {
+  return operation.op === 'update' && operation.change.type === 'none' && operation.expiry.type === 'keep'
+}
+
+/** Throws the error of a rejected operation. */
+export function applied(result: CommandResult | undefined): AppliedResult {
+  if (result?.ok === true) return result
+  throw result === undefined ? new Error('an operation has no result') : insiError(result.code)
+}
+
+/** The record that the operation found. Undefined if there was none. */
+export function foundRecord(result: CommandResult | undefined): FoundRecord | undefined {
+  return applied(result).record
+}
+
+/** The reply to TYPE. */
+export function typeOf(result: CommandResult | undefined): string {
+  const record = foundRecord(result)
+  return record === undefined ? 'none' : (record.type ?? 'string')
+}
+
+/** Throws PERMISSION_DENIED. */
+export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operations }: CommandPlan): void {
+  if (caller.grants.length === 0) return
+  const access = requireAccess(caller, route)
+  for (const operation of operations) {
+    if (operation.op === 'publish') requireTopic(access, operation.topic)
+    else requireKeys(access, operation.key)
+    if (operation.op === 'copy') requireKeys(access, operation.target)
+  }
+}
+
+/** The comparison that is true while a key has this revision. That of a missing key is 0. */
+export function compareOf({
+  key,
+  revision,
+  space,
+}: {
+  readonly space: Space
+  readonly key: Buffer
+  readonly revision: number
+}): Compare {
+  return revision === 0 ? { type: 'missing', space, key } : { type: 'revision', space, key, revision }
+}
+
+/** The reply to TIME. */
+export function writeTime(out: Replies, nowMs: number): void {
+  out.array(2)
+  out.bytes(String(Math.floor(nowMs / MS_PER_SECOND)))
+  out.bytes(String((nowMs % MS_PER_SECOND) * MS_PER_SECOND))
+}

@@ -1,0 +1,283 @@
+// The commands that manage consumer groups and their pending entries, and XINFO.
+import { wrongCount } from '../../protocol/errors.ts'
+import { command } from '../call.ts'
+import type { Call, CollectionCommands } from '../call.ts'
+import { NO_SUCH_KEY, atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
+import { Delivery, Group, UNKNOWN, groupsOf } from './group.ts'
+import { Stream, boundOf, idOf, idOfKey, keyOfId, parseId, replyEntries, replyEntry, textOfId } from './stream.ts'
+import type { Entry } from '../../trees/tree.ts'
+
+const AUTOCLAIM_COUNT = 100
+/** XAUTOCLAIM looks at this many times as many entries as it may claim. */
+const AUTOCLAIM_FACTOR = 10
+
+const textOfKey = (key: string): string => textOfId(idOfKey(key))
+const second = (args: readonly string[]): string[] => args.slice(1, 2)
+
+function groupOf(call: Call, key?: string, name?: string): Group {
+  const group = new Group(new Stream(call, key), name)
+  return group.exists ? group : fail(`NOGROUP No such key '${shown(key)}' or consumer group '${shown(name)}'`)
+}
+
+const noGroup = (key?: string, name?: string): never =>
+  fail(`NOGROUP No such consumer group '${shown(name)}' for key name '${shown(key)}'`)
+
+/** Returns the subcommand. `arities` do not count the command's name. */
+function subcommandOf<Name extends string>(name: string, args: readonly string[], arities: Record<Name, number>): Name {
+  const subcommand = upper(args[0]) as Name
+  if (!Object.hasOwn(arities, subcommand))
+    fail(`ERR unknown subcommand '${shown(args[0])}'. Use one of ${Object.keys(arities).join(', ')}`)
+  const arity = arities[subcommand]
+  return (arity < 0 ? args.length >= -arity : args.length === arity)
+    ? subcommand
+    : fail(wrongCount(`${name}|${subcommand}`))
+}
+
+const groupSubcommandOf = (args: readonly string[]) =>
+  subcommandOf('XGROUP', args, {
+    CREATE: -4,
+    SETID: -4,
+    DESTROY: 3,
+    CREATECONSUMER: 4,
+    DELCONSUMER: 4,
+  })
+const infoSubcommandOf = (args: readonly string[]) =>
+  subcommandOf('XINFO', args, { STREAM: -2, GROUPS: 2, CONSUMERS: 3 })
+
+function manage(call: Call, args: readonly string[]): void {
+  const subcommand = groupSubcommandOf(args)
+  const [, key, name, argument = '', ...options] = args
+  let [createsStream, readCount] = [false, UNKNOWN]
+  for (let at = 0; at < options.length; at += 1) {
+    if (subcommand === 'CREATE' && upper(options[at]) === 'MKSTREAM') createsStream = true
+    else if (upper(options[at]) === 'ENTRIESREAD' && at + 1 < options.length) readCount = integerOf(options[(at += 1)])
+    else fail(`ERR unknown subcommand or wrong number of arguments for '${shown(args[0])}'`)
+    if (readCount < UNKNOWN) fail('ERR value for ENTRIESREAD must be positive or -1')
+  }
+  const stream = new Stream(call, key)
+  if (!stream.collection.exists && !createsStream)
+    fail(
+      'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.',
+    )
+  const group = new Group(stream, name)
+  if (subcommand === 'DESTROY') {
+    call.out.integer(Number(group.exists))
+    return group.destroy()
+  }
+  if (subcommand !== 'CREATE' && !group.exists) noGroup(key, name)
+  if (subcommand === 'DELCONSUMER') return call.out.integer(group.deleteConsumer(argument))
+  if (subcommand === 'CREATECONSUMER') {
+    const isNew = !group.hasConsumer(argument)
+    if (isNew) group.see(argument, Math.floor(call.nowMs), false)
+    return call.out.integer(Number(isNew))
+  }
+  const lastId = argument === '$' ? stream.details.lastId : idOf(argument)
+  if (subcommand === 'CREATE' && group.exists) fail('BUSYGROUP Consumer Group name already exists')
+  group.position = { lastId, readCount }
+  call.out.status('OK')
+}
+
+function listPending(call: Call, [key, name, ...options]: readonly string[]): void {
+  if (options.length === 0) return summarizePending(call, groupOf(call, key, name))
+  if (options.length < 3 || options.length > 6) fail()
+  const hasIdle = upper(options[0]) === 'IDLE'
+  const idleMs = hasIdle ? integerOf(options[1]) : 0
+  const [firstText, lastText, countText, consumer] = options.slice(hasIdle ? 2 : 0)
+  const count = Math.max(0, integerOf(countText))
+  const range = { consumer, first: boundOf(firstText, 'start'), last: boundOf(lastText, 'end') }
+  const idleMsOf = (deliveredMs: number): number => Math.max(0, Math.floor(call.nowMs) - deliveredMs)
+  const all = firstOf(
+    groupOf(call, key, name)
+      .pending(range)
+      .filter(({ deliveredMs }) => idleMsOf(deliveredMs) >= idleMs),
+    count,
+  )
+  call.out.array(all.length)
+  for (const one of all) {
+    call.out.array(4)
+    call.text(textOfKey(one.key))
+    call.text(one.consumer)
+    call.out.integer(idleMsOf(one.deliveredMs))
+    call.out.integer(one.deliveryCount)
+  }
+}
+
+function summarizePending(call: Call, group: Group): void {
+  call.out.array(4)
+  call.out.integer(group.pendingCount())
+  for (const isReversed of [false, true]) {
+    const [one] = group.pending({ isReversed })
+    call.text(one && textOfKey(one.key))
+  }
+  const counts = group.consumers
+    .map(({ name }) => [name, String(group.pendingCount(name))])
+    .filter(([, count]) => count !== '0')
+  if (counts.length === 0) return call.out.nullArray()
+  call.out.array(counts.length)
+  for (const pair of counts) call.texts(pair)
+}
+
+interface Claiming {
+  readonly consumer: string
+  readonly idleMs: number
+  deliveredMs: number
+  deliveryCount?: number
+  isForced?: boolean
+  onlyIds: boolean
+}
+
+/** Gives a pending entry to another consumer, and returns it. One that is no longer in the stream is dropped. */
+function claimOne(call: Call, group: Group, key: string, claiming: Claiming): Entry | 'deleted' | 'kept' {
+  const { consumer, deliveredMs, idleMs, isForced, onlyIds } = claiming
+  const [packed, pending] = [group.stream.entries.get(key), group.pendingAt(key)]
+  if (packed === undefined) return group.acknowledge(key) ? 'deleted' : 'kept'
+  if (pending === undefined ? isForced !== true : idleMs > 0 && call.nowMs - pending.deliveredMs < idleMs) return 'kept'
+  const deliveryCount = claiming.deliveryCount ?? (pending?.deliveryCount ?? 1) + Number(!onlyIds)
+  group.assign({ key, consumer, deliveredMs, deliveryCount })
+  return [key, packed]
+}
+
+function replyClaimed(call: Call, group: Group, entries: readonly Entry[], { consumer, onlyIds }: Claiming): void {
+  group.see(consumer, Math.floor(call.nowMs), entries.length > 0)
+  if (onlyIds) call.texts(entries.map(([key]) => textOfKey(key)))
+  else replyEntries(call, entries)
+}
+
+function claim(call: Call, [key, name, consumer = '', idleText, ...rest]: readonly string[]): void {
+  const group = groupOf(call, key, name)
+  const nowMs = Math.floor(call.nowMs)
+  const idleMs = integerOf(idleText, 'ERR Invalid min-idle-time argument for XCLAIM')
+  const claiming: Claiming = { consumer, idleMs, deliveredMs: nowMs, onlyIds: false }
+  const end = rest.findIndex((text) => parseId(text) === undefined)
+  for (let at = end; at !== -1 && at < rest.length; at += 1) {
+    const option = upper(rest[at])
+    const number = (): number => integerOf(rest[(at += 1)], `ERR Invalid ${option} option argument for XCLAIM`)
+    if (option === 'FORCE') claiming.isForced = true
+    else if (option === 'JUSTID') claiming.onlyIds = true
+    else if (at + 1 === rest.length || !['IDLE', 'TIME', 'RETRYCOUNT', 'LASTID'].includes(option))
+      fail(`ERR Unrecognized XCLAIM option '${shown(rest[at])}'`)
+    else if (option === 'RETRYCOUNT') claiming.deliveryCount = number()
+    else if (option !== 'LASTID') claiming.deliveredMs = option === 'IDLE' ? nowMs - number() : number()
+    else if (idOf(rest[(at += 1)]) > group.position.lastId)
+      group.position = { ...group.position, lastId: idOf(rest[at]) }
+  }
+  if ((claiming.deliveryCount ?? 0) < 0) delete claiming.deliveryCount
+  if (claiming.deliveredMs < 0 || claiming.deliveredMs > nowMs) claiming.deliveredMs = nowMs
+  const results = rest
+    .slice(0, end === -1 ? rest.length : end)
+    .map((text) => claimOne(call, group, keyOfId(idOf(text)), claiming))
+  replyClaimed(
+    call,
+    group,
+    results.filter((one) => typeof one !== 'string'),
+    claiming,
+  )
+}
+
+function claimIdle(call: Call, [key, name, consumer = '', idleText, start, ...options]: readonly string[]): void {
+  const idleMs = integerOf(idleText, 'ERR Invalid min-idle-time argument for XAUTOCLAIM')
+  const first = boundOf(start, 'start')
+  const claiming: Claiming = { consumer, idleMs, deliveredMs: Math.floor(call.nowMs), onlyIds: false }
+  let count = AUTOCLAIM_COUNT
+  for (let at = 0; at < options.length; at += 1) {
+    if (oneOf(options[at], 'COUNT', 'JUSTID') === 'JUSTID') claiming.onlyIds = true
+    else count = atLeast(1, options[(at += 1)], 'ERR COUNT must be > 0')
+  }
+  const group = groupOf(call, key, name)
+  const keys = firstOf(group.pending({ first }), AUTOCLAIM_FACTOR * count + 1).map((one) => one.key)
+  const entries: Entry[] = []
+  const deleted: string[] = []
+  const delivery = new Delivery()
+  let at = 0
+  for (
+    ;
+    at < Math.min(keys.length, AUTOCLAIM_FACTOR * count) && entries.length + deleted.length < count && !delivery.isFull;
+    at += 1
+  ) {
+    const result = claimOne(call, group, keys[at] ?? '', claiming)
+    if (result === 'deleted') deleted.push(textOfKey(keys[at] ?? ''))
+    else if (result !== 'kept') entries.push(result)
+    if (result !== 'kept') delivery.add(result === 'deleted' ? '' : result[1])
+  }
+  call.out.array(3)
+  call.text(textOfKey(keys[at] ?? keyOfId(0n)))
+  replyClaimed(call, group, entries, claiming)
+  call.texts(deleted)
+}
+
+function replyFacts(call: Call, facts: Readonly<Record<string, Entry | number | string | undefined>>): void {
+  call.out.map(Object.keys(facts).length)
+  for (const [name, fact] of Object.entries(facts)) {
+    call.text(name)
+    if (typeof fact === 'number') call.out.integer(fact)
+    else if (typeof fact === 'object') replyEntry(call, fact)
+    else call.text(fact)
+  }
+}
+
+function describe(call: Call, args: readonly string[]): void {
+  const subcommand = infoSubcommandOf(args)
+  const [, key, name] = args
+  const stream = new Stream(call, key)
+  const { collection, details, entries } = stream
+  if (!collection.exists) fail(NO_SUCH_KEY)
+  if (subcommand === 'STREAM') {
+    if (name !== undefined) fail('ERR XINFO STREAM FULL is not supported. Use XINFO GROUPS, XRANGE and XPENDING')
+    return replyFacts(call, {
+      length: entries.count,
+      // Clients expect these.
+      'radix-tree-keys': 0,
+      'radix-tree-nodes': 0,
+      'last-generated-id': textOfId(details.lastId),
+      'max-deleted-entry-id': textOfId(details.deletedId),
+      'entries-added': details.addedCount,
+      'recorded-first-entry-id': textOfId(stream.firstId),
+      groups: groupsOf(stream).count,
+      'first-entry': entries.at(0),
+      'last-entry': entries.at(entries.count - 1),
+    })
+  }
+  const all =
+    subcommand === 'GROUPS'
+      ? Array.from(groupsOf(stream).range(), ([one]) => factsOf(new Group(stream, one)))
+      : consumerFacts(call, new Group(stream, name), key)
+  call.out.array(all.length)
+  for (const facts of all) replyFacts(call, facts)
+}
+
+function factsOf(group: Group) {
+  const { lastId, readCount } = group.position
+  const { entries } = group.stream
+  return {
+    name: group.name,
+    consumers: group.consumerCount,
+    pending: group.pendingCount(),
+    'last-delivered-id': textOfId(lastId),
+    'entries-read': readCount === UNKNOWN ? undefined : readCount,
+    lag: entries.count - entries.rankAfter(keyOfId(lastId)),
+  }
+}
+
+function consumerFacts({ nowMs }: Call, group: Group, key?: string) {
+  if (!group.exists) noGroup(key, group.name)
+  const since = (ms: number): number => (ms === UNKNOWN ? UNKNOWN : Math.max(0, Math.floor(nowMs) - ms))
+  return group.consumers.map(({ activeMs, name, seenMs }) => ({
+    name,
+    pending: group.pendingCount(name),
+    idle: since(seenMs),
+    inactive: since(activeMs),
+  }))
+}
+
+export const STREAM_GROUP_COMMANDS: CollectionCommands = {
+  XGROUP: command(-2, 'set', manage, { keys: second, check: groupSubcommandOf }),
+  XACK: command(-4, 'delete', (call, [key, name, ...texts]) => {
+    const group = new Group(new Stream(call, key), name)
+    const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
+    call.out.integer(keys.filter((one) => group.acknowledge(one)).length)
+  }),
+  XCLAIM: command(-6, 'cas', claim),
+  XAUTOCLAIM: command(-6, 'cas', claimIdle),
+  XPENDING: command(-3, 'get', listPending),
+  XINFO: command(-2, 'get', describe, { keys: second, check: infoSubcommandOf }),
+}

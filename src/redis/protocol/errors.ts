@@ -1,0 +1,79 @@
+// The texts of errors. Clients and scripts search for the words that Redis uses, so these begin like them.
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { ERRORS, isErrorCode } from '../../contract/errors.ts'
+import type { ErrorCode } from '../../contract/errors.ts'
+import { UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
+
+/** An error whose message is sent as it is. The client is to blame for it. */
+export class RedisError extends Error {
+  override readonly name = 'RedisError'
+}
+
+/** A limit that Redis does not have. It undoes the whole script or transaction, and scripts cannot catch it. */
+export class Refusal extends RedisError {}
+
+export const SYNTAX_ERROR = 'ERR syntax error'
+export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'
+export const NOT_A_FLOAT = 'ERR value is not a valid float'
+export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
+export const SAME_KEYS = 'ERR source and destination objects are the same'
+export const OLD_CURSOR =
+  'ERR invalid cursor: the node that returned it has restarted, or it is too old. Start again with 0'
+export const NO_AUTH = 'NOAUTH Authentication required.'
+export const NO_DATABASE = 'ERR no database is selected, because SELECT has failed. Use a database from 0 to 15'
+export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
+export const WRONG_PASS = 'WRONGPASS invalid username-password pair or user is disabled.'
+
+export const wrongCount = (command: string): string =>
+  `ERR wrong number of arguments for '${command.toLowerCase()}' command`
+
+const TEXTS: Readonly<Record<string, string>> = {
+  AUTHENTICATION_FAILED: 'NOAUTH The API key was deleted or has expired',
+  NOT_AN_INTEGER,
+  WRONG_TYPE,
+  INTEGER_OVERFLOW: 'ERR increment or decrement would overflow',
+  OUTCOME_UNKNOWN: UNKNOWN_OUTCOME_REPLY,
+}
+const BEGINNINGS: Readonly<Record<string, string>> = {
+  PERMISSION_DENIED: 'NOPERM',
+  DISK_LIMIT_EXCEEDED: 'OOM command not allowed:',
+  MEMORY_LIMIT_EXCEEDED: "OOM command not allowed when used memory > 'maxmemory':",
+  CACHE_FULL: "OOM command not allowed when used memory > 'maxmemory':",
+  DISK_FULL: 'OOM command not allowed:',
+}
+
+/** Errors after which nothing has changed, and that go away by themselves, begin with TRYAGAIN, because many clients then try again. */
+export function errorReplyText(error: unknown): string {
+  if (error instanceof RedisError) return error.message
+  if (!(error instanceof InsiError) || !isErrorCode(error.code)) return 'ERR internal error'
+  return codeText(error.code, messageOf(error))
+}
+
+export function codeText(code: ErrorCode, message = ERRORS[code].meaning): string {
+  const { retryable } = ERRORS[code]
+  return TEXTS[code] ?? `${BEGINNINGS[code] ?? (retryable ? 'TRYAGAIN' : 'ERR')} ${message}`
+}
+
+/** Whether the cluster could not run the command, or cannot say if it did. */
+export function isUnavailable(error: unknown): boolean {
+  return error instanceof InsiError && isErrorCode(error.code) && ERRORS[error.code].status === 503
+}
+
+/** Whether the node is to blame, not the client. */
+export function isServerError(error: unknown): boolean {
+  if (error instanceof RedisError) return false
+  return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].status >= 500
+}
+
+const CODES_OF_REDIS: ReadonlySet<string> = new Set([
+  'INTEGER_OVERFLOW',
+  'NOT_AN_INTEGER',
+  'PERMISSION_DENIED',
+  'WRONG_TYPE',
+])
+
+/** False for the errors that Redis has too. Programs expect only those in the middle of a script or transaction. */
+export function isRefusal(error: unknown): boolean {
+  if (error instanceof InsiError) return !CODES_OF_REDIS.has(error.code)
+  return error instanceof Refusal || !(error instanceof RedisError)
+}

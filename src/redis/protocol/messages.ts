@@ -1,0 +1,44 @@
+// Converts between the messages of PUBLISH, which are bytes, and the data of events, which is JSON. Both directions are exact:
+//
+//   JSON other than a string    the same JSON         so that HTTP subscribers receive objects and numbers
+//   other text                  a JSON string
+//   anything else               {"base64": "…"}
+import { isUtf8 } from 'node:buffer'
+import { isDeeperThan } from '../../base/json-values.ts'
+import { EVENT_LEVELS_MAX } from '../../contract/limits.ts'
+import { checkedTopicBytes } from '../../services/names.ts'
+
+const QUOTE = 0x22
+const BYTES = /^\{"base64":"([A-Za-z0-9+/]*={0,2})"\}$/
+
+/** The topic of a channel. Throws INVALID_TOPIC if it is too long. */
+export const channelOf = checkedTopicBytes
+
+/** JSON text. */
+export function toEventData(message: Buffer): Buffer {
+  if (!isUtf8(message)) return Buffer.from(JSON.stringify({ base64: message.toString('base64') }))
+  const text = message.toString()
+  // Copied, because the message shares memory with everything else that the client has sent.
+  return !isDeeperThan(message, EVENT_LEVELS_MAX) && isPlainJson(text)
+    ? Buffer.from(text)
+    : Buffer.from(JSON.stringify(text))
+}
+
+export function fromEventData(data: Buffer): Buffer {
+  const text = data.toString()
+  if (data[0] === QUOTE) return Buffer.from(JSON.parse(text) as string)
+  const base64 = BYTES.exec(text)?.[1]
+  return base64 === undefined ? data : Buffer.from(base64, 'base64')
+}
+
+/** Whether subscribers can receive the text as it is, and get it back unchanged. */
+function isPlainJson(text: string): boolean {
+  // JSON begins with one of these, so most other text does not have to be parsed.
+  if (!/^[\s[{\d\-tfn]/.test(text)) return false
+  try {
+    const value: unknown = JSON.parse(text)
+    return typeof value !== 'string' && !BYTES.test(text)
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,193 @@
+// The channels and patterns of a connection. All of them together are one subscriber of the entity's events.
+import { must } from '../../base/assert.ts'
+import { insiError } from '../../contract/errors.ts'
+import { STREAM_ENDS } from '../../contract/stream-ends.ts'
+import { mayReceive, requireAccess, requireTopic } from '../../services/authorization/grants.ts'
+import type { Caller } from '../../services/caller.ts'
+import { bytesOfTopic, latin1OfTopic } from '../../services/events/binary-topics.ts'
+import type { EventService } from '../../services/events/events.ts'
+import type { EventFrame } from '../../services/events/frame.ts'
+import type { EventSubscriber } from '../../services/events/subscriber.ts'
+import { memoryOfFilter } from '../../services/events/topics.ts'
+import type { TopicFilter } from '../../services/events/topics.ts'
+import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
+import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
+import { RedisError } from '../protocol/errors.ts'
+import { channelGlobOf } from '../protocol/glob.ts'
+import type { Effort } from '../protocol/glob.ts'
+import { fromEventData } from '../protocol/messages.ts'
+import type { ReplyWriter } from '../protocol/reply-writer.ts'
+
+/** Characters that are compared again while the patterns of a connection are matched with an event. */
+const REDIS_EVENT_EFFORT_MAX = 100_000
+/** Channels and patterns per connection. */
+const REDIS_SUBSCRIPTIONS_MAX = 10_000
+
+/** Patterns do not end at dots like those of other subscribers, so a connection with patterns receives everything and selects by itself. */
+const EVERYTHING: TopicFilter = { topic: '>', pattern: ['>'] }
+
+export type SubscriptionKind = 'subscribe' | 'psubscribe'
+
+export interface SubscriptionsOptions {
+  readonly events: EventService
+  /** Counts the memory of the channels and patterns. */
+  readonly held: HeldBytes
+  /** Sends what `write` writes, which returns the number of messages. `onSent` is called when it has been written to the network. */
+  readonly send: (write: (out: ReplyWriter) => number, onSent: () => void) => void
+  /** The node has ended the subscriptions. */
+  readonly onEnd: () => void
+}
+
+export class Subscriptions {
+  /** Both have their names in the form of topics. See services/events/binary-topics.ts. */
+  readonly channels = new Map<string, TopicFilter>()
+  readonly patterns = new Map<string, (latin1: string, effort: Effort) => boolean>()
+  readonly #options: SubscriptionsOptions
+  #caller: Caller | null = null
+  #subscriber: EventSubscriber | undefined
+  #isClosed = false
+
+  constructor(options: SubscriptionsOptions) {
+    this.#options = options
+  }
+
+  get count(): number {
+    return this.channels.size + this.patterns.size
+  }
+
+  /** Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
+  async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
+    const access = requireAccess(caller, { needs: ['subscribe'] })
+    if (kind === 'subscribe') for (const topic of topics) requireTopic(access, topic)
+    if (this.count + topics.length > REDIS_SUBSCRIPTIONS_MAX) {
+      throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions`)
+    }
+    const current = kind === 'subscribe' ? this.channels : this.patterns
+    const sizeBytes = [...new Set(topics)].reduce((sum, topic) => sum + (current.has(topic) ? 0 : memoryOf(topic)), 0)
+    this.#subscriber ??= await this.#begin(caller)
+    if (!this.#options.held.add(sizeBytes)) {
+      if (this.count === 0) this.end()
+      throw outOfClientMemory()
+    }
+    this.#caller = caller
+    const { hub } = this.#options.events
+    for (const topic of topics) {
+      if (kind === 'psubscribe') {
+        if (this.patterns.size === 0) hub.addFilter(this.#subscriber, EVERYTHING)
+        this.patterns.set(topic, channelGlobOf(latin1OfTopic(topic)))
+      } else if (!this.channels.has(topic)) {
+        const filter = { topic, pattern: null }
+        this.channels.set(topic, filter)
+        hub.addFilter(this.#subscriber, filter)
+      }
+    }
+  }
+
+  remove(kind: SubscriptionKind, name: string): void {
+    if ((kind === 'subscribe' ? this.channels : this.patterns).has(name)) this.#options.held.force(-memoryOf(name))
+    const filter = kind === 'subscribe' ? this.channels.get(name) : EVERYTHING
+    const isGone =
+      kind === 'subscribe' ? this.channels.delete(name) : this.patterns.delete(name) && this.patterns.size === 0
+    if (this.count === 0) this.end()
+    else if (isGone && filter !== undefined && this.#subscriber !== undefined) {
+      this.#options.events.hub.deleteFilter(this.#subscriber, filter)
+    }
+  }
+
+  end(): void {
+    this.channels.clear()
+    this.patterns.clear()
+    this.#options.held.release()
+    const subscriber = this.#subscriber
+    this.#subscriber = undefined
+    subscriber?.close(STREAM_ENDS.left)
+  }
+
+  /** The client is gone, perhaps while it was subscribing. */
+  close(): void {
+    this.#isClosed = true
+    this.end()
+  }
+
+  async #begin(caller: Caller): Promise<EventSubscriber> {
+    const admission = await this.#options.events.admit(caller, { topics: [], since: null, takesBinary: true })
+    if (this.#isClosed) {
+      admission.cancel()
+      throw new RedisError('ERR the connection was closed')
+    }
+    let hasBegun = false
+    const subscriber = admission.attach({
+      wants: (frame) => this.#wants(frame),
+      messageCount: (topic, effort) => this.#messageCount(topic, effort),
+      send: (frame, onSent) => this.#send(frame, onSent),
+      close: () => {
+        if (hasBegun && this.#subscriber === subscriber) this.#options.onEnd()
+      },
+    })
+    if (subscriber === undefined) throw insiError('NODE_STOPPING')
+    hasBegun = true
+    return subscriber
+  }
+
+  /** A client that has missed events is not told, as with Redis. */
+  #wants({ event }: EventFrame): boolean {
+    if (event === null || this.#caller === null || !mayReceive(this.#caller, event.topic)) return false
+    const matching = this.#patternsFor(event.topic)
+    if (matching === null) this.#options.onEnd()
+    return this.channels.has(event.topic) || (matching ?? []).length > 0
+  }
+
+  /** When `effort` is used up, the connection counts once, because counting must not delay others. */
+  #messageCount(topic: string, effort: Effort): number {
+    if (this.#caller === null || !mayReceive(this.#caller, topic)) return 0
+    let count = Number(this.channels.has(topic))
+    const latin1 = latin1OfTopic(topic)
+    try {
+      for (const [pattern, matches] of this.patterns) {
+        effort.left -= pattern.length
+        if (effort.left < 0) return 1
+        if (matches(latin1, effort)) count += 1
+      }
+    } catch {
+      return 1
+    }
+    return count
+  }
+
+  #send({ event }: EventFrame, onSent: () => void): void {
+    const { data, topic } = must(event, 'only events are wanted')
+    const message = fromEventData(data)
+    this.#options.send((out) => {
+      const heads = this.headsOf(topic)
+      for (const head of heads) writeMessage(out, head, message)
+      return heads.length
+    }, onSent)
+  }
+
+  /** How each of the messages begins that the connection gets for an event. */
+  headsOf(topic: string): readonly (readonly string[])[] {
+    const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
+    return this.channels.has(topic) ? [['message', topic], ...heads] : heads
+  }
+
+  /** Null if comparing them takes so long that it would delay others. */
+  #patternsFor(topic: string): readonly string[] | null {
+    if (this.patterns.size === 0) return []
+    const effort = { left: REDIS_EVENT_EFFORT_MAX }
+    const latin1 = latin1OfTopic(topic)
+    try {
+      return [...this.patterns].flatMap(([pattern, matches]) => (matches(latin1, effort) ? pattern : []))
+    } catch {
+      return null
+    }
+  }
+}
+
+/** Names have no wildcards for the index, whatever they look like. */
+const memoryOf = (name: string): number => memoryOfFilter({ topic: name, pattern: null })
+
+export function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
+  out.push(head.length + 1)
+  for (const text of head) out.bytes(bytesOfTopic(text))
+  out.bytes(message)
+}

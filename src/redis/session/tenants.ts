@@ -1,0 +1,78 @@
+// What the listener knows about each tenant: its connections, what they have done, and how many keys it has.
+import type { Clock } from '../../base/clock.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { Database } from '../../state/database-keys.ts'
+
+/** Tenants whose figures are remembered although they have no connections. */
+const IDLE_TENANTS_MAX = 10_000
+const CONNECTIONS_SHARE_MAX = 0.9
+/** Counting reads every key, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
+const COUNT_REUSE_FACTOR = 50
+const COUNT_REUSE_MS_MAX = 60_000
+const COUNT_WAIT_MS = 100
+
+interface KeyCount {
+  count: number
+  /** In monotonic time. Infinity while the keys are being counted. */
+  validUntilMs: number
+}
+
+export class Tenant<Connection> {
+  readonly connections = new Set<Connection>()
+  connectionCount = 0
+  commandCount = 0
+  hitCount = 0
+  missCount = 0
+  /** By database. */
+  readonly #keys = new Map<string, KeyCount>()
+
+  /** A recent result of `count`. If counting takes long or fails, resolves with the previous one. */
+  async keyCount(clock: Clock, { number, space }: Database, count: () => Promise<number>): Promise<number> {
+    const keys = this.#keys.get(space + number) ?? { count: 0, validUntilMs: Number.NEGATIVE_INFINITY }
+    this.#keys.set(space + number, keys)
+    const startedMs = clock.monotonicMs()
+    if (startedMs < keys.validUntilMs) return keys.count
+    keys.validUntilMs = Number.POSITIVE_INFINITY
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const late = clock.after(COUNT_WAIT_MS, resolve)
+    const recount = async (): Promise<void> => {
+      keys.count = await count().catch(() => keys.count)
+      const nowMs = clock.monotonicMs()
+      keys.validUntilMs = nowMs + Math.min(COUNT_REUSE_FACTOR * (nowMs - startedMs), COUNT_REUSE_MS_MAX)
+      late.cancel()
+    }
+    await Promise.race([recount(), promise])
+    return keys.count
+  }
+}
+
+export class Tenants<Connection> {
+  readonly #connected = new Map<EntityId, Tenant<Connection>>()
+  readonly #idle = new RecentMap<EntityId, Tenant<Connection>>(IDLE_TENANTS_MAX)
+
+  connectionsOf(entityId: EntityId): Iterable<Connection> {
+    return this.#connected.get(entityId)?.connections ?? []
+  }
+
+  /** Whether the tenant may have another of the listener's connections. */
+  hasRoom(entityId: EntityId, connectionsMax: number): boolean {
+    return (this.#connected.get(entityId)?.connections.size ?? 0) < CONNECTIONS_SHARE_MAX * connectionsMax
+  }
+
+  enter(entityId: EntityId, connection: Connection): Tenant<Connection> {
+    const tenant = this.#connected.get(entityId) ?? this.#idle.get(entityId) ?? new Tenant()
+    this.#idle.delete(entityId)
+    this.#connected.set(entityId, tenant)
+    tenant.connections.add(connection)
+    tenant.connectionCount += 1
+    return tenant
+  }
+
+  leave(entityId: EntityId, connection: Connection): void {
+    const tenant = this.#connected.get(entityId)
+    if (tenant?.connections.delete(connection) !== true || tenant.connections.size > 0) return
+    this.#connected.delete(entityId)
+    this.#idle.set(entityId, tenant)
+  }
+}
