@@ -11,7 +11,7 @@ import { isOperation } from '../state/commands/operation-codec.ts'
 export const placeId = (space: Space, key: Uint8Array): string => `${space} ${latin1Of(key)}`
 
 export interface Claim {
-  /** See placeId(). Null for all keys of the entity. */
+  /** See placeId(). Null for all keys of the entity in the space. */
   readonly placeIds: ReadonlySet<string> | null
   /** Whether a write has had to wait for it. */
   isFelt: boolean
@@ -19,44 +19,49 @@ export interface Claim {
 }
 
 export class Claims {
-  readonly #claims = new Map<EntityId, Claim>()
+  readonly #claims = { value: new Map<EntityId, Claim>(), cache: new Map<EntityId, Claim>() }
 
-  /** Replaces the entity's claim. Writes that have already passed are still applied. */
-  begin(entityId: EntityId, placeIds: Claim['placeIds']): void {
-    const claim = this.#claims.get(entityId) ?? { isFelt: false, ended: Promise.withResolvers<void>() }
-    this.#claims.set(entityId, { ...claim, placeIds })
+  /** Replaces the entity's claim in a space. Writes that have already passed are still applied. */
+  begin(entityId: EntityId, space: Space, placeIds: Claim['placeIds']): void {
+    const claim = this.#claims[space].get(entityId) ?? { isFelt: false, ended: Promise.withResolvers<void>() }
+    this.#claims[space].set(entityId, { ...claim, placeIds })
   }
 
   /** Returns whether a write has had to wait. */
-  end(entityId: EntityId): boolean {
-    const claim = this.#claims.get(entityId)
-    this.#claims.delete(entityId)
+  end(entityId: EntityId, space: Space): boolean {
+    const claim = this.#claims[space].get(entityId)
+    this.#claims[space].delete(entityId)
     claim?.ended.resolve()
     return claim?.isFelt === true
   }
 
   /** Undefined if the encoded command can go on. Otherwise, resolves when the claim that is in its way has ended. */
   waitOf(data: Uint8Array): Promise<void> | undefined {
-    const command = this.#claims.size === 0 ? undefined : decodeCommand(data)
-    const direct = command && directOf(command)
-    const claim = direct !== undefined && 'entityId' in direct ? this.#claims.get(direct.entityId) : undefined
-    if (command === undefined || claim === undefined || !mayChange(command, claim)) return undefined
-    claim.isFelt = true
-    return claim.ended.promise
+    if (this.#claims.value.size + this.#claims.cache.size === 0) return undefined
+    const command = decodeCommand(data)
+    if (command === undefined) return undefined
+    const direct = directOf(command)
+    for (const space of ['value', 'cache'] as const) {
+      const claim = 'entityId' in direct ? this.#claims[space].get(direct.entityId) : undefined
+      if (claim === undefined || !mayChange(command, space, claim)) continue
+      claim.isFelt = true
+      return claim.ended.promise
+    }
+    return undefined
   }
 }
 
-function mayChange(command: Command, { placeIds }: Claim): boolean {
+function mayChange(command: Command, space: Space, { placeIds }: Claim): boolean {
   const direct = directOf(command)
-  if (direct.type === 'kv.delete-range') return true
+  if (direct.type === 'kv.delete-range') return direct.space === space
   const operations = isOperation(direct) ? [direct] : operationsIn(direct)
   // Only the executor writes receipts.
   if (operations === undefined || operations.some(({ type }) => type === 'kv.receipt')) return false
   // The log's part of a mixed write can be empty, but always has an idempotency key.
   const isOnce = (command.type === 'key.act' ? command.command : command).type === 'once'
-  if (placeIds === null && isOnce && !isOperation(direct)) return true
+  if (space === 'cache' && placeIds === null && isOnce && !isOperation(direct)) return true
   return operations.some((one) => {
-    if (!('key' in one) || isRead(one)) return false
+    if (!('key' in one) || one.space !== space || isRead(one)) return false
     const keys = one.type === 'kv.copy' ? [one.key, one.target] : [one.key]
     return placeIds === null || keys.some((key) => placeIds.has(placeId(one.space, key)))
   })

@@ -162,6 +162,7 @@ export function createServices(given: ServicesDeps) {
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,
+    readGate,
     keyReads: readGate.keyReads,
     claims: given.cacheState.gate.claims,
     proposer,

@@ -15,12 +15,10 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
-import { DATABASES_VERSION } from '../state/commands/command-codec.ts'
 import { isRead, placesUsedBy } from '../state/commands/command-needs.ts'
 import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
   BatchCommand,
-  BumpCommand,
   CommandResult,
   Compare,
   GuardedCommand,
@@ -154,21 +152,25 @@ export class TransactionService {
     { compare = [], isAtomic = false, isGuarded = false }: Partial<RunOptions> = {},
   ): Promise<Ran> {
     const commands = operations.map((operation) => this.#deps.commandOf(caller, operation))
-    const options = { compare, isAtomic, isGuarded }
-    const isStrict = (one: OperationCommand): one is BumpCommand => one.type === 'kv.bump' && one.isStrict === true
-    if (!commands.some(isStrict)) return this.#run(caller, commands, options)
-    // Earlier releases have no strict counters. Only the leader knows the versions of all members.
-    const lenient = (): Promise<Ran> =>
-      this.#run(
-        caller,
-        commands.map((one) => (isStrict(one) ? withoutStrict(one) : one)),
-        options,
-      )
-    if (this.#deps.replicator.channel.commandVersion < DATABASES_VERSION) return lenient()
-    return this.#run(caller, commands, options).catch((error: unknown) => {
-      if (error instanceof InsiError && error.code === 'UPGRADE_PENDING') return lenient()
-      throw error
-    })
+    const [only] = commands
+    if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
+      return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
+    }
+    checkSize(commands, compare)
+    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
+    const result = await this.#submit(
+      caller,
+      isGuarded || commands.length > BATCH_COMMANDS_MAX
+        ? { type: 'guarded', ...whole, compare, isAtomic }
+        : { type: 'batch', ...whole },
+      commands.length,
+      undefined,
+    )
+    if (!result.ok) throw rejectedTxn(result)
+    return {
+      succeeded: result.succeeded ?? true,
+      results: must(result.results, 'a batch returns the results of its operations'),
+    }
   }
 
   /**
@@ -190,32 +192,6 @@ export class TransactionService {
     // A receipt shows that an earlier attempt was applied.
     if (result.code === 'KEY_EXISTS') return false
     throw rejectionError(result.code, result.details)
-  }
-
-  async #run(
-    caller: Caller,
-    commands: readonly OperationCommand[],
-    { compare, isAtomic, isGuarded }: RunOptions,
-  ): Promise<Ran> {
-    const [only] = commands
-    if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
-      return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
-    }
-    checkSize(commands, compare)
-    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
-    const result = await this.#submit(
-      caller,
-      isGuarded || commands.length > BATCH_COMMANDS_MAX
-        ? { type: 'guarded', ...whole, compare, isAtomic }
-        : { type: 'batch', ...whole },
-      commands.length,
-      undefined,
-    )
-    if (!result.ok) throw rejectedTxn(result)
-    return {
-      succeeded: result.succeeded ?? true,
-      results: must(result.results, 'a batch returns the results of its operations'),
-    }
   }
 
   /**
@@ -345,8 +321,6 @@ function spacesOf(places: readonly Place[]): readonly Space[] {
   if (first === undefined) return []
   return places.every(({ space }) => space === first) ? [first] : SPACES
 }
-
-const withoutStrict = ({ isStrict: _isStrict, ...command }: BumpCommand): BumpCommand => command
 
 const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
 

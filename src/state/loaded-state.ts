@@ -26,6 +26,8 @@ export interface LoadedState {
   readonly installed: SnapshotMeta | null
   /** Events lost by restoring from backups, oldest restore first. */
   readonly lostEvents: readonly LostEvents[]
+  /** The store is a snapshot, so the tables can be newer. */
+  readonly isFrozen?: true
   /** Updated with each batch. */
   applied: AppliedPoint
 }

@@ -186,14 +186,14 @@ function groupOf(key: Buffer, prefixLength: number): string {
  * number of skipped keys.
  */
 async function eachLiveKey(
-  { store, tables, applied }: LoadedState,
+  { store, tables, applied, isFrozen }: LoadedState,
   { limit, offset, ...keySet }: KeySet & { readonly offset: number; readonly limit: number },
   nowMs: number,
   visit: (key: Buffer) => boolean,
 ): Promise<number> {
   const atMs = Math.max(nowMs, applied.timeMs)
   // The values only have to be read if there may be expired records that have not been removed yet.
-  const keysOnly = !tables.expiry.isReadableDue(keySet.entityId, atMs)
+  const keysOnly = isFrozen !== true && !tables.expiry.isReadableDue(keySet.entityId, atMs)
   const range = { ...rangeAfterCursor(keySet), keysOnly }
   const iterator = offset + limit > BRIEF_COUNT_MAX ? store.scan(range) : store.iterate(range)
   let skippedCount = 0

@@ -1,7 +1,7 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
 import { PREFIXES, createdAtMsOfResult, dataKey, resultKey } from '../storage/keyspace.ts'
-import type { SharedStore } from '../storage/ordered-store.ts'
+import type { OrderedStore, SharedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
@@ -56,6 +56,8 @@ export interface CachePlace {
 export type Entries = Pick<StateReader, 'get' | 'revisionIn'>
 export type Lists = Pick<StateReader, 'count' | 'groups' | 'list' | 'listKeys'>
 
+export type Frozen = Entries & Lists & { readonly close: () => Promise<void> }
+
 export class StateReader {
   /** Called for every read, because installing a snapshot replaces the state. */
   readonly #current: () => LoadedState
@@ -87,6 +89,19 @@ export class StateReader {
   /** The reader for the cache. */
   get cache(): StateReader {
     return this.#memory?.place.isInMemory === true ? this.#memory.reader : this
+  }
+
+  /** The keys of a space as they are now. Close it within seconds. */
+  freeze(space: Space): Frozen {
+    const source = this.#readerOf(space)
+    const state = source.#current()
+    const snapshot = state.store.snapshot()
+    const store: Partial<OrderedStore> = { ...snapshot, scan: (range) => snapshot.iterate(range) }
+    const frozen: LoadedState = { ...state, store: store as OrderedStore, isFrozen: true }
+    const onFailure = (error: unknown): void => {
+      if (source.#current() === state) source.#onFailure(error)
+    }
+    return Object.assign(new StateReader(() => frozen, onFailure), { close: () => snapshot.close() })
   }
 
   /** For threads that read values themselves. */

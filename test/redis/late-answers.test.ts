@@ -3,7 +3,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
 import type { ExecutorDeps, JobsRequest } from '../../src/redis/executor/executor.ts'
-import { outcomeFormat } from '../../src/redis/executor/formats.ts'
+import { EMPTY_OUTCOME, outcomeFormat } from '../../src/redis/executor/formats.ts'
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { JobSender } from '../../src/redis/executor/job-sender.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
@@ -62,7 +62,7 @@ test('a late answer of an earlier attempt does not count after a later one was s
   const first = await attempt(0)
   replicator.channel.leadershipEpoch += 1
   const second = await attempt(1)
-  const outcomes = [outcomeFormat.encode({ failure: null, replies: [Buffer.from('$-1\r\n')], operationCount: 0 })]
+  const outcomes = [outcomeFormat.encode({ ...EMPTY_OUTCOME, replies: [Buffer.from('$-1\r\n')] })]
   first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '' })
   // The second attempt may have taken the lock.
   second.answer({ type: 'jobs', outcomes: [], isAlone: false, errorCode: 'forgotten' })

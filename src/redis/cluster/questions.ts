@@ -1,30 +1,18 @@
-// What the nodes ask each other: where a SCAN continues, which scripts were loaded, who has subscribed, and to run scripts.
-import { RecentMap } from '../../base/recent-map.ts'
+// What the nodes ask each other: where a SCAN continues, which scripts were loaded, and who has subscribed.
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { anything, choice, count, integer, mapOf, named, object, string } from '../../contract/shape.ts'
 import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { Turns } from '../../services/fairness/turns.ts'
-import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { Cursors } from './cursors.ts'
+import type { ScanPlace } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './loaded-scripts.ts'
 
-/** Pages that SCAN can continue from on each node. */
-const REDIS_CURSORS_MAX = 10_000
-/** A cursor after a longer key counts several times. */
-const KEY_BYTES_PER_CURSOR = 1024
 const ANSWER_WAIT_MS = 1_000
-const SCRIPTS_WAIT_MS = 10_000
-const LEADER_CHECK_MS = 250
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
-
-/** A SCAN continues after this key. */
-export interface ScanPlace {
-  readonly entityId: EntityId
-  readonly space: Space
-  readonly after: Buffer
-}
 
 /** How many connections have subscribed to each channel, and to any pattern. */
 export interface ChannelCounts {
@@ -38,7 +26,6 @@ type Question =
   | { readonly channelsOf: EntityId }
   | { readonly script: string; readonly entityId: EntityId }
   | { readonly forgetScriptsOf: EntityId }
-  | { readonly runScripts: string }
 
 /** The members of each question, with their types. */
 const QUESTION_SHAPES: ReadonlySet<string> = new Set([
@@ -46,7 +33,6 @@ const QUESTION_SHAPES: ReadonlySet<string> = new Set([
   'channelsOf number',
   'script string,entityId number',
   'forgetScriptsOf number',
-  'runScripts string',
 ])
 
 /** Throws unless it is a question. */
@@ -60,28 +46,24 @@ function questionOf(json: string): Question {
 const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
 const COUNTS = object({ channels: mapOf(count()), patternCount: named('patternCount', count()) })
 
-type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
+type QuestionsDeps = Pick<RedisDeps, 'random' | 'replicator'>
 
 export class ClusterQuestions {
   readonly #scripts = new LoadedScripts()
   readonly #deps: QuestionsDeps
   readonly #channel: PeerChannel
-  readonly #places = new RecentMap<number, ScanPlace>(REDIS_CURSORS_MAX, (_, { after }) =>
-    Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR),
-  )
+  readonly cursors = new Cursors()
   /** The listener replaces this. */
   countsOf = (_entityId: EntityId): ChannelCounts => ({ channels: {}, patternCount: 0 })
-  /** The executor replaces this. See executor/legacy-scripts.ts. */
-  runScripts = async (_question: string): Promise<string> => 'null'
   /** The counts contain all channels of an entity. */
   readonly #counting = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
     this.#channel = deps.replicator.channel
-    this.#channel.respond('redis', async ({ json }) => {
+    this.#channel.respond('redis', ({ json }) => {
       try {
-        return { type: 'redis', json: await this.#answer(questionOf(json)) }
+        return { type: 'redis', json: this.#answer(questionOf(json)) }
       } catch {
         return null
       }
@@ -91,14 +73,13 @@ export class ClusterQuestions {
   /** Returns the cursor from which any node continues. */
   remember(place: ScanPlace): number {
     const cursor = Buffer.from(this.#deps.random.bytes(CURSOR_BYTES)).readUIntBE(0, CURSOR_BYTES) + 1
-    // A small buffer from the shared pool would keep a much larger one in memory.
-    this.#places.set(cursor, { ...place, after: Buffer.alloc(place.after.length, place.after) })
+    this.cursors.add(cursor, place)
     return cursor
   }
 
   /** Undefined if the node that returned the cursor is gone or has forgotten it. */
   async placeOf(cursor: number): Promise<ScanPlace | undefined> {
-    const own = this.#places.get(cursor)
+    const own = this.cursors.use(cursor)
     if (own !== undefined) return own
     const [found] = await this.#askAll({ cursor }, PLACE)
     return found && { ...found, after: Buffer.from(found.after, 'base64') }
@@ -124,22 +105,6 @@ export class ClusterQuestions {
     await this.#askAll({ forgetScriptsOf: entityId }, anything)
   }
 
-  /** Returns undefined if no other node is the leader, and resolves with null if there is no answer. */
-  runOnLeader(question: string): Promise<string | null> | undefined {
-    const { clock, replicator } = this.#deps
-    const { term } = replicator
-    const { leaderAddress } = this.#channel
-    if (leaderAddress === null) return undefined
-    const request = { type: 'redis', json: JSON.stringify({ runScripts: question } satisfies Question) } as const
-    const { promise, resolve } = Promise.withResolvers<string | null>()
-    // If the leader is paused, its connection stays open for seconds after another node has taken over.
-    const check = clock.every(LEADER_CHECK_MS, () => {
-      if (replicator.term !== term) resolve(null)
-    })
-    void this.#channel.ask(leaderAddress, request, SCRIPTS_WAIT_MS).then((answer) => resolve(answer?.json ?? null))
-    return promise.finally(() => check.cancel())
-  }
-
   /** Of all nodes that respond in time. */
   channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     return this.#counting.run(entityId, () => this.#channelCounts(entityId))
@@ -157,8 +122,7 @@ export class ClusterQuestions {
     }
   }
 
-  #answer(question: Question): string | Promise<string> {
-    if ('runScripts' in question) return this.runScripts(question.runScripts)
+  #answer(question: Question): string {
     if ('channelsOf' in question) return JSON.stringify(this.countsOf(question.channelsOf))
     if ('script' in question) {
       return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)
@@ -167,7 +131,7 @@ export class ClusterQuestions {
       this.#scripts.forget(question.forgetScriptsOf)
       return 'null'
     }
-    const place = this.#places.get(question.cursor)
+    const place = this.cursors.use(question.cursor)
     return JSON.stringify(place === undefined ? null : { ...place, after: place.after.toString('base64') })
   }
 

@@ -1,19 +1,20 @@
-// The commands for many keys at once: SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHDB. They only see the keys that the caller may use.
+// Lists, counts and deletes the stored keys of a database. It only sees those that the caller may use.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Random } from '../../base/random.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { permittedPrefixes } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
-import type { KeyValueService } from '../../services/key-values.ts'
+import { readKeyPage } from '../../services/key-values.ts'
 import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedPrefixesOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
+import type { Frozen } from '../../state/state-reader.ts'
+import type { Replies } from '../commands/plan.ts'
 import { integerOf, word } from '../protocol/arguments.ts'
-import type { ClusterQuestions } from './questions.ts'
-import type { RedisDeps } from './deps.ts'
 import { OLD_CURSOR, RedisError, Refusal, SYNTAX_ERROR } from '../protocol/errors.ts'
 import { globOf, literalStart } from '../protocol/glob.ts'
-import type { Replies } from '../commands/plan.ts'
+import type { RedisDeps } from './deps.ts'
+import type { ClusterQuestions } from './questions.ts'
 
 /** Keys that KEYS returns. */
 const REDIS_KEYS_MAX = 100_000
@@ -22,21 +23,25 @@ const PAGE_KEYS_MIN = 200
 const NO_BYTES = Buffer.alloc(0)
 export const ALL_KEYS = Buffer.from('*')
 
-export interface KeyLists {
-  readonly store: KeyValueService
-  readonly caller: Caller
-  readonly access: Access
-  readonly database: Database
-  readonly questions: ClusterQuestions
-}
+export type StoredKeys = ReturnType<typeof storedKeysIn>
 
-export function keyListsOf(
-  { questions, services }: Pick<RedisDeps, 'services'> & Pick<KeyLists, 'questions'>,
+export function storedKeysIn(
+  { questions, services }: Pick<RedisDeps, 'services'> & { readonly questions: ClusterQuestions },
   caller: Caller,
   database: Database,
   access: Access,
-): KeyLists {
-  return { store: database.space === 'value' ? services.values : services.cache, caller, access, database, questions }
+  snapshot?: Frozen,
+) {
+  const store = database.space === 'value' ? services.values : services.cache
+  const owner = { space: database.space, entityId: caller.entityId }
+  const list = (request: Parameters<typeof readKeyPage>[2]) =>
+    snapshot
+      ? readKeyPage(snapshot, owner, request, services.clock.nowMs())
+      : store.list(caller, request, 'linearizable')
+  const count = (prefix: Buffer): Promise<number> =>
+    snapshot?.count(owner.space, owner.entityId, prefix, services.clock.nowMs()) ??
+    store.count(caller, prefix, 'linearizable')
+  return { store, caller, access, database, questions, list, count }
 }
 
 /** What each number means for the caller's tenant. */
@@ -56,28 +61,26 @@ interface PageOptions {
 }
 
 /** The stored prefixes of the names that begin with `start`, in order. */
-function prefixesOf({ access, database }: KeyLists, start: Buffer = NO_BYTES): Buffer[] {
+function prefixesOf({ access, database }: StoredKeys, start: Buffer = NO_BYTES): Buffer[] {
   const prefixes = permittedPrefixes(access, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
   return prefixes.toSorted((one, other) => one.compare(other))
 }
 
-/** Leaves out the marked prefixes without keys. Most of them have none, and earlier releases cannot delete them. */
-async function usedPrefixesOf(lists: KeyLists): Promise<Buffer[]> {
+/** Leaves out the marked prefixes without keys. Most of them have none. */
+async function usedPrefixesOf(lists: StoredKeys): Promise<Buffer[]> {
   const used: Buffer[] = []
   for (const prefix of prefixesOf(lists)) {
     const request = { prefix, after: null, offset: 0, limit: 1 }
-    if (!isMarked(prefix) || (await lists.store.list(lists.caller, request, 'linearizable')).keys.length > 0)
-      used.push(prefix)
+    if (!isMarked(prefix) || (await lists.list(request)).keys.length > 0) used.push(prefix)
   }
   return used
 }
 
 /** The next keys that match `pattern`. A page can be empty although others follow. */
 export async function pageOf(
-  lists: KeyLists,
+  lists: StoredKeys,
   { after, limit, pattern }: PageOptions & { readonly after: Buffer },
 ): Promise<Page> {
-  const { caller, store } = lists
   const matches = globOf(latin1Of(pattern))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   const found: Buffer[] = []
@@ -87,7 +90,7 @@ export async function pageOf(
       after.length > 0 && isMarked(after) === isMarked(prefix) && after.subarray(0, prefix.length).equals(prefix)
     if (!isInside && after.compare(prefix) > 0) continue
     const request = { prefix, after: isInside ? after : null, offset: 0, limit: leftCount }
-    const { keys, nextOffset } = await store.list(caller, request, 'linearizable')
+    const { keys, nextOffset } = await lists.list(request)
     for (const key of keys) if (matches(latin1Of(nameOf(key)), effort)) found.push(key)
     leftCount -= keys.length
     const last = keys.at(-1)
@@ -120,7 +123,7 @@ export function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]): Pa
 
 /** The page at a cursor, which begins after the key `after`, and the next cursor. */
 export async function scanPage(
-  lists: KeyLists,
+  lists: StoredKeys,
   { cursor, limit, pattern }: PageOptions & { readonly cursor: number },
 ): Promise<Page & { readonly cursor: number; readonly after: Buffer }> {
   const { caller, database, questions } = lists
@@ -153,7 +156,7 @@ export function checkKeyCount(count: number): void {
 
 /** `hold` counts the memory of each page. */
 export async function keysMatching(
-  lists: KeyLists,
+  lists: StoredKeys,
   pattern: Buffer,
   hold: (keys: readonly Buffer[]) => void,
 ): Promise<readonly Buffer[]> {
@@ -168,22 +171,20 @@ export async function keysMatching(
   return found
 }
 
-export async function permittedKeyCount(lists: KeyLists): Promise<number> {
+export async function permittedKeyCount(lists: StoredKeys): Promise<number> {
   let count = 0
-  for (const prefix of await usedPrefixesOf(lists))
-    count += await lists.store.count(lists.caller, prefix, 'linearizable')
+  for (const prefix of await usedPrefixesOf(lists)) count += await lists.count(prefix)
   return count
 }
 
-export async function randomKey(lists: KeyLists, random: Random): Promise<Buffer | undefined> {
-  const { caller, store } = lists
+export async function randomKey(lists: StoredKeys, random: Random): Promise<Buffer | undefined> {
   const count = await permittedKeyCount(lists)
   if (count === 0) return undefined
   let offset = random.int(count)
   for (const prefix of prefixesOf(lists)) {
-    const { keys } = await store.list(caller, { prefix, after: null, offset, limit: 1 }, 'linearizable')
+    const { keys } = await lists.list({ prefix, after: null, offset, limit: 1 })
     if (keys[0] !== undefined) return keys[0]
-    offset -= await store.count(caller, prefix, 'linearizable')
+    offset -= await lists.count(prefix)
     if (offset < 0) break
   }
   // Keys have been deleted in the meantime.
@@ -194,7 +195,7 @@ export function checkFlushOptions([, mode, ...more]: readonly Buffer[]): void {
   if (more.length > 0 || !['', 'ASYNC', 'SYNC'].includes(word(mode))) throw new RedisError(SYNTAX_ERROR)
 }
 
-export async function flush(lists: KeyLists): Promise<void> {
+export async function flush(lists: StoredKeys): Promise<void> {
   const { caller, store } = lists
   for (const prefix of await usedPrefixesOf(lists)) {
     while (!(await store.deleteRange(caller, prefix)).done);

@@ -5,21 +5,11 @@ import type { Route } from '../../contract/route.ts'
 import { requireAccess, requireKeys } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import { nameOf } from '../../state/database-keys.ts'
-import { databaseNumberOf, integerOf, keyOf, word } from '../protocol/arguments.ts'
-import { runBlocking } from '../dispatch/blocking.ts'
-import { isPlainRead, runReads } from '../dispatch/local-read.ts'
-import type { CollectionCommand } from './call.ts'
-import { COLLECTION_COMMANDS } from './table.ts'
-import type { RedisConnection, SessionCommand } from '../session/connection.ts'
-import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from '../protocol/errors.ts'
-import { runTransaction } from '../dispatch/exec.ts'
-import { runJobs } from '../dispatch/job.ts'
 import {
   ALL_KEYS,
   checkFlushOptions,
   databasesOf,
   flush,
-  keyListsOf,
   keysMatching,
   permittedKeyCount,
   randomKey,
@@ -27,14 +17,24 @@ import {
   replyScan,
   scanOptionsOf,
   scanPage,
+  storedKeysIn,
 } from '../cluster/stored-keys.ts'
-import type { KeyLists } from '../cluster/stored-keys.ts'
+import type { StoredKeys } from '../cluster/stored-keys.ts'
+import { runBlocking } from '../dispatch/blocking.ts'
+import { runTransaction } from '../dispatch/exec.ts'
+import { runJobs } from '../dispatch/job.ts'
+import { isPlainRead, runReads } from '../dispatch/local-read.ts'
+import { databaseNumberOf, integerOf, keyOf, word } from '../protocol/arguments.ts'
+import { RedisError, SYNTAX_ERROR, errorReplyText, wrongCount } from '../protocol/errors.ts'
+import { COMPATIBLE_VERSION } from '../protocol/version.ts'
+import type { RedisConnection, SessionCommand } from '../session/connection.ts'
+import { Transaction } from '../session/transaction.ts'
+import type { CollectionCommand } from './call.ts'
 import { routesOf, typeOf } from './plan.ts'
+import { SUBSCRIPTION_COMMANDS } from './pubsub.ts'
 import { SCRIPT, SCRIPT_NAMES } from './scripts.ts'
 import { SERVER_COMMANDS } from './server.ts'
-import { SUBSCRIPTION_COMMANDS } from './pubsub.ts'
-import { Transaction } from '../session/transaction.ts'
-import { COMPATIBLE_VERSION } from '../protocol/version.ts'
+import { COLLECTION_COMMANDS } from './table.ts'
 
 type Run = Extract<SessionCommand, { readonly needs: 'nothing' }>['run']
 
@@ -53,7 +53,7 @@ function collectionCommand(name: string, one: CollectionCommand): SessionCommand
 function list(
   arity: number,
   name: keyof StoreRoutes,
-  run: (connection: RedisConnection, args: readonly Buffer[], lists: KeyLists) => Promise<void>,
+  run: (connection: RedisConnection, args: readonly Buffer[], lists: StoredKeys) => Promise<void>,
 ): SessionCommand {
   const needs = ({ database }: RedisConnection): Route => routesOf(database.space)[name]
   return {
@@ -67,7 +67,7 @@ function list(
         return { address: connection.address, requestId: `redis-${connection.id}`, nodeId: deps.nodeId }
       })
       let failure: unknown
-      await run(connection, args, keyListsOf(deps, audited, database, requireAccess(caller, route))).catch(
+      await run(connection, args, storedKeysIn(deps, audited, database, requireAccess(caller, route))).catch(
         (error: unknown) => (failure = error),
       )
       runner.note(caller, { name: route.name, route }, deps.clock.monotonicMs() - startedMs, failure)
@@ -147,7 +147,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   FLUSHALL: list(-1, 'deleteRange', async ({ deps, out }, args, { caller }) => {
     checkFlushOptions(args)
     const all = databasesOf(deps, caller).map((database) =>
-      keyListsOf(deps, caller, database, requireAccess(caller, routesOf(database.space).deleteRange)),
+      storedKeysIn(deps, caller, database, requireAccess(caller, routesOf(database.space).deleteRange)),
     )
     for (const lists of all) await flush(lists)
     out.status('OK')

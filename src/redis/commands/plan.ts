@@ -107,6 +107,10 @@ export function isRead(operation: StoreOperation): operation is UpdateOperation 
   return operation.op === 'update' && operation.change.type === 'none' && operation.expiry.type === 'keep'
 }
 
+/** The state machine does not know the standard TTL, which a key needs if this operation creates it. */
+export const mayCreateWithoutTtl = (operation: PlannedOperation): boolean =>
+  operation.op === 'update' && operation.expiry.type === 'keep' && 'value' in operation.change
+
 /** Throws the error of a rejected operation. */
 export function applied(result: CommandResult | undefined): AppliedResult {
   if (result?.ok === true) return result

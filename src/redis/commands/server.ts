@@ -6,14 +6,14 @@ import type { Route } from '../../contract/route.ts'
 import { patternsOf, requireAccess } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import { DATABASE_COUNT } from '../../state/database-keys.ts'
+import { databasesOf, permittedKeyCount, storedKeysIn } from '../cluster/stored-keys.ts'
 import { integerOf, word } from '../protocol/arguments.ts'
-import type { RedisConnection, SessionCommand } from '../session/connection.ts'
-import { DATA_COMMANDS } from './strings.ts'
 import { RedisError, wrongCount } from '../protocol/errors.ts'
 import { globOf } from '../protocol/glob.ts'
-import { databasesOf, keyListsOf, permittedKeyCount } from '../cluster/stored-keys.ts'
-import { routesOf, writeTime } from './plan.ts'
 import { COMPATIBLE_VERSION } from '../protocol/version.ts'
+import type { RedisConnection, SessionCommand } from '../session/connection.ts'
+import { routesOf, writeTime } from './plan.ts'
+import { DATA_COMMANDS } from './strings.ts'
 
 const MS_PER_SECOND = 1_000
 
@@ -90,7 +90,7 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
       requireAccess(caller, route).grants.every(({ rules }) => patternsOf(rules, 'keyPrefixes') === null)
     const count = seesAll
       ? await tenant.keyCount(deps.clock, database, () =>
-          permittedKeyCount(keyListsOf(deps, caller, database, requireAccess(caller, route))),
+          permittedKeyCount(storedKeysIn(deps, caller, database, requireAccess(caller, route))),
         )
       : 0
     return [`db${database.number}`, count === 0 ? undefined : `keys=${count},expires=0,avg_ttl=0`] as const

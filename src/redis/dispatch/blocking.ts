@@ -1,15 +1,16 @@
 // Runs the commands that can block. The client's node tries them like other commands, and again whenever one of their keys has changed.
-import { InsiError, asError } from '../../base/errors.ts'
+import { asError } from '../../base/errors.ts'
 import type { Caller } from '../../services/caller.ts'
-import { placesOf, textsOf, word } from '../protocol/arguments.ts'
-import { BriefReads, readSome } from './local-read.ts'
 import type { CollectionCommand, Wait } from '../commands/call.ts'
-import type { RedisConnection } from '../session/connection.ts'
-import { RedisError } from '../protocol/errors.ts'
-import type { JobPart } from '../executor/formats.ts'
-import { answer, collectionPartOf, jobOf, keysOf, replyOf } from './job.ts'
 import { routesOf } from '../commands/plan.ts'
+import { UNWANTED } from '../executor/formats.ts'
+import type { JobPart } from '../executor/formats.ts'
+import { placesOf, textsOf, word } from '../protocol/arguments.ts'
+import { RedisError } from '../protocol/errors.ts'
 import { ReplyWriter, isNull } from '../protocol/reply-writer.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import { answer, collectionPartOf, jobOf, keysOf, replyOf } from './job.ts'
+import { BriefReads, readSome } from './local-read.ts'
 
 /** Keys that a client can wait for. */
 const KEYS_MAX = 1_024
@@ -98,7 +99,7 @@ async function block(
     let isWanted = (): boolean => !connection.isClosed
     for (;;) {
       const reply = await attempt(isWanted).catch((error: unknown) => {
-        if (isWanted() || !(error instanceof InsiError) || error.code !== 'NO_LEADER') throw error
+        if (error !== UNWANTED) throw error
         return 'ended' as const
       })
       if (reply === 'ended' || reply instanceof Error || !isNull(reply)) return reply

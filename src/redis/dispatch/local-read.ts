@@ -116,8 +116,8 @@ export async function readSome(
   })
   if (replies.length > 0) return replies
   const job = jobOf(connection, caller, database, parts[0])
-  // Only the leader can keep a collection from changing while it is read.
-  return [replyOf((await deps.jobs.runHere(job)) ?? (await deps.jobs.run(job)))]
+  const hasNoCopy = database.space === 'cache' && deps.services.cacheGroup.isBehind
+  return [replyOf(await (hasNoCopy ? deps.jobs.run(job) : deps.jobs.runHere(job)))]
 }
 
 export function isPlainRead(name: string): boolean {

@@ -1,16 +1,19 @@
-// Runs a batch once against the state of this node, and finds out whether what it has read still holds.
+// Runs a batch once against the state of this node, and finds out whether what it has read still holds. A batch that cannot claim keys reads
+// a snapshot instead.
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
-import type { Entries } from '../../state/state-reader.ts'
-import type { ClusterQuestions } from '../cluster/questions.ts'
+import type { Entries, Frozen } from '../../state/state-reader.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
-import { OLD_CURSOR, RedisError } from '../protocol/errors.ts'
-import { keyListsOf, pageOf, permittedKeyCount, scanPage } from '../cluster/stored-keys.ts'
+import type { ClusterQuestions } from '../cluster/questions.ts'
+import { pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { compareOf, updateOf } from '../commands/plan.ts'
+import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
+import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
+import type { BatchClaim } from './batch-claim.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
 import type { Answer, Effects, Engine, Found, Place, Question, Work } from './formats.ts'
 
@@ -27,36 +30,43 @@ export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'read
   readonly questions: ClusterQuestions
 }
 
-/** What only the leader can do for a batch. */
-export interface Leading {
-  /** False after its term. */
-  readonly isWanted: () => boolean
-  /** Resolves when no other write can change the entity's keys in this space. */
-  readonly claimAll: (space: Space) => Promise<void>
-}
+type SeededWork = Work & { readonly seed: number }
 
 export class Attempt {
   readonly #deps: AttemptDeps
   readonly #caller: Caller
-  readonly #leading: Leading | null
+  /** Null if the batch does not run for the leader. */
+  readonly #leading: BatchClaim | null
+  /** Null if it can claim keys. */
+  readonly #snapshots: Map<Space, Promise<Frozen>> | null
+  readonly #countEffort = { left: COUNT_EFFORT_MAX }
+  #hasListedSnapshot = false
   readonly #nowMs: number
   /** Why a question could not be answered. */
   #failure: { readonly error: unknown } | null = null
 
-  constructor(deps: AttemptDeps, caller: Caller, leading: Leading | null) {
+  constructor(deps: AttemptDeps, caller: Caller, leading: BatchClaim | null) {
     this.#deps = deps
     this.#caller = caller
     this.#leading = leading
+    this.#snapshots = leading === null || leading.spaces.length === 0 ? new Map() : null
     this.#nowMs = deps.services.clock.nowMs()
   }
 
-  async run(requests: readonly (Work & { readonly seed: number })[], jobCountMax: number): Promise<Effects> {
+  async run(requests: readonly SeededWork[], jobCountMax: number, pool: number): Promise<Effects> {
+    try {
+      return await this.#run(requests, jobCountMax, pool)
+    } finally {
+      for (const snapshot of this.#snapshots?.values() ?? []) snapshot.then((one) => one.close()).catch(() => {})
+    }
+  }
+
+  async #run(requests: readonly SeededWork[], jobCountMax: number, pool: number): Promise<Effects> {
     const { config, engine, random } = this.#deps
-    const hints = requests.flatMap((one) => one.hints)
+    const isFrozen = this.#snapshots !== null
     // A head from this thread could be newer than the pages that the other one finds.
-    const isNeeded = ({ space }: Place): boolean => space === 'cache' || engine.readsValues !== true
-    // Other nodes than the leader get their read barrier this way.
-    const records = await this.#fetch(this.#leading === null ? hints : hints.filter(isNeeded))
+    const isNeeded = ({ space }: Place): boolean => isFrozen || space === 'cache' || engine.readsValues !== true
+    const records = await this.#fetch(requests.flatMap(({ hints }) => hints.filter(isNeeded)))
     const batch = batchFormat.encode({
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
@@ -65,7 +75,8 @@ export class Attempt {
       jobCountMax,
       replyBytesMax: this.#leading === null ? LOCAL_REPLY_BYTES_MAX : REPLY_BYTES_MAX,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
-      records: records.filter(isNeeded),
+      isFrozen,
+      records,
       requests,
     })
     const answer = async (question: Buffer): Promise<Buffer> => {
@@ -77,21 +88,25 @@ export class Attempt {
         return answerFormat.encode({ type: 'end' })
       }
     }
-    const effects = await engine.run(batch, answer)
+    const effects = await engine.run(batch, answer, pool)
     if (this.#failure !== null) throw this.#failure.error
     return effectsFormat.decode(effects)
   }
 
   /** Stores the changes, and `receipts` with them. Resolves with false, and has changed nothing, if other writers were faster. */
   async commit(
-    { changes, events, freeSpaces, hasCollections, reads }: Effects,
+    { changes, events, freeSpaces, reads }: Effects,
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
     const { config, services } = this.#deps
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
     const isWanted = this.#leading?.isWanted
+    if (this.#snapshots === null) for (const space of spaces) this.#leading?.require(space)
+    if (this.#hasListedSnapshot && changes.length > 0)
+      throw new Refusal('ERR this script or transaction is too large to both list and change keys')
     // Only a commit shows that values and cache entries were not read in the middle of a write of both.
     if (changes.length + events.length === 0 && spaces.size < 2) {
+      if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
         (entries.get(space, this.#caller.entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
       const holds = await services.transactions.read(this.#caller, reads, (_, entries) =>
@@ -104,27 +119,20 @@ export class Attempt {
     const { valueSizeBytesMax: valueBytesMax } = config.limits
     const operations: StoreOperation[] = changes.map((one) => {
       const { expiresAtMs: ms, isDeleted, key, space, value } = one
-      // Earlier releases only know updates.
-      if (hasCollections && (isDeleted || value !== null))
-        return { op: 'put', ...one, isFree: freeSpaces.includes(space) }
-      if (isDeleted) return updateOf(key, { space, valueBytesMax }, { change: { type: 'delete' } })
-      const change = value === null ? ({ type: 'none' } as const) : ({ type: 'set', value } as const)
-      return updateOf(key, { space, valueBytesMax }, { change, expiry: { type: 'at', ms } })
+      if (isDeleted || value !== null) return { op: 'put', ...one, isFree: freeSpaces.includes(space) }
+      return updateOf(key, { space, valueBytesMax }, { expiry: { type: 'at', ms } })
     })
     for (const event of events) operations.push({ op: 'publish', ...event })
     operations.push(...receipts(events.length === 0 && !spaces.has('value')))
-    return services.transactions
-      .commit(this.#caller, operations, reads.map(compareOf), isWanted)
-      .catch((error: unknown) => {
-        const isTooLarge = hasCollections && error instanceof InsiError && error.code === 'BODY_TOO_LARGE'
-        throw isTooLarge ? insiError('BODY_TOO_LARGE', `${error.message}. Change fewer members at a time`) : error
-      })
+    return services.transactions.commit(this.#caller, operations, reads.map(compareOf), isWanted)
   }
 
   async #answer(question: Question): Promise<Answer> {
     if (question.type === 'records') return { type: 'records', records: await this.#fetch(question.places) }
     const { entityId } = this.#caller
-    const { questions } = this.#deps
+    const { questions, services } = this.#deps
+    if (question.type === 'receivers')
+      return { type: 'receivers', count: services.events.hub.countFor(entityId, question.topic, this.#countEffort) }
     if (question.type === 'cursor')
       return { type: 'cursor', cursor: questions.remember({ entityId, space: question.space, after: question.key }) }
     if (question.type === 'member') {
@@ -133,25 +141,40 @@ export class Attempt {
       return { type: 'member', key: place.after }
     }
     const { database, grants } = question
-    if (this.#leading === null)
-      throw new RedisError(
-        'ERR this script or transaction cannot list keys, because it is too large or the nodes are being upgraded',
-      )
-    await this.#leading.claimAll(database.space)
-    const lists = keyListsOf(this.#deps, this.#caller, database, accessOf({ grants }))
+    const snapshot = await this.#snapshotOf(database.space)
+    if (snapshot === undefined) await this.#leading?.claimAll(database.space)
+    else this.#hasListedSnapshot = true
+    const lists = storedKeysIn(this.#deps, this.#caller, database, accessOf({ grants }), snapshot)
     if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
     const { after, cursor } = question
     if (cursor !== null) return { type: 'page', ...(await scanPage(lists, { ...question, cursor })) }
     return { type: 'page', after, cursor: 0, ...(await pageOf(lists, question)) }
   }
 
+  #snapshotOf(space: Space): Promise<Frozen> | undefined {
+    const { reader, services } = this.#deps
+    if (this.#snapshots?.has(space) === false)
+      this.#snapshots.set(
+        space,
+        services.readGate.enter(this.#caller, 'linearizable', [space]).then(() => reader.freeze(space)),
+      )
+    return this.#snapshots?.get(space)
+  }
+
   /** The leader needs no read barrier, because the commit shows whether the records were outdated. */
   async #fetch(all: readonly Place[]): Promise<Found[]> {
     const { reader, services } = this.#deps
     const places = all.slice(0, READ_COUNT_MAX)
-    const isDirect =
-      this.#leading !== null && (services.cacheGroup.isLeading || places.every(({ space }) => space === 'value'))
-    if (isDirect || places.length === 0) return this.#recordsOf(reader, places)
+    const [first] = places
+    if (first === undefined) return []
+    const snapshot = this.#snapshotOf(first.space)
+    if (snapshot !== undefined)
+      return this.#recordsOf(
+        await snapshot,
+        places.filter(({ space }) => space === first.space),
+      )
+    if (services.cacheGroup.isLeading || places.every(({ space }) => space === 'value'))
+      return this.#recordsOf(reader, places)
     return services.transactions.read(this.#caller, places, (_, entries) => this.#recordsOf(entries, places))
   }
 

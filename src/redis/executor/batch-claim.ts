@@ -6,15 +6,19 @@ import { insiError } from '../../contract/errors.ts'
 import { CLAIM_PAUSE_MS_MAX } from '../../services/proposer.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
-import type { Leading } from './attempt.ts'
 import type { Place } from './formats.ts'
 
 interface ClaimDeps extends Pick<RedisDeps, 'clock' | 'replicator' | 'services'> {
-  /** Until when an entity has no claim, so that writes that had to wait can pass. In monotonic time. */
-  readonly freeUntilMs: RecentMap<EntityId, number>
+  /** Until when an entity has no claim in some spaces, so that writes that had to wait can pass. In monotonic time. */
+  readonly freeUntilMs: RecentMap<string, number>
 }
 
-export class BatchClaim implements Leading {
+/** The batch has to run again while the entity has no other one. */
+export class NeedsBothSpaces extends Error {}
+
+export class BatchClaim {
+  /** Those in which it can claim keys. Commits of the executor ignore claims, so no other batch may change these. */
+  readonly spaces: readonly Space[]
   readonly #deps: ClaimDeps
   readonly #entityId: EntityId
   readonly #term: number
@@ -24,19 +28,26 @@ export class BatchClaim implements Leading {
   #settled: Set<Space> | null = null
   #isEnded = false
 
-  constructor(deps: ClaimDeps, entityId: EntityId, term: number) {
+  constructor(deps: ClaimDeps, entityId: EntityId, term: number, spaces: readonly Space[]) {
+    this.spaces = spaces
     this.#deps = deps
     this.#entityId = entityId
     this.#term = term
   }
 
+  /** False after its term. */
   readonly isWanted = (): boolean => {
     const { channel, term } = this.#deps.replicator
     return channel.leadsSinceMs !== null && term === this.#term
   }
 
+  require(space: Space): void {
+    if (!this.spaces.includes(space)) throw new NeedsBothSpaces()
+  }
+
   /** Call this after a conflict. The second time, it claims all keys, because each attempt may use other ones. */
   async claim(places: readonly Place[]): Promise<void> {
+    if (this.spaces.length === 0) return
     const spaces = new Set(places.map(({ space }) => space))
     if (this.#sinceMs !== null) {
       for (const space of spaces) await this.claimAll(space)
@@ -46,7 +57,9 @@ export class BatchClaim implements Leading {
     for (const space of spaces) await this.settle(space)
   }
 
+  /** Resolves when no other write can change the entity's keys in this space. */
   async claimAll(space: Space): Promise<void> {
+    this.require(space)
     if (this.#settled === null) await this.#begin(null)
     this.#settled ??= new Set()
     if (!this.#settled.has(space)) await this.settle(space)
@@ -64,18 +77,26 @@ export class BatchClaim implements Leading {
   end(): void {
     const { clock, freeUntilMs, services } = this.#deps
     this.#isEnded = true
-    if (this.#sinceMs === null || !services.claims.end(this.#entityId)) return
+    if (
+      this.#sinceMs === null ||
+      !this.spaces.map((space) => services.claims.end(this.#entityId, space)).includes(true)
+    )
+      return
     const nowMs = clock.monotonicMs()
-    freeUntilMs.set(this.#entityId, nowMs + Math.min(1 + nowMs - this.#sinceMs, 2 * CLAIM_PAUSE_MS_MAX))
+    freeUntilMs.set(this.#id, nowMs + Math.min(1 + nowMs - this.#sinceMs, 2 * CLAIM_PAUSE_MS_MAX))
+  }
+
+  get #id(): string {
+    return `${this.#entityId} ${this.spaces.join()}`
   }
 
   async #begin(placeIds: ReadonlySet<string> | null): Promise<void> {
     const { clock, freeUntilMs, services } = this.#deps
-    const waitMs = (freeUntilMs.get(this.#entityId) ?? 0) - clock.monotonicMs()
+    const waitMs = (freeUntilMs.get(this.#id) ?? 0) - clock.monotonicMs()
     if (waitMs > 0) await delay(clock, waitMs)
     // The script may have run out of time.
     if (this.#isEnded) throw insiError('OVERLOADED')
     this.#sinceMs ??= clock.monotonicMs()
-    services.claims.begin(this.#entityId, placeIds)
+    for (const space of this.spaces) services.claims.begin(this.#entityId, space, placeIds)
   }
 }

@@ -19,7 +19,7 @@ export interface Change extends Place {
   readonly before: Content | undefined
 }
 
-type Records = Pick<Effects, 'changes' | 'freeSpaces' | 'hasCollections'>
+type Records = Pick<Effects, 'changes' | 'freeSpaces'>
 
 export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => PageStore, newId: () => Buffer): Records {
   const changes: Effects['changes'][number][] = []
@@ -57,6 +57,5 @@ export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => Pag
   return {
     changes,
     freeSpaces: (['value', 'cache'] as const).filter((space) => addedBytes[space] <= 0),
-    hasCollections: all.some(({ before, content }) => (content?.collection ?? before?.collection) !== undefined),
   }
 }

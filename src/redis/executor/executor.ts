@@ -2,21 +2,21 @@
 // these keys are unchanged, store these changes and these receipts". A receipt has the replies to a request, so that the next leader can
 // answer it again.
 import { must } from '../../base/assert.ts'
-import { InsiError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
+import type { Space } from '../../contract/limits.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
 import type { ServiceRequestOf } from '../../peers/service-messages.ts'
 import type { Caller } from '../../services/caller.ts'
+import { Turns } from '../../services/fairness/turns.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import { SINCE } from '../../state/commands/command-codec.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
-import { BatchClaim } from './batch-claim.ts'
+import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
 import { SEED_COUNT, failedOutcome, outcomesFormat, workFormat } from './formats.ts'
 import type { Work } from './formats.ts'
 
@@ -25,18 +25,19 @@ export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part
 const JOBS_PER_BATCH_MAX = 512
 const REQUESTS_PER_BATCH_MAX = 8
 /** Keys can also expire under a claim. */
-export const ATTEMPTS_MAX = 100
+const ATTEMPTS_MAX = 100
 /** For all outcomes of a batch, which share a message with its changes. One that does not fit is lost with the leader. */
 const RECEIPTS_BYTES_MAX = 3 * 1024 * 1024
 const ENTITIES_MAX = 10_000
 /** The latest answers take up at most 16 MiB. */
 const ANSWER_PAGES_MAX = 4_096
 const PAGE_BYTES = 4_096
+const ONE_AT_A_TIME = { runningMax: 1, waitingMax: Number.POSITIVE_INFINITY }
 
 export type JobsRequest = Omit<ServiceRequestOf<'jobs'>, 'type'>
 
 export interface JobsAnswer {
-  /** Those of the first jobs. The others have not run. Empty if other writers were faster, which never happens on the leader. */
+  /** Those of the first jobs. The others have not run. */
   readonly outcomes: readonly Uint8Array[]
   /** The others should be sent one by one, because one of them has made a batch fail. */
   readonly isAlone: boolean
@@ -48,6 +49,8 @@ interface Waiting extends Work {
   readonly isLocal: boolean
   readonly seed: number
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
+  /** Those in which no other batch of the entity may run meanwhile. Without any, it reads a snapshot. */
+  ownSpaces: readonly Space[]
   isAlone: boolean
   isAnswered: boolean
 }
@@ -64,9 +67,10 @@ interface LatestAnswer {
 export type ExecutorDeps = AttemptDeps & Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
 
 export class Executor {
-  readonly #deps: ExecutorDeps & { readonly freeUntilMs: RecentMap<EntityId, number> }
-  /** Only contains the entities that have requests. */
-  readonly #queues = new Map<EntityId, Waiting[]>()
+  readonly #deps: ExecutorDeps & { readonly freeUntilMs: RecentMap<string, number> }
+  /** By entity and pool. Only contains those that have requests. */
+  readonly #queues = new Map<string, Waiting[]>()
+  readonly #owners = { value: new Turns(ONE_AT_A_TIME), cache: new Turns(ONE_AT_A_TIME) }
   /** By lane. Batches that only read leave no receipt, but must not run again, because they might write then. */
   readonly #answers = new RecentMap<string, LatestAnswer>(
     ANSWER_PAGES_MAX,
@@ -109,13 +113,12 @@ export class Executor {
     return result
   }
 
-  /** Runs a request on this node, whether it leads or not. It can lose against other writers, and cannot list keys. */
+  /** Runs a request on this node, whether it leads or not. If it writes, it can lose against other writers. */
   async runHere(request: JobsRequest): Promise<JobsAnswer> {
     return (await this.#enqueue(request, true)) as JobsAnswer
   }
 
   #enqueue(request: JobsRequest, isLocal: boolean): Promise<JobsAnswer | 'forgotten'> {
-    const { entityId } = request
     const work = workFormat.decode(Buffer.from(request.work.buffer, request.work.byteOffset, request.work.length))
     const done = Promise.withResolvers<JobsAnswer | 'forgotten'>()
     const waiting = {
@@ -124,41 +127,47 @@ export class Executor {
       isLocal,
       seed: this.#deps.random.int(SEED_COUNT),
       done,
+      ownSpaces: isLocal || work.isReader ? [] : [request.space],
       isAlone: false,
       isAnswered: false,
     }
-    const queue = this.#queues.get(entityId)
-    if (queue === undefined) void this.#runQueue(entityId, [waiting])
+    const id = `${request.entityId} ${poolOf(waiting)}`
+    const queue = this.#queues.get(id)
+    if (queue === undefined) void this.#runQueue(id, [waiting])
     else queue.push(waiting)
     return done.promise
   }
 
-  async #runQueue(entityId: EntityId, queue: Waiting[]): Promise<void> {
-    this.#queues.set(entityId, queue)
+  async #runQueue(id: string, queue: Waiting[]): Promise<void> {
+    this.#queues.set(id, queue)
     for (let [first] = queue; first !== undefined; [first] = queue) {
-      const batch = queue.filter(sharesWith(first)).slice(0, REQUESTS_PER_BATCH_MAX)
-      const claim = first.isLocal ? null : new BatchClaim(this.#deps, entityId, first.request.term)
-      try {
-        await this.#runBatch(batch, claim)
-      } catch (error) {
-        this.#fail(
-          batch.filter(({ isAnswered }) => !isAnswered),
-          // A script that has run out of time may only have been paused with its node.
-          claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error,
-        )
-      } finally {
-        claim?.end()
-      }
+      await this.#runAsOwner(first, queue.filter(sharesWith(first)).slice(0, REQUESTS_PER_BATCH_MAX), first.ownSpaces)
       queue.splice(0, queue.length, ...queue.filter(({ isAnswered }) => !isAnswered))
     }
-    this.#queues.delete(entityId)
+    this.#queues.delete(id)
+  }
+
+  /** Waits for the spaces one after the other. */
+  async #runAsOwner(first: Waiting, batch: readonly Waiting[], [space, ...others]: readonly Space[]): Promise<void> {
+    const { entityId, term } = first.request
+    if (space !== undefined) return this.#owners[space].run(entityId, () => this.#runAsOwner(first, batch, others))
+    const claim = first.isLocal ? null : new BatchClaim(this.#deps, entityId, term, first.ownSpaces)
+    try {
+      await this.#runBatch(first, batch, claim)
+    } catch (error) {
+      const open = batch.filter(({ isAnswered }) => !isAnswered)
+      if (error instanceof NeedsBothSpaces) for (const one of open) one.ownSpaces = ['value', 'cache']
+      // A script that has run out of time may only have been paused with its node.
+      else this.#fail(open, claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error)
+    } finally {
+      claim?.end()
+    }
   }
 
   /** Only the job that is to blame fails, for example the one that exceeds a quota. To find it, each runs alone. */
   #fail(batch: readonly Waiting[], error: unknown): void {
-    const isAboutAll = isUnavailable(error) || (error instanceof InsiError && error.code === 'UPGRADE_PENDING')
     for (const one of batch) {
-      if (isAboutAll) {
+      if (isUnavailable(error)) {
         one.isAnswered = true
         one.done.reject(error)
       } else if (one.isAlone || (batch.length === 1 && one.jobCount === 1)) answer(one, [failedOutcome(error)])
@@ -166,8 +175,8 @@ export class Executor {
     }
   }
 
-  async #runBatch(all: readonly Waiting[], claim: BatchClaim | null): Promise<void> {
-    const { isAlone, request } = must(all[0], 'a batch is not empty')
+  async #runBatch(first: Waiting, all: readonly Waiting[], claim: BatchClaim | null): Promise<void> {
+    const { isAlone, request } = first
     if (claim?.isWanted() === false) throw insiError('NO_LEADER')
     if (all.some((one) => one.request.isRepeated)) await claim?.settle(request.space)
     let jobCountMax = isAlone ? 1 : JOBS_PER_BATCH_MAX
@@ -175,7 +184,7 @@ export class Executor {
       const batch = claim === null ? all : all.filter((one) => !one.isAnswered && !this.#recall(one))
       if (batch.length === 0) return
       const attempt = new Attempt(this.#deps, callerOf(request), claim)
-      const effects = await attempt.run(batch, jobCountMax)
+      const effects = await attempt.run(batch, jobCountMax, poolOf(first))
       const ran = effects.outcomes.flatMap((outcomes, at) =>
         outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
       )
@@ -186,15 +195,11 @@ export class Executor {
         for (const { one, outcomes } of ran) answer(one, outcomes)
         return
       }
-      if (claim === null) {
-        for (const one of batch) answer(one, [])
-        return
-      }
-      await claim.claim(effects.reads)
+      await claim?.claim(effects.reads)
       // Fewer keys are less likely to expire.
       if (count > 1) jobCountMax = Math.ceil(ran.reduce((sum, { outcomes }) => sum + outcomes.length, 0) / 2)
     }
-    throw insiError('OVERLOADED', `The keys have expired ${ATTEMPTS_MAX} times while the script ran`)
+    throw insiError('OVERLOADED', `The keys have changed or expired ${ATTEMPTS_MAX} times while the script ran`)
   }
 
   #receiptsOf(
@@ -254,10 +259,12 @@ function answer(one: Waiting, outcomes: readonly Uint8Array[]): void {
   one.done.resolve({ outcomes, isAlone: one.isAlone })
 }
 
-/** A commit is checked against one API key, and takes longer if it has both values and cache entries. */
+/** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
+const poolOf = ({ isReader, request }: Waiting): number => Number(request.space === 'cache') + 2 * Number(isReader)
+
+/** A commit is checked against one API key. */
 function sharesWith(first: Waiting): (other: Waiting) => boolean {
-  const kindOf = ({ isLocal, request }: Waiting): string =>
-    `${isLocal} ${request.term} ${request.space} ${request.keyUuid}`
+  const kindOf = ({ isLocal, request }: Waiting): string => `${isLocal} ${request.term} ${request.keyUuid}`
   return (other) => other === first || (!first.isAlone && !other.isAlone && kindOf(other) === kindOf(first))
 }
 

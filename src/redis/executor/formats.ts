@@ -1,5 +1,6 @@
 // What a node sends to the executor, what the executor sends to a thread, and what they get back.
 import {
+  added,
   boolean,
   bytes,
   choice,
@@ -96,6 +97,9 @@ export interface Submitted {
   readonly isWanted?: () => boolean
 }
 
+/** The job has not run, because it was no longer wanted. */
+export const UNWANTED = new Error('the job is not wanted')
+
 export const workFormat = payloadOf(
   'jobs',
   struct({
@@ -105,6 +109,8 @@ export const workFormat = payloadOf(
     hints: list(place),
     jobCount: uint,
     jobs: buffer,
+    /** The caller may not change any key. */
+    isReader: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -165,12 +171,18 @@ export const outcomeFormat = payloadOf(
     replies: nullable(list(buffer)),
     /** How many keys its scripts have read or changed, counted for each command. */
     operationCount: uint,
+    /** How many messages they have published. */
+    eventCount: added(uint, 0),
+    /** A bit for each database that it has flushed. */
+    flushedBits: added(uint, 0),
   }),
 )
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
 
+export const EMPTY_OUTCOME: Outcome = { failure: null, replies: null, operationCount: 0, eventCount: 0, flushedBits: 0 }
+
 export const failedOutcome = (error: unknown): Buffer =>
-  outcomeFormat.encode({ failure: failureOf(error), replies: null, operationCount: 0 })
+  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error) })
 
 export const outcomesFormat = payloadOf('outcomes', list(buffer))
 
@@ -198,6 +210,8 @@ export const batchFormat = payloadOf(
     replyBytesMax: uint,
     /** The IDs of new collections begin with these random bytes. */
     idStart: buffer,
+    /** It reads a snapshot, which only the node has. */
+    isFrozen: boolean,
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
     requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer })),
@@ -224,7 +238,6 @@ export const effectsFormat = payloadOf(
         keepsPages: boolean,
       }),
     ),
-    hasCollections: boolean,
     /** Those in which the changes together need no more room. */
     freeSpaces: list(space),
     events: list(struct({ topic: string, data: buffer })),
@@ -240,6 +253,7 @@ export const questionFormat = payloadOf(
     records: struct({ places: list(place) }),
     page: struct({ database, grants, pattern: buffer, limit: uint, after: buffer, cursor: nullable(uint) }),
     count: struct({ database, grants }),
+    receivers: struct({ topic: string }),
     /** For the scan of a collection: the cursor for a member, and the other way around. */
     cursor: place,
     member: struct({ cursor: uint }),
@@ -254,9 +268,10 @@ export const answerFormat = payloadOf(
     records: struct({ records: list(found) }),
     page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint }),
     count: struct({ count: uint }),
+    receivers: struct({ count: uint }),
     cursor: struct({ cursor: uint }),
     member: struct({ key: buffer }),
-    /** Only the command fails. */
+    /** Only the job fails. */
     error: struct({ text: string }),
     /** The batch is no longer needed. */
     end: struct({}),
@@ -264,10 +279,10 @@ export const answerFormat = payloadOf(
 )
 export type Answer = ReturnType<typeof answerFormat.decode>
 
-/** Runs a batch. `answer` must not reject. */
+/** Runs a batch. `answer` must not reject. Batches of different pools do not wait for each other. */
 export interface Engine {
   /** Whether it reads values from the store itself. */
   readonly readsValues?: boolean
-  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>): Promise<Buffer>
+  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: number): Promise<Buffer>
   close(): void
 }

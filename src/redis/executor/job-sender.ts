@@ -6,16 +6,16 @@ import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
-import { LeaderRequests, codeOf, errorOf } from '../../peers/leader-requests.ts'
+import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
+import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
-import { ATTEMPTS_MAX, EXECUTOR_VERSION, Executor } from './executor.ts'
+import { EXECUTOR_VERSION, Executor } from './executor.ts'
 import type { ExecutorDeps, JobsAnswer, JobsRequest } from './executor.ts'
-import { encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
+import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
 import type { Outcome, Place, Submitted } from './formats.ts'
-import { LegacyScripts } from './legacy-scripts.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
 /** Each connection can add a whole pipeline, whose memory it counts itself. */
@@ -32,52 +32,48 @@ const TOTAL_MS = 60_000
 const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
 const TIME_BYTES = 6
-const REFUSED_MS = 2_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
   isAlone: boolean
-  conflictCount: number
 }
 
 export class JobSender {
   readonly #deps: ExecutorDeps
   readonly #executor: Executor
   readonly #requests: LeaderRequests
-  readonly #legacy: LegacyScripts
   /** Only contains the lanes that have jobs. */
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
   #sequence = 0
-  /** The leader knows of a member with an earlier release, or of one that it has never heard from. In monotonic time. */
-  #refusedUntilMs = 0
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
     this.#executor = new Executor(deps)
     this.#requests = new LeaderRequests(deps.clock, deps.replicator.channel)
-    this.#legacy = new LegacyScripts(deps, (submitted) => this.run(submitted))
   }
 
   /** Runs the job after those that its API key has passed before. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
     const { entityId, presentedKeyUuid } = submitted.caller
     const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
-    const lane = `${space} ${entityId} ${presentedKeyUuid}`
+    // A signed token can have fewer permissions than its key.
+    const lane = `${space} ${entityId} ${presentedKeyUuid} ${mayWriteKeys(submitted.caller)}`
     const queue = this.#lanes.get(lane) ?? []
     if (queue.length >= JOBS_PER_LANE_MAX) return Promise.reject(insiError('OVERLOADED'))
     const done = Promise.withResolvers<Outcome>()
-    queue.push({ ...submitted, done, isAlone: false, conflictCount: 0 })
+    queue.push({ ...submitted, done, isAlone: false })
     if (!this.#lanes.has(lane)) void this.#runLane(lane, space, queue)
     return done.promise
   }
 
-  /** Runs a job that changes nothing on this node. Resolves with null if its keys have changed in the meantime. */
-  async runHere(submitted: Submitted): Promise<Outcome | null> {
-    const { outcomes } = await this.#executor.runHere(this.#requestOf('', 'value', [submitted]))
-    const outcome = outcomes[0] === undefined ? null : outcomeOf(outcomes[0])
+  /** Runs a job that changes nothing on this node. */
+  async runHere(submitted: Submitted): Promise<Outcome> {
+    const { space } = this.#deps.reader.databaseOf(submitted.caller.entityId, submitted.job.number)
+    const { outcomes } = await this.#executor.runHere(this.#requestOf('', space, [submitted]))
+    const outcome = outcomeOf(must(outcomes[0], 'the first job has run'))
     if (outcome instanceof Error) throw outcome
     return outcome
   }
@@ -102,41 +98,30 @@ export class JobSender {
   }
 
   /** Rejects the job otherwise. */
-  #isWanted({ caller, conflictCount, done, isWanted }: Waiting): boolean {
-    if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
+  #isWanted({ caller, done, isWanted }: Waiting): boolean {
+    if (isWanted?.() === false) done.reject(UNWANTED)
+    else if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
       done.reject(insiError('AUTHENTICATION_FAILED'))
-    else if (isWanted?.() === false) done.reject(insiError('NO_LEADER'))
-    else if (conflictCount >= ATTEMPTS_MAX)
-      done.reject(insiError('OVERLOADED', `Other clients have changed the script's keys ${ATTEMPTS_MAX} times`))
     else return true
     return false
   }
 
   /** Those of the first jobs. */
   async #outcomesOf(lane: string, space: Space, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
-    const shared = this.#isSupported ? undefined : this.#legacy.run(lane, taken)
-    if (shared !== undefined) return shared
     const request = this.#requestOf(lane, space, taken)
-    const isLed = this.#isSupported && request.work.length <= WORK_BYTES_MAX
-    const { isAlone, outcomes } =
-      (isLed ? await this.#askLeader(request) : null) ?? (await this.#executor.runHere(request))
-    for (const one of taken) {
-      one.isAlone ||= isAlone
-      if (outcomes.length === 0) one.conflictCount += 1
-    }
-    if (outcomes.length === 0 && !this.#isSupported) await this.#legacy.begin(lane)
+    const fits = request.work.length <= WORK_BYTES_MAX
+    const { isAlone, outcomes } = await (fits ? this.#askLeader(request) : this.#executor.runHere(request))
+    for (const one of taken) one.isAlone ||= isAlone
     return outcomes.map(outcomeOf)
   }
 
   /** The leader may be a member that this node has never heard from. */
   get #isSupported(): boolean {
     const { commandVersion, leaderCommandVersion } = this.#deps.replicator.channel
-    if (this.#deps.clock.monotonicMs() < this.#refusedUntilMs) return false
     return Math.min(commandVersion, leaderCommandVersion ?? EXECUTOR_VERSION) >= EXECUTOR_VERSION
   }
 
-  /** Resolves with null if nothing has run because a member has an earlier release. */
-  async #askLeader(first: JobsRequest): Promise<JobsAnswer | null> {
+  #askLeader(first: JobsRequest): Promise<JobsAnswer> {
     let attemptCount = 0
     const attempt = async (one: Attempt): Promise<JobsAnswer | 'forgotten'> => {
       const count = (attemptCount += 1)
@@ -144,31 +129,21 @@ export class JobSender {
       // If it has only read, a later attempt may have written since.
       return count === attemptCount ? answer : 'forgotten'
     }
-    try {
-      return await this.#requests.run<JobsAnswer>({ totalMs: TOTAL_MS, canRepeat: () => this.#isSupported, attempt })
-    } catch (error) {
-      if (codeOf(error) === 'UPGRADE_PENDING') return null
-      throw error
-    }
+    return this.#requests.run<JobsAnswer>({ totalMs: TOTAL_MS, canRepeat: () => this.#isSupported, attempt })
   }
 
   async #attempt(
     first: JobsRequest,
     { address, canRepeat, isRepeated, timeoutMs }: Attempt,
   ): Promise<JobsAnswer | 'forgotten'> {
-    const { clock, replicator } = this.#deps
+    const { replicator } = this.#deps
     if (!canRepeat) throw insiError('UPGRADE_PENDING')
     const request = { ...first, term: replicator.term, isRepeated }
-    try {
-      if (address === null) return await this.#executor.run(request)
-      const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
-      if (answer?.errorCode === 'forgotten') return 'forgotten'
-      if (answer?.errorCode === '') return answer
-      throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
-    } catch (error) {
-      if (codeOf(error) === 'UPGRADE_PENDING') this.#refusedUntilMs = clock.monotonicMs() + REFUSED_MS
-      throw error
-    }
+    if (address === null) return this.#executor.run(request)
+    const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
+    if (answer?.errorCode === 'forgotten') return 'forgotten'
+    if (answer?.errorCode === '') return answer
+    throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
   }
 
   #requestOf(lane: string, space: Space, all: readonly Submitted[]): JobsRequest {
@@ -181,6 +156,7 @@ export class JobSender {
       spaces: databasesOf(this.#deps, caller).map((one) => one.space),
       hints: [...hints.values()],
       jobCount: all.length,
+      isReader: !mayWriteKeys(caller),
       jobs: encodeJobs(all.map(({ job }) => job)),
     })
     this.#sequence += 1

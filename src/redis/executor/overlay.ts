@@ -2,26 +2,26 @@
 import { must } from '../../base/assert.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { placeId } from '../../cache/claims.ts'
-import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/observe/key-reads.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import { bumped, needsString, updated } from '../../state/apply/updated.ts'
 import { COLLECTION_ID_BYTES } from '../../state/collection-records.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult, Space } from '../../state/commands/commands.ts'
-import { decodeState } from '../trees/collection.ts'
-import type { PageStore } from '../trees/collection.ts'
-import { Refusal } from '../protocol/errors.ts'
-import { isRead } from '../commands/plan.ts'
+import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
 import type { PlannedOperation } from '../commands/plan.ts'
 import { MIB } from '../lua/lua-stack.ts'
+import { Refusal } from '../protocol/errors.ts'
+import { decodeState } from '../trees/collection.ts'
+import type { PageStore } from '../trees/collection.ts'
 import { recordsOf } from './effects.ts'
 import type { Change, Content } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
 import { OverlayPages } from './overlay-pages.ts'
 
 /** What one job can read, and what it can change or publish. */
-const KEYS_MAX = 16_384
+const KEYS_MAX = GUARDED_COMMANDS_MAX
 const RECORDS_BYTES_MAX = 32 * MIB
 /** No more jobs are added after this, so that the next one probably fits into the commit too. */
 const FULL_BYTES = MIB
@@ -196,8 +196,9 @@ export class Overlay {
     const { key, space } = operation
     const expiryAfter = (ttlMs: number | null): number => expiryOf(ttlMs ?? (space === 'cache' ? cacheTtlMs : 0), nowMs)
     // It does not depend on the record, so other writers cannot get in its way.
-    const current = operation.op === 'replace' ? undefined : this.contentOf(space, key)
-    if (current === 'lost') return rejected('VALUE_LOST')
+    const found = operation.op === 'replace' ? undefined : this.contentOf(space, key)
+    if (found === 'lost' && needsValue(operation)) return rejected('VALUE_LOST')
+    const current = found === 'lost' ? { payload: Buffer.alloc(0), expiresAtMs: 0 } : found
     if (operation.op === 'update' && isRead(operation)) this.noteRead(space, current !== undefined)
     switch (operation.op) {
       case 'setnx':
@@ -222,7 +223,8 @@ export class Overlay {
         return accepted(0, { succeeded: true })
       }
       case 'update':
-        return this.#update(operation, current)
+        if (current !== undefined || !mayCreateWithoutTtl(operation)) return this.#update(operation, current)
+        return this.#update({ ...operation, expiry: { type: 'at', ms: expiryAfter(null) } }, current)
     }
   }
 
@@ -311,6 +313,10 @@ export class Overlay {
     throw new NoRoom(`ERR the script or transaction uses too many keys. The limit is ${KEYS_MAX}`)
   }
 }
+
+/** The others also work on a value that is lost. */
+const needsValue = (operation: PlannedOperation): boolean =>
+  operation.op === 'update' ? needsString(operation) || operation.change.type === 'none' : operation.op !== 'setnx'
 
 /** Of the key's own record, roughly. */
 function sizeOf(content: Content | undefined): number {

@@ -4,23 +4,24 @@ import { latin1Of } from '../../base/latin1.ts'
 import { requireAccess } from '../../services/authorization/grants.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
-import { databaseNumberOf, integerOf, isArityMet, word } from '../protocol/arguments.ts'
 import type { CollectionCommand } from '../commands/call.ts'
-import { COLLECTION_COMMANDS } from '../commands/table.ts'
 import { upper } from '../commands/options.ts'
-import { DATA_COMMANDS } from '../commands/strings.ts'
-import { NO_DATABASE, RedisError, errorReplyText, isRefusal } from '../protocol/errors.ts'
 import { authorize, isRead, planContextOf, routesOf, writeTime } from '../commands/plan.ts'
 import type { PlanContext, Replies } from '../commands/plan.ts'
-import { ReplyWriter } from '../protocol/reply-writer.ts'
+import { DATA_COMMANDS } from '../commands/strings.ts'
+import { COLLECTION_COMMANDS } from '../commands/table.ts'
 import { MIB } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { ReplyValue, writeValue } from '../lua/script-values.ts'
 import type { ScriptValue } from '../lua/script-values.ts'
 import { withoutShebang } from '../lua/shebang.ts'
+import { databaseNumberOf, integerOf, isArityMet, word } from '../protocol/arguments.ts'
+import { NO_DATABASE, RedisError, errorReplyText, isRefusal } from '../protocol/errors.ts'
+import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { KEY_LIST_COMMANDS } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
 import {
+  EMPTY_OUTCOME,
   SEED_COUNT,
   answerFormat,
   batchFormat,
@@ -49,7 +50,7 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
   const overlay = new Overlay(
     batch,
     (question) => answerFormat.decode(ask(questionFormat.encode(question))),
-    readValue && ((key) => foundValue(readValue, batch, key)),
+    readValue && !batch.isFrozen ? (key) => foundValue(readValue, batch, key) : undefined,
   )
   const outcomes: Buffer[][] = []
   let [jobCount, replyBytes] = [0, 0]
@@ -128,7 +129,7 @@ class JobRun {
     const { job, overlay } = this.#parts
     overlay.prepare(job.watched)
     const replies = job.watched.every((one) => overlay.isUnchanged(one)) ? this.#replies() : null
-    return outcomeFormat.encode({ failure: null, replies, operationCount: this.#operationCount })
+    return outcomeFormat.encode({ ...EMPTY_OUTCOME, replies, operationCount: this.#operationCount })
   }
 
   #replies(): Buffer[] {

@@ -1,4 +1,4 @@
-// Runs batches in threads, so that an endless script does not block the node. Each entity has only one batch at a time.
+// Runs batches in threads, so that an endless script does not block the node. An entity has one batch at a time in each pool.
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Clock } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -10,11 +10,10 @@ import type { Engine } from './formats.ts'
 import { bufferOf, copyOf } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
+/** Running in each pool, and idle in all. */
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
-/** Work for the threads is not divided by entity. */
-const ALL = 0
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
@@ -46,8 +45,8 @@ export class Threads implements Engine {
   }
 
   /** Rejects with a RedisError if the batch takes too long. */
-  run(...request: Parameters<Engine['run']>): Promise<Buffer> {
-    return this.#turns.run(ALL, () => this.#runNow(...request))
+  run(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
+    return this.#turns.run(pool, () => this.#runNow(batch, answer))
   }
 
   close(): void {
@@ -80,7 +79,7 @@ export class Threads implements Engine {
       worker.postMessage(copyOf(batch))
       const effects = await promise
       worker.off('error', reject)
-      if (this.#isClosed) void worker.terminate()
+      if (this.#isClosed || this.#idle.length >= THREADS_MAX) void worker.terminate()
       else this.#idle.push(thread)
       return effects
     } catch (error) {

@@ -3,6 +3,9 @@
 // hundreds of times its memory.
 import { Refusal } from './errors.ts'
 
+/** Characters of patterns that are compared to count the receivers of messages that are published together. */
+export const COUNT_EFFORT_MAX = 500_000
+
 const WILDCARD = /[*?[\\]/
 
 /** The text before the first wildcard. */

@@ -12,13 +12,16 @@ import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { Waiter } from '../../services/streams/key-waiters.ts'
 import { hasLostAccess } from '../../services/streams/stream-access.ts'
 import type { Database } from '../../state/database-keys.ts'
-import { isArityMet, word } from '../protocol/arguments.ts'
+import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
-import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
+import { planContextOf } from '../commands/plan.ts'
+import type { PlanContext } from '../commands/plan.ts'
 import { DATA_COMMANDS } from '../commands/strings.ts'
 import { DataRunner } from '../dispatch/meter.ts'
 import type { Prepared } from '../dispatch/meter.ts'
-import type { RedisDeps } from '../cluster/deps.ts'
+import type { Seen } from '../executor/formats.ts'
+import type { JobSender } from '../executor/job-sender.ts'
+import { isArityMet, word } from '../protocol/arguments.ts'
 import {
   NO_AUTH,
   NO_DATABASE,
@@ -28,14 +31,12 @@ import {
   errorReplyText,
   wrongCount,
 } from '../protocol/errors.ts'
-import type { Seen } from '../executor/formats.ts'
-import type { JobSender } from '../executor/job-sender.ts'
-import { planContextOf } from '../commands/plan.ts'
-import type { PlanContext } from '../commands/plan.ts'
-import { ReplySender } from './reply-sender.ts'
+import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
 import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
+import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand, memoryOfCopies } from './connection-memory.ts'
+import { ReplySender } from './reply-sender.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { Tenant } from './tenants.ts'
 import type { Tenants } from './tenants.ts'
@@ -46,9 +47,6 @@ import type { Transaction } from './transaction.ts'
 const REDIS_LOGIN_BYTES_MAX = 16 * 1024
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
-
-/** Characters of patterns that are compared to count the receivers of messages that are published together. */
-const COUNT_EFFORT_MAX = 500_000
 
 /** Allowed before the login. */
 const OPEN_COMMANDS: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'QUIT', 'RESET'])

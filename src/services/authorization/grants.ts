@@ -85,6 +85,13 @@ function outermost(prefixes: readonly Buffer[]): Buffer[] {
   return sorted.filter((one, at) => !sorted.slice(0, at).some((other) => one.subarray(0, other.length).equals(other)))
 }
 
+/** Whether the caller may change any value or cache entry. */
+export function mayWriteKeys({ grants }: Granted): boolean {
+  return grants.every(({ rules }) =>
+    rules.some(({ permissions, spaces }) => permissions.includes('write') && spaces.some((one) => one !== 'blob')),
+  )
+}
+
 /** Whether the caller may receive an event with this topic. */
 export function mayReceive({ grants }: Granted, topic: string): boolean {
   return grants.every(({ rules }) =>

@@ -1,0 +1,59 @@
+// Remembers where scans continue. When there are too many cursors, the tenant with the most loses some, first those that it has used.
+import { must } from '../../base/assert.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
+
+const CURSORS_MAX = 10_000
+/** A cursor after a longer key counts several times. */
+const KEY_BYTES_PER_CURSOR = 1024
+/** Of a tenant's cursors. Forgetting several at once saves the search for that tenant. */
+const KEPT_SHARE = 0.9
+
+/** A scan continues after this key. */
+export interface ScanPlace {
+  readonly entityId: EntityId
+  readonly space: Space
+  readonly after: Buffer
+}
+
+const weightOf = ({ after }: ScanPlace): number => Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR)
+
+export class Cursors {
+  readonly #places = new Map<number, ScanPlace>()
+  readonly #tenants = new Map<EntityId, { readonly used: Set<number>; readonly unused: Set<number>; weight: number }>()
+  #weight = 0
+
+  add(cursor: number, place: ScanPlace): void {
+    if (this.#places.has(cursor)) return
+    while (this.#weight >= CURSORS_MAX) this.#forgetSome()
+    const own = this.#tenants.get(place.entityId) ?? { used: new Set(), unused: new Set(), weight: 0 }
+    this.#tenants.set(place.entityId, own)
+    // A small buffer from the shared pool would keep a much larger one in memory.
+    this.#places.set(cursor, { ...place, after: Buffer.alloc(place.after.length, place.after) })
+    own.unused.add(cursor)
+    own.weight += weightOf(place)
+    this.#weight += weightOf(place)
+  }
+
+  use(cursor: number): ScanPlace | undefined {
+    const place = this.#places.get(cursor)
+    const own = place && this.#tenants.get(place.entityId)
+    if (own?.unused.delete(cursor) === true) own.used.add(cursor)
+    return place
+  }
+
+  #forgetSome(): void {
+    const [entityId, own] = this.#tenants.entries().reduce((most, one) => (one[1].weight > most[1].weight ? one : most))
+    const keptWeight = KEPT_SHARE * own.weight
+    for (const cursors of [own.used, own.unused]) {
+      for (const cursor of cursors) {
+        if (own.weight <= keptWeight) break
+        const weight = weightOf(must(this.#places.get(cursor), 'each cursor has a place'))
+        cursors.delete(cursor)
+        this.#places.delete(cursor)
+        own.weight -= weight
+        this.#weight -= weight
+      }
+    }
+    if (own.weight === 0) this.#tenants.delete(entityId)
+  }
+}
