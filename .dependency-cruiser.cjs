@@ -15,6 +15,9 @@ const onlyRoomUses = (name, rooms, modules, comment) => ({
   to: { path: modules },
 })
 
+/** Each can import those before it. */
+const REDIS_FOLDERS = ['protocol', 'trees', 'lua', 'cluster', 'session', 'commands', 'executor', 'dispatch']
+
 module.exports = {
   forbidden: [
     {
@@ -144,6 +147,13 @@ module.exports = {
       ],
       'redis/ only speaks the protocol. Put what HTTP needs as well in services/.',
     ),
+    ...REDIS_FOLDERS.map((folder, at) => ({
+      name: `redis-${folder}-layer`,
+      severity: 'error',
+      comment: `Imports in redis/ go one way: ${REDIS_FOLDERS.toReversed().join(' -> ')}.`,
+      from: { path: `^src/redis/${folder}/` },
+      to: { path: '^src/redis/', pathNot: `^src/redis/(${REDIS_FOLDERS.slice(0, at + 1).join('|')})/` },
+    })),
     only(
       'cache-layer',
       'cache',

@@ -9,6 +9,7 @@ import { renderCliDocs } from './generate-cli-docs.ts'
 import { renderConfigDocs } from './generate-config-docs.ts'
 import { renderDashboards } from './generate-dashboards.ts'
 import { renderMetricsDocs } from './generate-metrics-docs.ts'
+import { renderRedisDocs } from './generate-redis-docs.ts'
 import { renderRunbooks } from './generate-runbooks.ts'
 import { renderSurface } from './generate-surface.ts'
 import { ROOT } from './markdown.ts'
@@ -19,6 +20,7 @@ export const generatedFiles = async (): Promise<GeneratedFile[]> => [
   await renderCliDocs(),
   ...(await renderConfigDocs()),
   await renderMetricsDocs(),
+  await renderRedisDocs(),
   ...renderRunbooks(),
   ...renderAlertFiles(),
   ...renderDashboards(),

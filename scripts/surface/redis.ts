@@ -1,14 +1,15 @@
 // The commands for Redis clients.
-import { COLLECTION_COMMANDS } from '../../src/redis/commands/table.ts'
-import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
-import { SESSION_COMMANDS } from '../../src/redis/commands/connections.ts'
+import { COMMANDS } from '../../src/redis/commands/table.ts'
 import type { SurfaceMap } from './surface.ts'
 
 export function redisSurface(): SurfaceMap {
-  const commands = Object.entries({ ...DATA_COMMANDS, ...SESSION_COMMANDS })
+  const commands = [...COMMANDS.values()]
   const wordsOf = (arity: number): string => (arity < 0 ? `${-arity} or more words` : `${arity} words`)
+  const callable = commands.filter((one) =>
+    [one, ...(one.children?.values() ?? [])].some(({ list, plan, run }) => list ?? plan ?? run),
+  )
   return {
-    commands: Object.fromEntries(commands.map(([name, { arity }]) => [name, wordsOf(arity)])),
-    'in transactions and scripts': [...Object.keys(DATA_COMMANDS), ...COLLECTION_COMMANDS.keys()],
+    commands: Object.fromEntries(commands.map(({ arity, name }) => [name, wordsOf(arity)])),
+    'in transactions and scripts': callable.map(({ name }) => name),
   }
 }

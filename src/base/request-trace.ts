@@ -60,10 +60,10 @@ const traces = new AsyncLocalStorage<RequestTrace>()
 let openCount = 0
 
 /** Runs `work`. During that time, currentTrace() returns `trace`. */
-export async function runTraced(trace: RequestTrace, work: () => Promise<void>): Promise<void> {
+export async function runTraced<Result>(trace: RequestTrace, work: () => Promise<Result>): Promise<Result> {
   openCount += 1
   try {
-    await traces.run(trace, work)
+    return await traces.run(trace, work)
   } finally {
     openCount -= 1
   }

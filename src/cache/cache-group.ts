@@ -33,6 +33,8 @@ const ASK_MS = 1_000
 const READY_MS_MAX = 30_000
 
 export interface CacheListener extends ChangeListener {
+  /** Like onApplied(), but as soon as this copy has the changes. They can still be lost. */
+  onArrived?(changes: readonly Change[]): void
   /** The cache has moved from the replicated state into memory, or back. */
   onMoved(): void
 }
@@ -437,6 +439,7 @@ export class CacheGroup {
     const isReplaced = changes.some(({ type }) => type === 'installed')
     if (isReplaced) this.#unsure = []
     this.#unsure.push({ index, changes })
+    this.#listener?.onArrived?.(changes)
     if (isReplaced) this.#tell(index)
   }
 

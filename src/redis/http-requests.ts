@@ -4,16 +4,14 @@ import { Duplex } from 'node:stream'
 import { asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
 import type { RedisRequest } from '../contract/redis-routes.ts'
-import { textsOf, word } from './protocol/arguments.ts'
-import { waitOf } from './dispatch/blocking.ts'
-import { COLLECTION_COMMANDS } from './commands/table.ts'
-import { RedisConnection } from './session/connection.ts'
-import type { ConnectionDeps } from './session/connection.ts'
+import { hasFlag, waitOf } from './commands/command.ts'
+import { COMMANDS } from './commands/table.ts'
+import { HTTP_WORDS } from './dispatch/dispatcher.ts'
+import { word } from './protocol/arguments.ts'
 import { RedisError, WRONG_PASS } from './protocol/errors.ts'
 import { ReplyWriter } from './protocol/reply-writer.ts'
-
-/** They change the connection, or only make sense on one that stays open. */
-const CONNECTION_COMMANDS = /^(AUTH|HELLO|QUIT|RESET|MULTI|EXEC|DISCARD|WATCH|P?(UN)?SUBSCRIBE|POST|HOST:)$/
+import { RedisConnection } from './session/connection.ts'
+import type { ConnectionDeps } from './session/connection.ts'
 
 /** Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. */
 export async function runRequest(deps: ConnectionDeps, request: RedisRequest): Promise<void> {
@@ -50,15 +48,15 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
 
 function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
   const name = word(args[0])
-  if (CONNECTION_COMMANDS.test(name)) {
+  const command = COMMANDS.get(name)
+  if (hasFlag(command, 'not-over-http') || HTTP_WORDS.has(name)) {
     throw insiError(
       'COMMAND_FAILED',
       `ERR ${name} does not work over HTTP. Use a Redis client, or /multi-exec for a transaction`,
     )
   }
-  const command = COLLECTION_COMMANDS.get(name)
   // If its request timed out, the element that it has taken would be lost. In a transaction, nothing waits.
-  if (!isTransaction && command?.wait !== undefined && waitOf(command, textsOf(args)) !== null) {
+  if (!isTransaction && waitOf(command, args) !== null) {
     throw insiError('COMMAND_FAILED', `ERR ${name} cannot wait over HTTP. Use a command that does not block`)
   }
 }

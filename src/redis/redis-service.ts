@@ -1,11 +1,11 @@
 // The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
-import { ClusterQuestions } from './cluster/questions.ts'
-import type { ConnectionDeps } from './session/connection.ts'
 import type { RedisDeps } from './cluster/deps.ts'
+import { ClusterQuestions } from './cluster/questions.ts'
+import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { Threads } from './executor/threads.ts'
-import { SESSION_COMMANDS } from './commands/connections.ts'
+import type { ConnectionDeps } from './session/connection.ts'
 import { Tenants } from './session/tenants.ts'
 
 export interface RedisService {
@@ -27,9 +27,8 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
   let lastId = 0
   return {
     ...deps,
-    jobs,
     questions,
-    sessionCommands: SESSION_COMMANDS,
+    dispatcherOf: (connection) => new Dispatcher(connection, jobs),
     tenants: new Tenants(),
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),

@@ -50,6 +50,7 @@ import { ReadGate } from './read-gate.ts'
 import { Scrubber } from './scrubber.ts'
 import { StateClock } from './state-clock.ts'
 import { KeyWaiters } from './streams/key-waiters.ts'
+import { MissingKeys } from './streams/missing-keys.ts'
 import { StreamPlaces } from './streams/stream-places.ts'
 import { WatchService } from './streams/watches.ts'
 import type { WatchRequest } from './streams/watches.ts'
@@ -141,7 +142,9 @@ export function createServices(given: ServicesDeps) {
   const watches = new WatchService({ ...shared, data: reader }, watcherPlaces)
   const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherPlaces)
   const waiters = new KeyWaiters(localClock)
+  const missingKeys = new MissingKeys()
   cacheGroup.setListener({
+    onArrived: (changes) => missingKeys.onApplied(changes),
     onApplied: (changes) => [cacheWatches, waiters].forEach((listener) => listener.onApplied(changes)),
     onMoved: () => {
       waiters.wakeAll()
@@ -206,6 +209,7 @@ export function createServices(given: ServicesDeps) {
       },
     },
     waiters,
+    missingKeys,
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),
@@ -214,7 +218,7 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)
+        for (const listener of [events.hub, watches, waiters, missingKeys, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length === 0) return
         cacheWatches.onApplied(ends)

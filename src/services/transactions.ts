@@ -53,9 +53,8 @@ interface Place {
 interface RunOptions {
   readonly compare: readonly Compare[]
   readonly isAtomic: boolean
-  readonly isGuarded: boolean
 }
-interface Ran {
+export interface Ran {
   readonly succeeded: boolean
   readonly results: readonly CommandResult[]
 }
@@ -143,13 +142,13 @@ export class TransactionService {
   }
 
   /**
-   * Like batch(), but also for operations that HTTP does not have. With `isGuarded`, for more of them, and only if all comparisons are true.
-   * With `isAtomic`, rejects like txn().
+   * Like batch(), but also for operations that HTTP does not have. With `isAtomic`, only if all comparisons are true, and it
+   * rejects like txn().
    */
   async run(
     caller: Caller,
     operations: readonly StoreOperation[],
-    { compare = [], isAtomic = false, isGuarded = false }: Partial<RunOptions> = {},
+    { compare = [], isAtomic = false }: Partial<RunOptions> = {},
   ): Promise<Ran> {
     const commands = operations.map((operation) => this.#deps.commandOf(caller, operation))
     const [only] = commands
@@ -160,7 +159,7 @@ export class TransactionService {
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
     const result = await this.#submit(
       caller,
-      isGuarded || commands.length > BATCH_COMMANDS_MAX
+      isAtomic || commands.length > BATCH_COMMANDS_MAX
         ? { type: 'guarded', ...whole, compare, isAtomic }
         : { type: 'batch', ...whole },
       commands.length,

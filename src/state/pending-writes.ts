@@ -150,6 +150,11 @@ export class PendingWrites {
     this.#stage({ type: 'del', key, revision: this.#index })
   }
 
+  /** Changes nothing, but other copies in memory hear of it. The key must not exist. */
+  deleteMissing(key: Buffer): void {
+    this.#stage({ type: 'del', key, revision: this.#index })
+  }
+
   /** Writes a key without a value. The key must not exist yet. */
   putMarker(key: Buffer): void {
     const checksum = markerChecksum(key)

@@ -25,7 +25,7 @@ const JOBS: readonly current.Job[] = [
     commands: [{ args: buffers('RPUSH', 'list', 'a'), text: null }, SCRIPT],
   },
 ]
-const WORK = { spaces: ['value', 'cache'], hints: [PLACE], jobCount: JOBS.length } as const
+const WORK = { spaces: ['value', 'cache'], hints: [PLACE], jobCount: JOBS.length, isReader: false } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },
   { failure: null, replies: null, operationCount: 0 },
@@ -35,7 +35,9 @@ const OUTCOMES = [
 /** `formats` are those of the release. */
 export const executorMessages = (formats: typeof current): ExecutorMessages => ({
   work: formats.workFormat.encode({ ...WORK, jobs: formats.encodeJobs(JOBS) }).toString('hex'),
-  outcomes: OUTCOMES.map((outcome) => formats.outcomeFormat.encode(outcome).toString('hex')),
+  outcomes: OUTCOMES.map((outcome) =>
+    formats.outcomeFormat.encode({ ...current.EMPTY_OUTCOME, ...outcome }).toString('hex'),
+  ),
 })
 
 export function expectExecutorMessages(sent: ExecutorMessages): void {

@@ -1,8 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
-import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
-import { SESSION_COMMANDS } from '../../src/redis/commands/connections.ts'
+import { COMMANDS } from '../../src/redis/commands/table.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 
@@ -53,7 +52,7 @@ test('with every status of every route and every Redis command, a node has fewer
       node.metrics.onRequest(route, status, 1)
     }
   }
-  for (const name of Object.keys({ ...DATA_COMMANDS, ...SESSION_COMMANDS })) node.metrics.redis.onCommand(name, 'ok', 1)
+  for (const name of COMMANDS.keys()) node.metrics.redis.onCommand(name, 'ok', 1)
   const { text } = await node.call('ops', '/metrics')
   await node.stop()
   expect(seriesLines(text).length - ownSeries(text).length).toBeLessThan(RUNTIME_SERIES_MAX)

@@ -256,7 +256,7 @@ test('keys and values are the same as over HTTP, including bytes that are not te
 test('DEL and MSET change tens of thousands of keys, and MSET says so if there are too many', async () => {
   const keys = Array.from({ length: 70_000 }, (_, at) => `many:${at}`)
   const mset = (count: number) => ['MSET', ...keys.slice(-count).flatMap((key) => [key, 1])]
-  const tooMany = new Error('ERR There are too many operations: 40000. The limit is 32768')
+  const tooMany = new Error('ERR the command or transaction uses too many keys. The limit is 32768')
   expect(await client.sendAll([mset(40_000), mset(20_000), ['DEL', ...keys]])).toEqual([tooMany, 'OK', 20_000])
 })
 

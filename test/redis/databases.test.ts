@@ -1,7 +1,6 @@
 // A database that does not exist is never database 0.
-import { COLLECTION_COMMANDS } from '../../src/redis/commands/table.ts'
+import { COMMANDS } from '../../src/redis/commands/table.ts'
 import { Redis } from 'ioredis'
-import { DATA_COMMANDS } from '../../src/redis/commands/strings.ts'
 import { NO_DATABASE } from '../../src/redis/protocol/errors.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -34,8 +33,12 @@ test('ioredis with the URL of another database deletes nothing', async () => {
 
 test('no command on keys runs until a SELECT succeeds', async () => {
   const onKeys = [
-    ...Object.keys(DATA_COMMANDS).flatMap((name) => (name === 'PUBLISH' ? [] : `${name} kept 1`)),
-    ...[...COLLECTION_COMMANDS].map(([name, { arity }]) => `${name}${' 1'.repeat(Math.abs(arity) - 1)}`),
+    ...[...COMMANDS.values()]
+      .flatMap((one) => [one, ...(one.children?.values() ?? [])])
+      .filter(({ keys, moreKeys }) => keys[0] > 0 || moreKeys)
+      .map(({ arity, fullName }) =>
+        [...fullName.split('|'), ...'1'.repeat(9).split('')].slice(0, Math.abs(arity)).join(' '),
+      ),
     'FLUSHDB',
     'FLUSHALL',
     'DBSIZE',

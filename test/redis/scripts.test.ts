@@ -230,7 +230,7 @@ test('a script that exceeds a limit changes nothing, and others go on', async ()
     new Error('ERR the script needs too much memory. The limit is 32 MiB'),
   )
   expect(await run('for i = 1, 40000 do redis.call("SET", "lost" .. i, 1) end')).toEqual(
-    new Error('ERR the script or transaction uses too many keys. The limit is 32768'),
+    new Error('ERR the command or transaction uses too many keys. The limit is 32768'),
   )
   const tooLarge = new Error('ERR the reply of the script is too large. The limit is 2 MiB')
   expect(await run('return ("x"):rep(3e6)')).toEqual(tooLarge)

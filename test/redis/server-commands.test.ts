@@ -127,9 +127,9 @@ test('the node is a primary without replicas', async () => {
 
 test('COMMAND INFO says where the keys are', async () => {
   expect(await client.line('COMMAND INFO get MSET ping constructor')).toEqual([
-    ['get', 2, ['readonly'], 1, 1, 1, [], [], [], []],
-    ['mset', -3, ['write'], 1, -1, 2, [], [], [], []],
-    ['ping', -1, [], 0, 0, 0, [], [], [], []],
+    ['get', 2, ['readonly'], 1, 1, 1, ['@read', '@string'], [], [], []],
+    ['mset', -3, ['write'], 1, -1, 2, ['@write', '@string'], [], [], []],
+    ['ping', -1, [], 0, 0, 0, ['@connection'], [], [], []],
     null,
   ])
   expect(await client.line('COMMAND INFO')).toHaveLength((await client.line('COMMAND COUNT')) as number)

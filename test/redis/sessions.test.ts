@@ -97,7 +97,7 @@ test('what clients send when they connect', async () => {
     'a',
     'a',
     new Error('ERR DB index is out of range'),
-    [],
+    expect.arrayContaining([expect.arrayContaining(['get', 2])]),
     [expect.any(String), expect.any(String)],
   ])
 })

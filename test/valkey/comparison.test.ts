@@ -5,13 +5,13 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { freePorts } from '../support/connections/ports.ts'
 import { encoded } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { CONNECTION_COUNT, RandomCommands } from './random-commands.ts'
 import type { Command } from './random-commands.ts'
+import { startValkey } from './valkey.ts'
 
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
 const REPLIES = Number(process.env['REPLIES'] ?? 20_000)
@@ -56,12 +56,7 @@ let valkey: ChildProcess
 let valkeyPort: number
 beforeAll(async () => {
   node = await RedisNode.start()
-  valkeyPort = (await freePorts(1))[0]!
-  valkey = spawn('valkey-server', ['--port', String(valkeyPort), '--bind', '127.0.0.1', '--save', ''], {
-    stdio: 'ignore',
-  })
-  await once(valkey, 'spawn')
-  await eventually('Valkey has started', () => cli(valkeyPort, 'PING'))
+  ;({ child: valkey, port: valkeyPort } = await startValkey())
 })
 afterAll(async () => {
   valkey.kill()

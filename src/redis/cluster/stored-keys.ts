@@ -9,17 +9,13 @@ import { readKeyPage } from '../../services/key-values.ts'
 import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedPrefixesOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { Frozen } from '../../state/state-reader.ts'
-import type { Replies } from '../commands/plan.ts'
-import { integerOf, word } from '../protocol/arguments.ts'
-import { OLD_CURSOR, RedisError, Refusal, SYNTAX_ERROR } from '../protocol/errors.ts'
+import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
 import { globOf, literalStart } from '../protocol/glob.ts'
 import type { RedisDeps } from './deps.ts'
 import type { ClusterQuestions } from './questions.ts'
 
 /** Keys that KEYS returns. */
 const REDIS_KEYS_MAX = 100_000
-/** Pages of this size are read fastest. COUNT can ask for larger ones. */
-const PAGE_KEYS_MIN = 200
 const NO_BYTES = Buffer.alloc(0)
 export const ALL_KEYS = Buffer.from('*')
 
@@ -99,28 +95,6 @@ export async function pageOf(
   return { keys: found, last: null }
 }
 
-/** `typeName` is null for all types. */
-export function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]): PageOptions & {
-  readonly cursor: number
-  readonly typeName: string | null
-} {
-  const cursor = integerOf(cursorText, 'ERR invalid cursor')
-  if (!Number.isSafeInteger(cursor) || cursor < 0) throw new RedisError('ERR invalid cursor')
-  let pattern: Buffer = ALL_KEYS
-  let limit = PAGE_KEYS_MIN
-  let typeName: string | null = null
-  for (let at = 0; at < options.length; at += 2) {
-    const [name, value] = [word(options[at]), options[at + 1]]
-    if (value === undefined) throw new RedisError(SYNTAX_ERROR)
-    if (name === 'MATCH') pattern = value
-    else if (name === 'COUNT' && integerOf(value) > 0) {
-      limit = Math.min(Math.max(integerOf(value), PAGE_KEYS_MIN), ITERATE_LIMIT_MAX)
-    } else if (name === 'TYPE') typeName = word(value).toLowerCase()
-    else throw new RedisError(SYNTAX_ERROR)
-  }
-  return { cursor, pattern, limit, typeName }
-}
-
 /** The page at a cursor, which begins after the key `after`, and the next cursor. */
 export async function scanPage(
   lists: StoredKeys,
@@ -137,17 +111,6 @@ export async function scanPage(
   const after = place?.after ?? NO_BYTES
   const page = await pageOf(lists, { pattern, after, limit })
   return { ...page, after, cursor: page.last === null ? 0 : questions.remember({ ...owner, after: page.last }) }
-}
-
-export function replyScan(out: Replies, { cursor, keys }: Pick<Page, 'keys'> & { readonly cursor: number }): void {
-  out.array(2)
-  out.bytes(String(cursor))
-  replyKeys(out, keys)
-}
-
-export function replyKeys(out: Replies, keys: readonly Buffer[]): void {
-  out.array(keys.length)
-  for (const key of keys) out.bytes(nameOf(key))
 }
 
 export function checkKeyCount(count: number): void {
@@ -189,10 +152,6 @@ export async function randomKey(lists: StoredKeys, random: Random): Promise<Buff
   }
   // Keys have been deleted in the meantime.
   return (await pageOf(lists, { pattern: ALL_KEYS, after: NO_BYTES, limit: 1 })).keys[0]
-}
-
-export function checkFlushOptions([, mode, ...more]: readonly Buffer[]): void {
-  if (more.length > 0 || !['', 'ASYNC', 'SYNC'].includes(word(mode))) throw new RedisError(SYNTAX_ERROR)
 }
 
 export async function flush(lists: StoredKeys): Promise<void> {

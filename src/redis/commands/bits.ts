@@ -1,7 +1,8 @@
 // The commands for the bits of strings. Bit 0 is the highest one of the first byte.
 import { insiError } from '../../contract/errors.ts'
-import { command } from './call.ts'
-import type { Call, CollectionCommands } from './call.ts'
+import type { Call } from './call.ts'
+import { command } from './command.ts'
+import type { Commands } from './command.ts'
 import { atLeast, bigIntegerOf, fail, integerOf, oneOf, upper } from './options.ts'
 
 const BYTE_BITS = 8
@@ -162,7 +163,7 @@ function runFields(call: Call, [key = '', ...args]: readonly string[], isReadOnl
   else changeBits(call, key, bitCount, run)
 }
 
-export const BIT_COMMANDS: CollectionCommands = {
+export const BIT_COMMANDS: Commands = {
   SETBIT: command(4, 'cas', (call, [key = '', offsetText, bit]) => {
     const offset = offsetOf(offsetText)
     if (bit !== '0' && bit !== '1') fail('ERR bit is not an integer or out of range')
@@ -171,7 +172,7 @@ export const BIT_COMMANDS: CollectionCommands = {
       setBit(bytes, offset, Number(bit))
     })
   }),
-  BITOP: command(-4, 'cas', combine, { keys: (args) => args.slice(1) }),
+  BITOP: command(-4, 'cas', combine, { keys: [2, -1, 1] }),
   BITFIELD: command(-2, 'cas', (call, args) => runFields(call, args, false)),
   BITFIELD_RO: command(-2, 'get', (call, args) => runFields(call, args, true)),
   GETBIT: command(3, 'get', (call, [key = '', offsetText]) => {

@@ -1,16 +1,17 @@
-// What a command for collections can use: the keys of its database, and the reply. Arguments, members and values have one character for each
+// What a command can use: the keys of its database, and the reply. Arguments, members and values have one character for each
 // byte.
 import type { CollectionType } from '../../contract/collection-types.ts'
-import type { StoreRoutes } from '../../contract/key-value-routes.ts'
-import type { Replies } from './plan.ts'
+import type { CommandResult } from '../../state/commands/commands.ts'
+import type { Replies } from '../protocol/reply-writer.ts'
 import type { Collection } from '../trees/collection.ts'
+import type { AccessName } from './access.ts'
 
 export interface Call {
   readonly out: Replies
   readonly nowMs: number
   readonly valueBytesMax: number
-  /** Throws unless the caller may use this route too. */
-  require(route: CollectionCommand['route']): void
+  /** Throws unless the caller may use this access too. */
+  require(access: AccessName): void
   /** An integer below `count`. */
   random(count: number): number
 
@@ -39,39 +40,21 @@ export interface Call {
   texts(texts: readonly (string | undefined)[]): void
 }
 
-/** What a client waits for if the reply to its command is null. */
-export interface Wait {
-  readonly type: CollectionType
-  /** 0 means forever. */
-  readonly timeoutMs: number
-  /** Readers of a stream compete within their group. Without one, each gets every entry. */
-  readonly group?: string
+/** A thread has its answers at once, and the main thread has to wait for them. */
+export type Later<Value> = Value | Promise<Value>
+
+/** The keys of the selected database that the caller may use, as stored keys. */
+export interface KeyLists {
+  scan(options: {
+    readonly cursor: number
+    readonly pattern: Buffer
+    readonly limit: number
+  }): Later<{ readonly cursor: number; readonly keys: readonly Buffer[] }>
+  /** Without their values. */
+  read(keys: readonly Buffer[]): Later<readonly CommandResult[]>
+  matching(pattern: Buffer): Later<readonly Buffer[]>
+  count(): Later<number>
+  random(): Later<Buffer | undefined>
+  /** `numbers` are those of databases. By default, that of the selected one. */
+  flush(numbers?: readonly number[]): Later<void>
 }
-
-export interface CollectionCommand {
-  /** See DataCommand. */
-  readonly arity: number
-  /** The route whose rules apply. With `get`, the command only reads. */
-  readonly route: Extract<keyof StoreRoutes, 'cas' | 'delete' | 'get' | 'getdel' | 'set'>
-  /** `args` do not include the command's name. */
-  readonly run: (call: Call, args: readonly string[]) => void
-  /** By default, the first argument. */
-  readonly keys?: (args: readonly string[]) => readonly string[]
-  /** Throws if a subcommand is unknown or has the wrong number of arguments. */
-  readonly check?: (args: readonly string[]) => unknown
-  /** Null if the command does not block. */
-  readonly wait?: (args: readonly string[]) => Wait | null
-  /** The keys that it waits for. By default, all. */
-  readonly awaited?: (args: readonly string[]) => readonly string[]
-  /** Replaces the arguments whose meaning would change while the client waits. */
-  readonly pinned?: (call: Call, args: readonly string[]) => readonly string[]
-}
-
-export type CollectionCommands = Readonly<Record<string, CollectionCommand>>
-
-export const command = (
-  arity: number,
-  route: CollectionCommand['route'],
-  run: CollectionCommand['run'],
-  more: Pick<CollectionCommand, 'awaited' | 'check' | 'keys' | 'pinned' | 'wait'> = {},
-): CollectionCommand => ({ arity, route, run, ...more })

@@ -2,11 +2,12 @@
 import { addDecimals } from '../../base/decimals.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { NOT_A_FLOAT } from '../protocol/errors.ts'
-import { command } from './call.ts'
-import type { Call, CollectionCommands } from './call.ts'
+import type { Tree } from '../trees/tree.ts'
+import type { Call } from './call.ts'
+import { command } from './command.ts'
+import type { Commands } from './command.ts'
 import { deleteAll, keysIn, replyRandom, scan } from './members.ts'
 import { bigIntegerOf, fail, floatOf, pairsOf } from './options.ts'
-import type { Tree } from '../trees/tree.ts'
 
 const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
 
@@ -17,7 +18,7 @@ function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): n
   return pairs.filter(([field, value]) => hash.set(field, value) === undefined).length
 }
 
-export const HASH_COMMANDS: CollectionCommands = {
+export const HASH_COMMANDS: Commands = {
   HSET: command(-4, 'set', (call, args) => call.out.integer(setAll(call, 'HSET', args))),
   HMSET: command(-4, 'set', (call, args) => {
     setAll(call, 'HMSET', args)

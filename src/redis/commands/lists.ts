@@ -1,7 +1,9 @@
 // The commands for lists. The tree has the elements as values, in order.
 import { wrongCount } from '../protocol/errors.ts'
-import { command } from './call.ts'
-import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
+import type { Entry, Tree } from '../trees/tree.ts'
+import type { Call } from './call.ts'
+import { command } from './command.ts'
+import type { Command, Commands, More, Run } from './command.ts'
 import {
   NOT_POSITIVE,
   NO_SUCH_KEY,
@@ -15,7 +17,6 @@ import {
   ranksOf,
   timeoutMsOf,
 } from './options.ts'
-import type { Entry, Tree } from '../trees/tree.ts'
 
 const ENDS = ['LEFT', 'RIGHT'] as const
 type End = (typeof ENDS)[number]
@@ -23,7 +24,6 @@ type End = (typeof ENDS)[number]
 const listOf = (call: Call, key = ''): Tree => call.open(key, 'list').members
 const valuesIn = (entries: Iterable<Entry>): string[] => Array.from(entries, ([, value]) => value)
 const waitFor = (seconds: string | undefined) => ({ type: 'list', timeoutMs: timeoutMsOf(seconds) }) as const
-const firstTwo = (args: readonly string[]): string[] => args.slice(0, 2)
 
 function push(list: Tree, end: End, values: readonly string[]): void {
   for (const value of values) list.insertAt(end === 'LEFT' ? 0 : list.count, value)
@@ -36,14 +36,14 @@ function pop(list: Tree, end: End, count: number): string[] {
   return values
 }
 
-const pushCommand = (end: End, needsList: boolean): CollectionCommand =>
+const pushCommand = (end: End, needsList: boolean): Command =>
   command(-3, 'set', (call, [key, ...values]) => {
     const list = listOf(call, key)
     if (list.count > 0 || !needsList) push(list, end, values)
     call.out.integer(list.count)
   })
 
-const popCommand = (name: string, end: End): CollectionCommand =>
+const popCommand = (name: string, end: End): Command =>
   command(-2, 'getdel', (call, [key, countText, ...more]) => {
     if (more.length > 0) fail(wrongCount(name))
     if (countText === undefined) return call.text(pop(listOf(call, key), end, 1)[0])
@@ -62,7 +62,7 @@ function popFirst(call: Call, keys: readonly string[], reply: (list: Tree) => vo
   reply(listOf(call, key))
 }
 
-const blockingPop = (end: End): CollectionCommand =>
+const blockingPop = (end: End): Command =>
   command(
     -3,
     'getdel',
@@ -70,7 +70,7 @@ const blockingPop = (end: End): CollectionCommand =>
       timeoutMsOf(args.at(-1))
       popFirst(call, args.slice(0, -1), (list) => call.text(pop(list, end, 1)[0]))
     },
-    { keys: (args) => args.slice(0, -1), wait: (args) => waitFor(args.at(-1)) },
+    { keys: [1, -2, 1], wait: (args) => waitFor(args.at(-1)) },
   )
 
 function popMany(call: Call, args: readonly string[], seconds = '0'): void {
@@ -87,13 +87,12 @@ function move(call: Call, [source, target, fromText, toText, seconds = '0']: rea
   call.text(values[0])
 }
 
-const rotate: CollectionCommand['run'] = (call, [source, target, seconds]) =>
-  move(call, [source, target, 'RIGHT', 'LEFT', seconds])
+const rotate: Run = (call, [source, target, seconds]) => move(call, [source, target, 'RIGHT', 'LEFT', seconds])
 const BLOCKING_MOVE = {
-  keys: firstTwo,
-  awaited: (args) => args.slice(0, 1),
+  keys: [1, 2, 1],
+  awaitedCount: 1,
   wait: (args) => waitFor(args.at(-1)),
-} satisfies Partial<CollectionCommand>
+} satisfies More
 
 /** The ranks of the elements that equal `value`, among the first or last `lengthMax`. */
 function* ranksIn(list: Tree, value: string, isReversed: boolean, lengthMax = list.count): Generator<number> {
@@ -126,7 +125,7 @@ function findPositions(call: Call, [key, value = '', ...options]: readonly strin
   for (const one of ranks) call.out.integer(one)
 }
 
-export const LIST_COMMANDS: CollectionCommands = {
+export const LIST_COMMANDS: Commands = {
   LPUSH: pushCommand('LEFT', false),
   RPUSH: pushCommand('RIGHT', false),
   LPUSHX: pushCommand('LEFT', true),
@@ -135,14 +134,14 @@ export const LIST_COMMANDS: CollectionCommands = {
   RPOP: popCommand('RPOP', 'RIGHT'),
   BLPOP: blockingPop('LEFT'),
   BRPOP: blockingPop('RIGHT'),
-  LMPOP: command(-4, 'getdel', (call, args) => popMany(call, args), { keys: countedKeys }),
+  LMPOP: command(-4, 'getdel', (call, args) => popMany(call, args), { moreKeys: countedKeys }),
   BLMPOP: command(-5, 'getdel', (call, [seconds, ...args]) => popMany(call, args, seconds), {
-    keys: (args) => countedKeys(args.slice(1)),
+    moreKeys: (args) => countedKeys(args.slice(1)),
     wait: ([seconds]) => waitFor(seconds),
   }),
-  LMOVE: command(5, 'cas', move, { keys: firstTwo }),
+  LMOVE: command(5, 'cas', move, { keys: [1, 2, 1] }),
   BLMOVE: command(6, 'cas', move, BLOCKING_MOVE),
-  RPOPLPUSH: command(3, 'cas', rotate, { keys: firstTwo }),
+  RPOPLPUSH: command(3, 'cas', rotate, { keys: [1, 2, 1] }),
   BRPOPLPUSH: command(4, 'cas', rotate, BLOCKING_MOVE),
 
   LSET: command(4, 'set', (call, [key, position, value = '']) => {

@@ -55,9 +55,9 @@ export function ranksOf(first: number, last: number, count: number): [start: num
   return [start, Math.max(start, Math.min(count, (last < 0 ? count + last : last) + 1))]
 }
 
-export function pairsOf(command: string, texts: readonly string[]): [string, string][] {
+export function pairsOf<Text>(command: string, texts: readonly Text[]): [Text, Text][] {
   if (texts.length % 2 !== 0) fail(wrongCount(command))
-  return Array.from({ length: texts.length / 2 }, (_, at) => [texts[2 * at] ?? '', texts[2 * at + 1] ?? ''])
+  return Array.from({ length: texts.length / 2 }, (_, at) => [texts[2 * at] as Text, texts[2 * at + 1] as Text])
 }
 
 /** The keys after their number, which is the first argument. */

@@ -1,19 +1,12 @@
 // What a command does to the data, and how its results become a reply.
 import { insiError } from '../../contract/errors.ts'
-import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
-import type { StoreRoutes } from '../../contract/key-value-routes.ts'
-import type { Route } from '../../contract/route.ts'
-import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/caller.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { AppliedResult } from '../../services/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../../state/commands/commands.ts'
 import type { Update } from '../../state/commands/update-codec.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { Refusal } from '../protocol/errors.ts'
-import type { ReplyWriter } from '../protocol/reply-writer.ts'
-
-const MS_PER_SECOND = 1_000
+import type { Replies } from '../protocol/reply-writer.ts'
 
 /** What commands depend on besides their arguments. */
 interface Surroundings {
@@ -28,6 +21,8 @@ interface Surroundings {
 }
 
 export interface PlanContext extends Surroundings, Database {
+  /** The client cannot tell replies from messages. */
+  readonly isSubscriber?: boolean
   /** For keys without a TTL in this database. */
   readonly standardTtlMs: number
 }
@@ -45,16 +40,7 @@ export function targetOf(number: number, { space, spaceOf }: PlanContext): Datab
   throw new Refusal('ERR keys cannot be copied or moved between a cache and a durable database')
 }
 
-/** The routes whose rules apply to the data in a database. */
-export const routesOf = (space: Space): StoreRoutes => (space === 'value' ? VALUES : CACHE)
-
-/** What the replies to data commands consist of. */
-export type Replies = Pick<
-  ReplyWriter,
-  'array' | 'bytes' | 'double' | 'integer' | 'map' | 'null' | 'nullArray' | 'set' | 'status' | 'text' | 'version'
->
-
-/** What all data commands consist of. */
+/** What all plans consist of. */
 export type PlannedOperation = Extract<
   StoreOperation,
   { readonly op: 'copy' | 'count' | 'publish' | 'replace' | 'setnx' | 'update' }
@@ -62,18 +48,8 @@ export type PlannedOperation = Extract<
 
 export interface CommandPlan {
   readonly operations: readonly PlannedOperation[]
-  /** All operations take effect, or none, and only if the comparisons are true. */
-  readonly together?: { readonly compare: readonly Compare[] }
-  /** `results` are those of the operations. Empty if a comparison was false. */
+  /** `results` are those of the operations. */
   readonly reply: (out: Replies, results: readonly CommandResult[]) => void
-}
-
-export interface DataCommand {
-  /** Number of arguments including the command's name. At least that many if it is negative. */
-  readonly arity: number
-  /** The route whose rules apply: permissions, limits, and how it is counted. */
-  readonly route: (space: Space, args: readonly Buffer[]) => Route
-  readonly plan: (args: readonly Buffer[], context: PlanContext) => CommandPlan
 }
 
 export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }>
@@ -128,17 +104,6 @@ export function typeOf(result: CommandResult | undefined): string {
   return record === undefined ? 'none' : (record.type ?? 'string')
 }
 
-/** Throws PERMISSION_DENIED. */
-export function authorize(caller: Pick<Caller, 'grants'>, route: Route, { operations }: CommandPlan): void {
-  if (caller.grants.length === 0) return
-  const access = requireAccess(caller, route)
-  for (const operation of operations) {
-    if (operation.op === 'publish') requireTopic(access, operation.topic)
-    else requireKeys(access, operation.key)
-    if (operation.op === 'copy') requireKeys(access, operation.target)
-  }
-}
-
 /** The comparison that is true while a key has this revision. That of a missing key is 0. */
 export function compareOf({
   key,
@@ -152,9 +117,6 @@ export function compareOf({
   return revision === 0 ? { type: 'missing', space, key } : { type: 'revision', space, key, revision }
 }
 
-/** The reply to TIME. */
-export function writeTime(out: Replies, nowMs: number): void {
-  out.array(2)
-  out.bytes(String(Math.floor(nowMs / MS_PER_SECOND)))
-  out.bytes(String((nowMs % MS_PER_SECOND) * MS_PER_SECOND))
-}
+/** Whether all conditions were true. */
+export const replySuccess: CommandPlan['reply'] = (out, [result]) =>
+  out.integer(Number(applied(result).succeeded === true))

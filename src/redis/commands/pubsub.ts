@@ -1,29 +1,52 @@
-// The commands that begin, end and count subscriptions.
+// The commands for messages and subscriptions.
 import { InsiError } from '../../base/errors.ts'
-import { EVENTS } from '../../contract/event-routes.ts'
+import { insiError } from '../../contract/errors.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/caller.ts'
 import { bytesOfTopic, latin1OfTopic, topicOfBytes } from '../../services/events/binary-topics.ts'
-import { word } from '../protocol/arguments.ts'
-import type { RedisConnection, SessionCommand } from '../session/connection.ts'
-import { RedisError } from '../protocol/errors.ts'
+import type { ChannelCounts } from '../cluster/questions.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
-import { channelOf } from '../protocol/messages.ts'
+import { channelOf, toEventData } from '../protocol/messages.ts'
+import type { RedisConnection } from '../session/connection.ts'
 import type { SubscriptionKind } from '../session/subscriptions.ts'
+import { family, planned, served } from './command.ts'
+import type { Commands, More } from './command.ts'
+import { applied } from './plan.ts'
 
-const needs = () => EVENTS.subscribe
+const ENDING: More = { flags: ['while-subscribed', 'not-over-http'] }
+const READING: More = { access: 'subscribe' }
+const BEGINNING: More = { ...ENDING, ...READING }
 
-export const SUBSCRIPTION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
-  SUBSCRIBE: { arity: -2, needs, run: (connection, args, caller) => subscribe(connection, 'subscribe', args, caller) },
-  PSUBSCRIBE: {
-    arity: -2,
-    needs,
-    run: (connection, args, caller) => subscribe(connection, 'psubscribe', args, caller),
-  },
-  UNSUBSCRIBE: { arity: -1, needs: 'nothing', run: (connection, args) => unsubscribe(connection, 'subscribe', args) },
-  PUNSUBSCRIBE: { arity: -1, needs: 'nothing', run: (connection, args) => unsubscribe(connection, 'psubscribe', args) },
-  PUBSUB: { arity: -2, needs, run: pubsub },
+export const PUBSUB_COMMANDS: Commands = {
+  PUBLISH: planned(3, 'publish', ([, channel = Buffer.alloc(0), message = Buffer.alloc(0)], context) => {
+    const topic = channelOf(channel)
+    // Parsing can need many times the memory of the message, and never makes it smaller.
+    const data = message.length > context.valueBytesMax ? message : toEventData(message)
+    if (data.length > context.valueBytesMax) throw insiError('VALUE_TOO_LARGE', 'The message is too large')
+    return {
+      operations: [{ op: 'publish', topic, data }],
+      reply: (out, [result]) => {
+        applied(result)
+        out.integer(context.receiverCount(topic))
+      },
+    }
+  }),
+  SUBSCRIBE: served(-2, (connection, args) => subscribe(connection, 'subscribe', args), BEGINNING),
+  PSUBSCRIBE: served(-2, (connection, args) => subscribe(connection, 'psubscribe', args), BEGINNING),
+  UNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'subscribe', args), ENDING),
+  PUNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'psubscribe', args), ENDING),
+  PUBSUB: family({
+    CHANNELS: served(-2, listChannels, READING),
+    NUMSUB: served(
+      -2,
+      async (connection, args) => replyCounts(connection, args, (await countsOf(connection)).channels),
+      READING,
+    ),
+    NUMPAT: served(2, async (connection) => connection.out.integer((await countsOf(connection)).patternCount), READING),
+    // There are no sharded channels, so they have no subscribers.
+    SHARDCHANNELS: served(-2, ({ out }) => out.array(0), READING),
+    SHARDNUMSUB: served(-2, (connection, args) => replyCounts(connection, args, {}), READING),
+  }),
 }
 
 /** The topic to look for. A name that is too long stays too long, but is not converted as a whole. */
@@ -33,9 +56,8 @@ async function subscribe(
   connection: RedisConnection,
   kind: SubscriptionKind,
   [, ...names]: readonly Buffer[],
-  caller: Caller,
 ): Promise<void> {
-  const { out, subscriptions } = connection
+  const { caller, out, subscriptions } = connection
   const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
   const topics = names.map(channelOf)
   const added = new Set(topics.filter((topic) => !current.has(topic)))
@@ -73,35 +95,27 @@ function unsubscribe(
   }
 }
 
-async function pubsub(
-  connection: RedisConnection,
-  [, kind, ...names]: readonly Buffer[],
-  caller: Caller,
-): Promise<void> {
-  const { deps, out } = connection
-  const asked = word(kind)
-  if (asked.startsWith('SHARD')) {
-    // There are no sharded channels, so they have no subscribers.
-    out.array(asked === 'SHARDNUMSUB' ? names.length * 2 : 0)
-    for (const name of asked === 'SHARDNUMSUB' ? names : []) {
-      out.bytes(name)
-      out.integer(0)
-    }
-    return
+const countsOf = ({ caller, deps }: RedisConnection): Promise<ChannelCounts> =>
+  deps.questions.channelCounts(caller.entityId)
+
+async function listChannels(connection: RedisConnection, [, , pattern]: readonly Buffer[]): Promise<void> {
+  const { caller, out } = connection
+  const { channels } = await countsOf(connection)
+  const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
+  const effort = { left: REDIS_PATTERN_EFFORT_MAX }
+  const isListed = (topic: string): boolean => matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
+  out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
+}
+
+function replyCounts(
+  { caller, out }: RedisConnection,
+  [, , ...names]: readonly Buffer[],
+  channels: ChannelCounts['channels'],
+): void {
+  out.array(names.length * 2)
+  for (const name of names) {
+    out.bytes(name)
+    const topic = knownAs(name)
+    out.integer(Object.hasOwn(channels, topic) && mayReceive(caller, topic) ? (channels[topic] ?? 0) : 0)
   }
-  const { channels, patternCount } = await deps.questions.channelCounts(caller.entityId)
-  if (asked === 'NUMPAT') out.integer(patternCount)
-  else if (asked === 'CHANNELS') {
-    const matches = names[0] === undefined ? () => true : channelGlobOf(names[0].toString('latin1'))
-    const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-    const isListed = (topic: string): boolean => matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
-    out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
-  } else if (asked === 'NUMSUB') {
-    out.array(names.length * 2)
-    for (const name of names) {
-      out.bytes(name)
-      const topic = knownAs(name)
-      out.integer(Object.hasOwn(channels, topic) && mayReceive(caller, topic) ? (channels[topic] ?? 0) : 0)
-    }
-  } else throw new RedisError(`ERR unknown subcommand '${asked}'. Try PUBSUB CHANNELS, NUMSUB or NUMPAT.`)
 }

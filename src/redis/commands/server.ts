@@ -8,52 +8,45 @@ import type { Caller } from '../../services/caller.ts'
 import { DATABASE_COUNT } from '../../state/database-keys.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../cluster/stored-keys.ts'
 import { integerOf, word } from '../protocol/arguments.ts'
-import { RedisError, wrongCount } from '../protocol/errors.ts'
+import { RedisError } from '../protocol/errors.ts'
 import { globOf } from '../protocol/glob.ts'
+import type { Replies } from '../protocol/reply-writer.ts'
 import { COMPATIBLE_VERSION } from '../protocol/version.ts'
-import type { RedisConnection, SessionCommand } from '../session/connection.ts'
-import { routesOf, writeTime } from './plan.ts'
-import { DATA_COMMANDS } from './strings.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import { routeOf } from './access.ts'
+import { acting, family, planned, served } from './command.ts'
+import type { Commands } from './command.ts'
 
 const MS_PER_SECOND = 1_000
 
 /** Those that are undefined are left out. */
 type Facts = Readonly<Record<string, number | string | undefined>>
 
-const ACCEPT: SessionCommand = { arity: 1, needs: 'nothing', run: ({ out }) => out.status('OK') }
-
-export const SERVER_COMMANDS: Readonly<Record<string, SessionCommand>> = {
-  INFO: { arity: -1, needs: 'nothing', run: info },
-  CONFIG: { arity: -2, needs: 'nothing', run: config },
-  COMMAND: { arity: -1, needs: 'nothing', run: describeCommands },
-  // Every node serves reads and writes.
-  READONLY: ACCEPT,
-  READWRITE: ACCEPT,
-  ROLE: {
-    arity: 1,
-    needs: 'nothing',
-    run: ({ out }) => {
-      out.array(3)
-      out.bytes('master')
-      out.integer(0)
-      out.array(0)
-    },
-  },
+export const SERVER_COMMANDS: Commands = {
+  INFO: served(-1, info),
+  CONFIG: family({ GET: served(-3, config) }),
+  TIME: planned(1, null, (_, { nowMs }) => ({ operations: [], reply: (out) => writeTime(out, nowMs()) })),
+  ROLE: served(1, ({ out }) => {
+    out.array(3)
+    out.bytes('master')
+    out.integer(0)
+    out.array(0)
+  }),
   // A majority already has every acknowledged write. How large that is, is not the tenant's business.
-  WAIT: {
-    arity: 3,
-    needs: 'nothing',
-    run: ({ deps, out }, [, replicaCount, timeout]) => {
-      integerOf(replicaCount)
-      if (integerOf(timeout) < 0) throw new RedisError('ERR timeout is negative')
-      out.integer(deps.replicator.channel.voters.count > 1 ? 1 : 0)
-    },
-  },
-  TIME: {
-    arity: 1,
-    needs: 'nothing',
-    run: ({ deps, out }) => writeTime(out, deps.services.clock.nowMs()),
-  },
+  WAIT: served(3, ({ deps, out }, [, replicaCount, timeout]) => {
+    integerOf(replicaCount)
+    if (integerOf(timeout) < 0) throw new RedisError('ERR timeout is negative')
+    out.integer(deps.replicator.channel.voters.count > 1 ? 1 : 0)
+  }),
+  // Every node serves reads and writes.
+  READONLY: acting(1, () => {}),
+  READWRITE: acting(1, () => {}),
+}
+
+function writeTime(out: Replies, nowMs: number): void {
+  out.array(2)
+  out.bytes(String(Math.floor(nowMs / MS_PER_SECOND)))
+  out.bytes(String((nowMs % MS_PER_SECOND) * MS_PER_SECOND))
 }
 
 function mayUse(caller: Caller, route: Route): boolean {
@@ -69,7 +62,7 @@ function mayUse(caller: Caller, route: Route): boolean {
 const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
 
 /** Of the selected database. */
-function memoryOf({ context: { space }, deps }: RedisConnection, caller: Caller): Facts {
+function memoryOf({ database: { space }, deps }: RedisConnection, caller: Caller): Facts {
   const { config, reader, services } = deps
   const kind = space === 'value' ? 'diskBytes' : 'memoryBytes'
   return {
@@ -83,7 +76,7 @@ function memoryOf({ context: { space }, deps }: RedisConnection, caller: Caller)
 
 async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Promise<Facts> {
   const lines = databasesOf(deps, caller).map(async (database) => {
-    const route = routesOf(database.space).count
+    const route = routeOf('count', database.space)
     // The count is shared by all callers of the tenant.
     const seesAll =
       mayUse(caller, route) &&
@@ -147,9 +140,7 @@ async function info(connection: RedisConnection, [, ...names]: readonly Buffer[]
   connection.out.bytes(sections.join('\r\n'))
 }
 
-async function config(connection: RedisConnection, [, kind, ...patterns]: readonly Buffer[]): Promise<void> {
-  if (word(kind) !== 'GET') throw new RedisError('ERR the configuration cannot be changed with this protocol')
-  if (patterns.length === 0) throw new RedisError(wrongCount('config|get'))
+async function config(connection: RedisConnection, [, , ...patterns]: readonly Buffer[]): Promise<void> {
   const { maxmemory, maxmemory_policy: policy } = memoryOf(connection, await connection.authenticated())
   const matchers = patterns.map((pattern) => globOf(pattern.toString().toLowerCase()))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
@@ -158,41 +149,4 @@ async function config(connection: RedisConnection, [, kind, ...patterns]: readon
   )
   connection.out.map(found.length)
   for (const text of found.flat()) connection.out.bytes(String(text))
-}
-
-/** The positions of the first and the last key, and the step between keys. Other data commands begin with their only key. */
-const KEY_POSITIONS = new Map(
-  (
-    [
-      ['DEL EXISTS MGET TOUCH UNLINK WATCH', [1, -1, 1]],
-      ['MSET MSETNX', [1, -1, 2]],
-      ['COPY RENAME RENAMENX', [1, 2, 1]],
-      ['MEMORY PUBLISH', [0, 0, 0]],
-    ] as const
-  ).flatMap(([names, positions]) => names.split(' ').map((name) => [name, positions] as const)),
-)
-/** Categories, tips, specifications of keys, and subcommands. */
-const EMPTY_LIST_COUNT = 4
-
-function describeCommands({ deps, out }: RedisConnection, [, kind, ...names]: readonly Buffer[]): void {
-  const all = new Map(Object.entries({ ...DATA_COMMANDS, ...deps.sessionCommands }))
-  if (word(kind) === 'COUNT') return out.integer(all.size)
-  const wanted = word(kind) !== 'INFO' ? [] : names.length > 0 ? names.map(word) : [...all.keys()]
-  out.array(wanted.length)
-  for (const name of wanted) {
-    const command = all.get(name)
-    if (command === undefined) {
-      out.null()
-      continue
-    }
-    const isData = 'route' in command
-    const positions = KEY_POSITIONS.get(name) ?? (isData ? [1, 1, 1] : [0, 0, 0])
-    out.array(3 + positions.length + EMPTY_LIST_COUNT)
-    out.bytes(name.toLowerCase())
-    out.integer(command.arity)
-    out.array(isData ? 1 : 0)
-    if (isData) out.status(command.route('value', []).kind === 'read' ? 'readonly' : 'write')
-    for (const position of positions) out.integer(position)
-    for (let count = 0; count < EMPTY_LIST_COUNT; count += 1) out.array(0)
-  }
 }

@@ -1,16 +1,17 @@
 // The commands for sets. The tree has the members as keys, with empty values.
-import { command } from './call.ts'
-import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
-import { deleteAll, keysIn, randomEntries, replyRandom, scan } from './members.ts'
-import { NOT_POSITIVE, atLeast, countedKeys, fail, countUpToLimit } from './options.ts'
 import type { Tree } from '../trees/tree.ts'
+import type { Call } from './call.ts'
+import { command } from './command.ts'
+import type { Command, Commands, More } from './command.ts'
+import { deleteAll, keysIn, randomEntries, replyRandom, scan } from './members.ts'
+import { NOT_POSITIVE, atLeast, countUpToLimit, countedKeys, fail } from './options.ts'
 
 /** Redis keeps a set of up to this many integers in their order, and programs rely on that. */
 const SORTED_COUNT_MAX = 512
 
 const setOf = (call: Call, key = ''): Tree => call.open(key, 'set').members
 const has = (set: Tree, member: string): boolean => set.get(member) !== undefined
-const allKeys = { keys: (args: readonly string[]) => args }
+const allKeys: More = { keys: [1, -1, 1] }
 
 function replySet(call: Call, members: string[]): void {
   if (members.length <= SORTED_COUNT_MAX && members.every((one) => /^-?\d+$/.test(one)))
@@ -39,10 +40,10 @@ function combined(call: Call, name: keyof typeof OPERATIONS, keys: readonly stri
   return OPERATIONS[name]((name === 'diff' ? keys : [...new Set(keys)]).map((key) => setOf(call, key)))
 }
 
-const readCommand = (name: keyof typeof OPERATIONS): CollectionCommand =>
+const readCommand = (name: keyof typeof OPERATIONS): Command =>
   command(-2, 'get', (call, keys) => replySet(call, [...combined(call, name, keys)]), allKeys)
 
-const storeCommand = (name: keyof typeof OPERATIONS): CollectionCommand =>
+const storeCommand = (name: keyof typeof OPERATIONS): Command =>
   command(
     -3,
     'cas',
@@ -55,7 +56,7 @@ const storeCommand = (name: keyof typeof OPERATIONS): CollectionCommand =>
     allKeys,
   )
 
-export const SET_COMMANDS: CollectionCommands = {
+export const SET_COMMANDS: Commands = {
   SADD: command(-3, 'set', (call, [key, ...members]) => {
     const set = setOf(call, key)
     call.out.integer(members.filter((member) => set.set(member, '') === undefined).length)
@@ -84,7 +85,7 @@ export const SET_COMMANDS: CollectionCommands = {
       }
       call.out.integer(Number(isThere))
     },
-    { keys: (args) => args.slice(0, 2) },
+    { keys: [1, 2, 1] },
   ),
   SINTERSTORE: storeCommand('inter'),
   SUNIONSTORE: storeCommand('union'),
@@ -118,6 +119,6 @@ export const SET_COMMANDS: CollectionCommands = {
       if (keyCount >= args.length) fail("ERR Number of keys can't be greater than number of args")
       call.out.integer(countUpToLimit(args.slice(1 + keyCount), () => combined(call, 'inter', countedKeys(args))))
     },
-    { keys: countedKeys },
+    { moreKeys: countedKeys },
   ),
 }

@@ -1,17 +1,18 @@
 // The commands for sorted sets.
-import { wrongCount } from '../protocol/errors.ts'
 import { numberText } from '../lua/libraries/wide-numbers.ts'
-import { command } from './call.ts'
-import type { Call, CollectionCommand, CollectionCommands } from './call.ts'
+import { wrongCount } from '../protocol/errors.ts'
+import type { Call } from './call.ts'
+import { command } from './command.ts'
+import type { Command, Commands } from './command.ts'
 import { replyPairs, replyRandom, scan } from './members.ts'
 import {
   NOT_POSITIVE,
   atLeast,
+  countUpToLimit,
   countedKeys,
   fail,
   floatOf,
   integerOf,
-  countUpToLimit,
   oneOf,
   popOptionsOf,
   ranksOf,
@@ -135,17 +136,17 @@ function range(call: Call, args: readonly string[], fixed?: { by: By; isReversed
   else store(call, target, found)
 }
 
-const rangeCommand = (by: By, isReversed: boolean): CollectionCommand =>
+const rangeCommand = (by: By, isReversed: boolean): Command =>
   command(-4, 'get', (call, args) => range(call, args, { by, isReversed }))
 
-const countCommand = (by: By, route: 'delete' | 'get'): CollectionCommand =>
+const countCommand = (by: By, route: 'delete' | 'get'): Command =>
   command(4, route, (call, args) => {
     const { end, set, start } = find(call, by, args)
     if (route === 'delete') set.deleteRange(start, end)
     call.out.integer(end - start)
   })
 
-const rankCommand = (name: string, isReversed: boolean): CollectionCommand =>
+const rankCommand = (name: string, isReversed: boolean): Command =>
   command(-3, 'get', (call, [key, member = '', option, ...more]) => {
     if (more.length > 0) fail(wrongCount(name))
     if (option !== undefined) oneOf(option, 'WITHSCORE')
@@ -165,7 +166,7 @@ function pop(set: SortedSet, end: End, count: number): Scored[] {
   return found
 }
 
-const popCommand = (end: End): CollectionCommand =>
+const popCommand = (end: End): Command =>
   command(-2, 'getdel', (call, [key, countText, ...more]) => {
     if (more.length > 0) fail()
     const count = countText === undefined ? 1 : atLeast(0, countText, NOT_POSITIVE)
@@ -175,7 +176,7 @@ const popCommand = (end: End): CollectionCommand =>
 const firstKeyOf = (call: Call, keys: readonly string[]): string | undefined =>
   keys.find((key) => open(call, key).count > 0)
 
-const blockingPop = (end: End): CollectionCommand =>
+const blockingPop = (end: End): Command =>
   command(
     -3,
     'getdel',
@@ -189,7 +190,7 @@ const blockingPop = (end: End): CollectionCommand =>
       call.text(member)
       replyScore(call, score)
     },
-    { keys: (args) => args.slice(0, -1), wait: (args) => waitFor(args.at(-1)) },
+    { keys: [1, -2, 1], wait: (args) => waitFor(args.at(-1)) },
   )
 
 function popMany(call: Call, args: readonly string[], seconds = '0'): void {
@@ -279,14 +280,15 @@ function combine(call: Call, operation: Operation, args: readonly string[], targ
   else store(call, target, found)
 }
 
-const combineCommands = (operation: Operation): CollectionCommands => ({
-  [`Z${operation}`]: command(-3, 'get', (call, args) => combine(call, operation, args), { keys: countedKeys }),
+const combineCommands = (operation: Operation): Commands => ({
+  [`Z${operation}`]: command(-3, 'get', (call, args) => combine(call, operation, args), { moreKeys: countedKeys }),
   [`Z${operation}STORE`]: command(-4, 'cas', (call, [target, ...args]) => combine(call, operation, args, target), {
-    keys: ([target = '', ...args]) => [target, ...countedKeys(args)],
+    keys: [1, 1, 1],
+    moreKeys: (args) => countedKeys(args.slice(1)),
   }),
 })
 
-export const SORTED_SET_COMMANDS: CollectionCommands = {
+export const SORTED_SET_COMMANDS: Commands = {
   ZADD: command(-4, 'set', add),
   ZINCRBY: command(4, 'cas', (call, [key = '', ...args]) => add(call, [key, 'INCR', ...args])),
   ZREM: command(-3, 'delete', (call, [key, ...members]) => {
@@ -300,13 +302,13 @@ export const SORTED_SET_COMMANDS: CollectionCommands = {
   ZPOPMAX: popCommand('MAX'),
   BZPOPMIN: blockingPop('MIN'),
   BZPOPMAX: blockingPop('MAX'),
-  ZMPOP: command(-4, 'getdel', (call, args) => popMany(call, args), { keys: countedKeys }),
+  ZMPOP: command(-4, 'getdel', (call, args) => popMany(call, args), { moreKeys: countedKeys }),
   BZMPOP: command(-5, 'getdel', (call, [seconds, ...args]) => popMany(call, args, seconds), {
-    keys: (args) => countedKeys(args.slice(1)),
+    moreKeys: (args) => countedKeys(args.slice(1)),
     wait: ([seconds]) => waitFor(seconds),
   }),
   ZRANGESTORE: command(-5, 'cas', (call, [target, ...args]) => range(call, args, undefined, target), {
-    keys: (args) => args.slice(0, 2),
+    keys: [1, 2, 1],
   }),
 
   ZCARD: command(2, 'get', (call, [key]) => call.out.integer(open(call, key).count)),
@@ -350,6 +352,6 @@ export const SORTED_SET_COMMANDS: CollectionCommands = {
       const sources = sourcesOf(call, 'ZINTERCARD', args)
       call.out.integer(countUpToLimit(args.slice(1 + sources.length), () => combined('INTER', sources)))
     },
-    { keys: countedKeys },
+    { moreKeys: countedKeys },
   ),
 }

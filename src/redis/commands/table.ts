@@ -1,42 +1,73 @@
-// All commands that compute their changes in the executor: those for collections and bits, and COPY, which may have to copy pages.
-import { databaseNumberOf } from '../protocol/arguments.ts'
+// The table of all commands.
+import { isArityMet, word } from '../protocol/arguments.ts'
+import { wrongCount } from '../protocol/errors.ts'
 import { BIT_COMMANDS } from './bits.ts'
-import { command } from './call.ts'
-import type { CollectionCommand } from './call.ts'
+import type { Command, Commands, TableEntry } from './command.ts'
+import { CONNECTION_COMMANDS } from './connections.ts'
+import { describing } from './descriptions.ts'
 import { HASH_COMMANDS } from './hashes.ts'
+import { KEY_LIST_COMMANDS } from './key-lists.ts'
+import { KEY_COMMANDS } from './keys.ts'
 import { LIST_COMMANDS } from './lists.ts'
-import { fail, oneOf } from './options.ts'
+import { fail } from './options.ts'
+import { PUBSUB_COMMANDS } from './pubsub.ts'
+import { SCRIPT_COMMANDS } from './scripts.ts'
+import { SERVER_COMMANDS } from './server.ts'
 import { SET_COMMANDS } from './sets.ts'
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts'
+import { STREAM_COMMANDS } from './streams/entry-commands.ts'
 import { STREAM_GROUP_COMMANDS } from './streams/group-commands.ts'
 import { STREAM_READ_COMMANDS } from './streams/read-commands.ts'
-import { STREAM_COMMANDS } from './streams/entry-commands.ts'
+import { STRING_COMMANDS } from './strings.ts'
+import { TRANSACTION_COMMANDS } from './transactions.ts'
 
-const COPY = command(
-  -3,
-  'cas',
-  (call, [source = '', target = '', ...options]) => {
-    let isReplaced = false
-    let number: number | undefined
-    for (let at = 0; at < options.length; at += 1) {
-      if (oneOf(options[at], 'REPLACE', 'DB') === 'REPLACE') isReplaced = true
-      else number = databaseNumberOf(Buffer.from(options[(at += 1)] ?? fail(), 'latin1'))
-    }
-    call.out.integer(Number(call.copy(source, target, { isReplaced, number })))
-  },
-  { keys: (args) => args.slice(0, 2) },
-)
+const table = new Map<string, TableEntry>()
+export const COMMANDS: ReadonlyMap<string, TableEntry> = table
 
-export const COLLECTION_COMMANDS: ReadonlyMap<string, CollectionCommand> = new Map(
-  Object.entries({
-    ...HASH_COMMANDS,
-    ...LIST_COMMANDS,
-    ...SET_COMMANDS,
-    ...SORTED_SET_COMMANDS,
-    ...STREAM_COMMANDS,
-    ...STREAM_READ_COMMANDS,
-    ...STREAM_GROUP_COMMANDS,
-    ...BIT_COMMANDS,
-    COPY,
-  }),
-)
+/** With the names that Redis has for them. */
+const GROUPS: Readonly<Record<string, Commands>> = {
+  string: STRING_COMMANDS,
+  bitmap: BIT_COMMANDS,
+  hash: HASH_COMMANDS,
+  list: LIST_COMMANDS,
+  set: SET_COMMANDS,
+  'sorted-set': SORTED_SET_COMMANDS,
+  stream: { ...STREAM_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS },
+  generic: { ...KEY_COMMANDS, ...KEY_LIST_COMMANDS },
+  transactions: TRANSACTION_COMMANDS,
+  scripting: SCRIPT_COMMANDS,
+  pubsub: PUBSUB_COMMANDS,
+  connection: CONNECTION_COMMANDS,
+  server: { ...SERVER_COMMANDS, COMMAND: describing(COMMANDS, lookUp) },
+}
+for (const [group, commands] of Object.entries(GROUPS))
+  for (const [name, one] of Object.entries(commands)) table.set(name, entryOf(one, group, name))
+
+function entryOf(one: Command, group: string, name: string, fullName = name): TableEntry {
+  const children = Object.entries(one.subcommands ?? {}).map(
+    ([own, child]) => [own, entryOf(child, group, name, `${name}|${own}`)] as const,
+  )
+  return {
+    ...one,
+    name,
+    group,
+    fullName: fullName.toLowerCase(),
+    children: children.length > 0 ? new Map(children) : null,
+  }
+}
+
+/** Finds the command or its subcommand. Throws if it is unknown, or has the wrong number of arguments. */
+export function lookUp(args: readonly Buffer[]): TableEntry {
+  let entry = COMMANDS.get(word(args[0])) ?? fail(unknownCommand(args))
+  const { children } = entry
+  if (children !== null && args[1] !== undefined)
+    entry =
+      children.get(word(args[1])) ??
+      fail(`ERR unknown subcommand ${quoted(args[1])}. Use ${[...children.keys()].join(', ')}`)
+  return isArityMet(entry.arity, args) ? entry : fail(wrongCount(entry.fullName))
+}
+
+const quoted = (text: Buffer | undefined): string => `'${text?.toString('utf8', 0, 32) ?? ''}'`
+
+const unknownCommand = ([name, ...args]: readonly Buffer[]): string =>
+  `ERR unknown command ${quoted(name)}, with args beginning with: ${args.slice(0, 3).map(quoted).join(' ')} (see docs/REDIS.md)`

@@ -1,153 +1,142 @@
-// Runs the commands of a transaction. If all of them are plain data commands, they become one command in the log. Otherwise, the executor
-// runs those that use data, and the connection runs the others afterward.
+// Runs a transaction on one route. The commands that only concern the connection run afterward.
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
-import { mayReceive, requireAccess, requireKeys } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/caller.ts'
+import { mayReceive } from '../../services/authorization/grants.ts'
+import { compareOf, isRead } from '../commands/plan.ts'
+import type { JobPart } from '../executor/formats.ts'
 import { databaseNumberOf, word } from '../protocol/arguments.ts'
-import { COLLECTION_COMMANDS } from '../commands/table.ts'
-import type { RedisConnection } from '../session/connection.ts'
-import { DATA_COMMANDS } from '../commands/strings.ts'
-import type { Prepared } from './meter.ts'
-import { RedisError, errorReplyText, isRefusal } from '../protocol/errors.ts'
-import { KEY_LIST_COMMANDS } from '../executor/batch-lists.ts'
-import type { JobCommand, Place } from '../executor/formats.ts'
-import { collectionPartOf } from './job.ts'
+import { RedisError, isRefusal } from '../protocol/errors.ts'
 import { channelOf } from '../protocol/messages.ts'
-import { authorize, compareOf, routesOf } from '../commands/plan.ts'
-import type { CommandPlan } from '../commands/plan.ts'
-import { ReplyWriter, isError } from '../protocol/reply-writer.ts'
-import { SCRIPT_NAMES, scriptOf } from '../commands/scripts.ts'
+import { ReplyWriter, asResp2, isError } from '../protocol/reply-writer.ts'
+import type { RedisConnection } from '../session/connection.ts'
 import { writeMessage } from '../session/subscriptions.ts'
-import type { Queued, Transaction } from '../session/transaction.ts'
+import { isDirect, writeTogether } from './direct-write.ts'
+import { partOf, scriptPartOf, withReceivers } from './job.ts'
+import { readAll } from './local-read.ts'
+import { answerWith, contextOf, operationsOf, prepare } from './request.ts'
+import type { Errand, Request } from './request.ts'
 
 /** For the commands that the connection runs. */
 const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
 /** Others get a turn after this many replies. */
 const STEPS_PER_TURN = 16
 
-/** Writes the reply to EXEC. */
-export async function runTransaction(connection: RedisConnection, { commands, isBroken }: Transaction): Promise<void> {
-  const { context, out, runner, watched } = connection
-  if (isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
-  if (commands.length === 0 && watched.length === 0) return out.array(0)
-  const caller = await connection.authenticated()
-  const plain: Prepared[] = []
+export const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
+
+/** Throws if none of the commands may run. */
+export async function prepareTransaction(connection: RedisConnection): Promise<Request[]> {
+  const { commands } = connection.transaction
+  const requests: Request[] = []
+  let context = contextOf(connection)
   for (const args of commands) {
-    const prepared = Object.hasOwn(DATA_COMMANDS, word(args[0])) ? connection.prepare(args, context) : echoOf(args)
-    if (prepared === null || hasComparisons(prepared)) return runAsJob(connection, caller, commands)
-    if (prepared.plan instanceof Error && isRefusal(prepared.plan)) throw prepared.plan
-    plain.push(prepared)
+    const request = prepare(connection, args, context)
+    const { command, error } = request
+    if (error !== null && usesData(request) && (error instanceof InsiError || isRefusal(error))) throw error
+    if (command.name === 'SELECT') context = contextOf(connection, numberOr(args[1], context.number))
+    // A commit belongs to one API key, so the commands after it would use the data of the previous one.
+    if (command.serve !== undefined && args !== commands.at(-1) && (await changesKey(connection, args)))
+      throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
+    requests.push(request)
   }
-  try {
-    if (!(await runner.transact(caller, plain, watched.map(compareOf)))) out.nullArray()
-  } catch (error) {
-    // Nothing has changed. The executor knows which errors leave the other commands in effect.
-    if (!(error instanceof InsiError) || error.details['operation'] === undefined) throw error
-    await runAsJob(connection, caller, commands)
+  return requests
+}
+
+/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. */
+export async function runTransaction(
+  errand: Errand,
+  requests: readonly Request[],
+  runOwn: (args: readonly Buffer[]) => Promise<void>,
+): Promise<void> {
+  const { caller, connection } = errand
+  const { deps, out, transaction } = connection
+  const { watched } = transaction
+  if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
+  if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn)
+  const operations = operationsOf(requests)
+  const outcome =
+    watched.length === 0 && operations.every(isRead)
+      ? await deps.services.transactions.read(caller, operations, (read) => ({
+          succeeded: true,
+          results: readAll(connection, operations, read),
+        }))
+      : await writeTogether(errand, operations, watched.map(compareOf))
+  if (outcome === null) return runAsJob(errand, requests, runOwn)
+  if (outcome.results instanceof Error) throw outcome.results
+  if (!outcome.succeeded) return out.nullArray()
+  out.array(requests.length)
+  answerWith(errand, requests, outcome.results)
+}
+
+async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
+  const { answer, caller, connection, jobs, report } = errand
+  const { database, deps, out, subscriptions, transaction } = connection
+  const parts: (JobPart | Error | null)[] = []
+  for (const request of requests) {
+    const { args, command, error } = request
+    // A later command of this transaction may need it.
+    if (command.fullName === 'script|load') deps.questions.addScript(caller.entityId, must(args[2], 'it has a text'))
+    // The executor and the connection both have to know of a SELECT.
+    if (!usesData(request) && command.name !== 'SELECT') parts.push(null)
+    else parts.push(error ?? (command.script ? await scriptPartOf(errand, request).catch(asError) : partOf(request)))
   }
-}
-
-const hasComparisons = ({ plan }: Prepared): boolean =>
-  !(plan instanceof Error) && (plan.together?.compare.length ?? 0) > 0
-
-/** Clients check their connection at any time, also after MULTI. Null for all other commands. */
-function echoOf([first, message, more]: Queued): Prepared | null {
-  const name = word(first)
-  if ((name !== 'PING' && name !== 'ECHO') || more !== undefined) return null
-  const reply: CommandPlan['reply'] = (out) => (message === undefined ? out.status('PONG') : out.bytes(message))
-  return { name, route: routesOf('value').get, plan: { operations: [], reply } }
-}
-
-/** A queued command, and how it runs. Without a `command` or an error, only the connection runs it. */
-interface Step {
-  readonly args: Queued
-  readonly command?: JobCommand
-  readonly error?: Error
-  readonly counted?: Pick<Prepared, 'name' | 'route'>
-}
-
-async function runAsJob(connection: RedisConnection, caller: Caller, queued: readonly Queued[]): Promise<void> {
-  const { deps, out, runner, subscriptions, watched } = connection
-  const startedMs = deps.clock.monotonicMs()
-  const { number, space } = connection.context
-  const { hints, steps } = await stepsOf(connection, caller, queued)
-  await runner.admit(
-    caller,
-    steps.flatMap(({ counted }) => counted ?? []),
-  )
-  const has = (name: string): boolean => queued.some(([first]) => word(first) === name)
+  const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
+  const has = (name: string): boolean => requests.some(({ command }) => command.name === name)
+  // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
+  const version = requests.some(({ args, command }) => command.name === 'HELLO' && word(args[1]) === '3')
+    ? 3
+    : out.version
+  const { watched } = transaction
   const job = {
     grants: caller.grants,
-    // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
-    version: queued.some(([first, version]) => word(first) === 'HELLO' && word(version) === '3') ? 3 : out.version,
-    number,
+    version,
+    number: database.number,
     watched,
-    commands: steps.flatMap(({ command }) => command ?? []),
+    commands: sent.map(({ command }) => command),
   }
-  const outcome = await deps.jobs.run({ caller, job, hints: [...watched, ...hints] })
-  if (outcome.replies === null) return out.nullArray()
+  const outcome = await jobs.run({ caller, job, hints: [...watched, ...sent.flatMap(({ hints }) => hints)] })
+  const { replies } = outcome
+  if (replies === null) return out.nullArray()
+  report(outcome)
   // Subscriptions begin after the transaction's own events, so the connection writes those messages itself.
   const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
   if (subscribes) await deps.replicator.readBarrier().catch(() => {})
-  const messages = new ReplyWriter()
-  const replies = outcome.replies.values()
+  const [messages, left] = [new ReplyWriter(), replies.values()]
   await connection.inOneReply(async () => {
-    out.array(steps.length)
-    const endBytes =
-      out.sizeBytes + (outcome.replies ?? []).reduce((sum, { length }) => sum + length, OWN_REPLY_BYTES_MAX)
-    for (const [at, { args, command, counted, error }] of steps.entries()) {
-      if ((at + 1) % STEPS_PER_TURN === 0)
-        await new Promise<void>((resolve) => deps.replicator.channel.schedule(resolve))
-      const reply = command && must(replies.next().value, 'each command has a reply')
-      if (counted === undefined) {
-        // The executor has already run a SELECT.
-        if (command !== undefined || out.sizeBytes <= endBytes) await connection.runSession(args)
-        else out.error(`ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`)
-        continue
-      }
-      if (reply === undefined) out.error(errorReplyText(error))
-      else if (counted.name === 'PUBLISH' && !isError(reply)) {
-        const topic = channelOf(must(args[1], 'it has run'))
-        out.integer(connection.context.receiverCount(topic))
-        messages.version = out.version
-        for (const head of subscribes && mayReceive(caller, topic) ? subscriptions.headsOf(topic) : []) {
-          // Like any subscriber that would miss messages, it is disconnected.
-          if (messages.sizeBytes > OWN_REPLY_BYTES_MAX) connection.finish()
-          else writeMessage(messages, head, must(args[2], 'it has run'))
-        }
-      } else if (job.version === out.version) out.raw(reply)
-      else writeAsResp2(out, reply)
-      const durationMs = deps.clock.monotonicMs() - startedMs
-      runner.count(counted.name, reply === undefined || isError(reply), durationMs)
-      runner.note(caller, counted, durationMs, error)
+    out.array(requests.length)
+    const endBytes = replies.reduce((sum, { length }) => sum + length, out.sizeBytes + OWN_REPLY_BYTES_MAX)
+    for (const [at, request] of requests.entries()) {
+      if ((at + 1) % STEPS_PER_TURN === 0) await connection.nextTurn()
+      const part = parts[at]
+      const reply = part instanceof Error ? part : part && left.next().value
+      if (reply instanceof Error) answer(request, reply)
+      else if (reply && usesData(request)) {
+        answer(request, withReceivers(request, version === out.version ? reply : asResp2(reply)))
+        if (subscribes && request.command.access === 'publish' && !isError(reply))
+          addOwnMessage(connection, messages, request.args)
+      } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)
+      else out.error(`ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`)
     }
     out.raw(messages.take())
   })
-  // The client has its replies, so if it loses access now, its next command says so.
-  await runner.admitMany(caller, routesOf(space).cas, outcome.operationCount).catch(() => {})
 }
 
-function writeAsResp2(out: ReplyWriter, reply: Buffer): void {
-  for (let at = 0; at < reply.length;) {
-    const end = reply.indexOf('\r\n', at)
-    const [sign, line] = [reply.toString('latin1', at, at + 1), reply.toString('latin1', at + 1, end)]
-    const start = at
-    at = end + 2
-    if (sign === '$' || sign === '=') {
-      out.bytes(reply.subarray(at + (sign === '=' ? 'txt:'.length : 0), at + Number(line)))
-      at += Number(line) + 2
-    } else if (sign === '_') out.null()
-    else if (sign === '%') out.map(Number(line))
-    else if (sign === '~') out.array(Number(line))
-    else if (sign === ',' || sign === '(') out.bytes(Buffer.from(line, 'latin1'))
-    else out.raw(reply.subarray(start, at))
+function addOwnMessage(
+  connection: RedisConnection,
+  messages: ReplyWriter,
+  [, channel, message]: readonly Buffer[],
+): void {
+  const topic = channelOf(must(channel, 'it has run'))
+  messages.version = connection.out.version
+  for (const head of mayReceive(connection.caller, topic) ? connection.subscriptions.headsOf(topic) : []) {
+    // Like any subscriber that would miss messages, it is disconnected.
+    if (messages.sizeBytes > OWN_REPLY_BYTES_MAX) connection.finish()
+    else writeMessage(messages, head, must(message, 'it has run'))
   }
 }
 
 /** Whether the command is an AUTH or HELLO that logs in with another valid key. */
-async function changesKey({ deps }: RedisConnection, caller: Caller, args: Queued): Promise<boolean> {
+async function changesKey({ caller, deps }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
   const name = word(args[0])
   const tokens =
     name === 'AUTH' ? args.slice(-1) : args.filter((_, at) => name === 'HELLO' && word(args[at - 2]) === 'AUTH')
@@ -160,58 +149,6 @@ async function changesKey({ deps }: RedisConnection, caller: Caller, args: Queue
     }
   }
   return false
-}
-
-/** Throws PERMISSION_DENIED, so that none of the commands runs. */
-async function stepsOf(connection: RedisConnection, caller: Caller, queued: readonly Queued[]) {
-  const { deps } = connection
-  const steps: Step[] = []
-  const hints: Place[] = []
-  let { context } = connection
-  for (const args of queued) {
-    const name = word(args[0])
-    const command = { args, text: null }
-    if (Object.hasOwn(DATA_COMMANDS, name)) {
-      const prepared = connection.prepare(args, context)
-      if (!(prepared.plan instanceof Error)) {
-        authorize(caller, prepared.route, prepared.plan)
-        for (const one of prepared.plan.operations) if (one.op !== 'publish' && one.op !== 'replace') hints.push(one)
-      }
-      steps.push({ args, command, counted: prepared })
-    } else if (Object.hasOwn(KEY_LIST_COMMANDS, name)) {
-      const route = routesOf(context.space)[must(KEY_LIST_COMMANDS[name], 'it is known').route]
-      requireAccess(caller, route)
-      steps.push({ args, command, counted: { name, route } })
-    } else if (COLLECTION_COMMANDS.has(name)) {
-      const route = routesOf(context.space)[must(COLLECTION_COMMANDS.get(name), 'it is known').route]
-      const access = requireAccess(caller, route)
-      for (const hint of collectionPartOf(args, context).hints) {
-        requireKeys(access, hint.key)
-        hints.push(hint)
-      }
-      steps.push({ args, command, counted: { name, route } })
-    } else if (SCRIPT_NAMES.has(name)) {
-      const counted = { name, route: routesOf(context.space).cas }
-      const script = await scriptOf(deps.questions, caller, context, args).catch(asError)
-      if (!(script instanceof Error)) for (const hint of script.hints) hints.push(hint)
-      steps.push(
-        script instanceof Error ? { args, counted, error: script } : { args, counted, command: script.command },
-      )
-    } else if (name === 'SELECT') {
-      // The executor and the connection both have to know.
-      steps.push({ args, command })
-      context = connection.contextOf(numberOr(args[1], context.number))
-    } else {
-      // A commit belongs to one API key, so the commands after it would use the data of the previous one.
-      if (args !== queued.at(-1) && (await changesKey(connection, caller, args)))
-        throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
-      // A later command of this transaction may need it.
-      if (name === 'SCRIPT' && word(args[1]) === 'LOAD' && args[2] !== undefined)
-        deps.questions.addScript(caller.entityId, args[2])
-      steps.push({ args })
-    }
-  }
-  return { steps, hints }
 }
 
 function numberOr(text: Buffer | undefined, otherwise: number): number {

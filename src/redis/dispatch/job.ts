@@ -1,128 +1,86 @@
-// Sends the scripts of a connection and its commands that change collections to the executor. Those that arrive together share a commit.
+// The route through the executor, for scripts, changes of collections, and the commands between them.
 import { must } from '../../base/assert.ts'
-import { asError } from '../../base/errors.ts'
-import { REDIS_COMMANDS_AT_ONCE_MAX } from '../../contract/limits.ts'
-import type { Route } from '../../contract/route.ts'
-import type { Caller } from '../../services/caller.ts'
-import type { Database } from '../../state/database-keys.ts'
-import { isArityMet, placesOf, textsOf, word } from '../protocol/arguments.ts'
-import type { CollectionCommand } from '../commands/call.ts'
-import { COLLECTION_COMMANDS } from '../commands/table.ts'
-import type { RedisConnection } from '../session/connection.ts'
-import { DATA_COMMANDS } from '../commands/strings.ts'
-import { RedisError, errorReplyText, wrongCount } from '../protocol/errors.ts'
+import { InsiError, asError } from '../../base/errors.ts'
+import { accepted } from '../../state/commands/commands.ts'
+import { hashOf } from '../commands/scripts.ts'
+import { UNWANTED } from '../executor/formats.ts'
 import type { JobPart, Outcome, Submitted } from '../executor/formats.ts'
-import { routesOf } from '../commands/plan.ts'
+import { integerOf, placesOf } from '../protocol/arguments.ts'
+import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
-import { SCRIPT_NAMES, scriptOf } from '../commands/scripts.ts'
+import { REPLY_BYTES_AT_ONCE, routeFor } from './request.ts'
+import type { Errand, Reply, Request } from './request.ts'
 
-/** A command whose reply can be large counts as this many. */
-const LARGE_WEIGHT = 32
-/** They often follow each write to a collection, and would otherwise need a commit in between. */
-const EXPIRE_NAMES: ReadonlySet<string> = new Set(['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT'])
+const NO_BYTES = Buffer.alloc(0)
 
-/** The names of the keys that a command uses. Some may be missing if its arguments are wrong. */
-export function keysOf(keys: CollectionCommand['keys'], args: readonly Buffer[]): Buffer[] {
-  if (keys === undefined) return args.slice(1, 2)
-  try {
-    return keys(textsOf(args)).map((one) => Buffer.from(one, 'latin1'))
-  } catch {
-    return []
-  }
-}
-
-export function jobOf(
-  { out }: RedisConnection,
-  caller: Caller,
-  { number }: Database,
-  { command, hints }: JobPart,
-): Submitted {
-  return {
-    caller,
-    job: { grants: caller.grants, version: out.version, number, watched: [], commands: [command] },
-    hints,
-  }
-}
-
-/** Throws if it has the wrong number of arguments. */
-export function collectionPartOf(args: readonly Buffer[], database: Database): JobPart {
-  const name = word(args[0])
-  const command = COLLECTION_COMMANDS.get(name)
-  if (!isArityMet((command ?? DATA_COMMANDS[name])?.arity ?? 0, args)) throw new RedisError(wrongCount(name))
-  command?.check?.(textsOf(args))
-  return { command: { args, text: null }, hints: placesOf(keysOf(command?.keys, args), database) }
-}
-
-/** 0 if the command cannot run together with the others. */
-function weightOf(name: string): number {
-  if (SCRIPT_NAMES.has(name)) return LARGE_WEIGHT
-  const command = COLLECTION_COMMANDS.get(name)
-  if (command === undefined) return Number(EXPIRE_NAMES.has(name))
-  if (command.route === 'get' || command.wait !== undefined) return 0
-  return command.route === 'set' || command.route === 'delete' ? 1 : LARGE_WEIGHT
-}
-
-function routeOf(name: string, { space }: Database): Route {
-  return routesOf(space)[COLLECTION_COMMANDS.get(name)?.route ?? (EXPIRE_NAMES.has(name) ? 'expire' : 'cas')]
-}
-
-export async function runJobs(connection: RedisConnection, first: readonly Buffer[]): Promise<void> {
-  const { database, deps, runner } = connection
-  const caller = await connection.authenticated()
-  const startedMs = deps.clock.monotonicMs()
-  let weight = weightOf(word(first[0]))
-  const fits = (name: string): boolean => weightOf(name) > 0 && (weight += weightOf(name)) <= REDIS_COMMANDS_AT_ONCE_MAX
-  const requests = [first, ...connection.following(fits)].map((args) => {
-    const name = word(args[0])
-    return { args, name, route: routeOf(name, database) }
-  })
-  try {
-    await runner.admit(caller, requests)
-  } catch (error) {
-    // Each command has a reply. The connection adds the last one.
-    for (const { args } of requests.slice(1)) connection.fail(args, error, startedMs)
-    throw error
-  }
+/** Answers the first requests. Resolves with true if the next one is too large for a job, and has to take its own route. */
+export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<boolean> {
+  const { answer, connection, jobs, report } = errand
   const parts: (JobPart | Error)[] = []
-  for (const { args, name } of requests) {
-    try {
-      parts.push(
-        SCRIPT_NAMES.has(name)
-          ? await scriptOf(deps.questions, caller, database, args)
-          : collectionPartOf(args, database),
-      )
-    } catch (error) {
-      parts.push(asError(error))
-    }
-  }
-  const running = parts.map(async (part): Promise<Outcome | Error> =>
-    part instanceof Error ? part : deps.jobs.run(jobOf(connection, caller, database, part)).catch(asError),
-  )
-  let operationCount = 0
+  for (const one of requests)
+    parts.push(one.command.script ? await scriptPartOf(errand, one).catch(asError) : partOf(one))
+  let isCut = false
+  const isWanted = (): boolean => !isCut
+  const running = requests.map((request, at) => {
+    const part = must(parts[at], 'each request has a part')
+    return part instanceof Error ? part : jobs.run({ ...jobOf(errand, request, part), isWanted }).catch(asError)
+  })
   for (const request of requests) {
     // Each reply is written and forgotten as soon as possible, because it can be large.
     const outcome = await must(running.shift(), 'each request has a job')
-    if (!(outcome instanceof Error)) operationCount += Math.max(0, outcome.operationCount - 1)
-    answer(connection, caller, request, outcome instanceof Error ? outcome : replyOf(outcome), startedMs)
+    if (outcome === UNWANTED) break
+    if (outcome instanceof Error) {
+      const mayFitAlone = requests.length > 1 && isTooLarge(outcome) && routeFor(request) !== 'job'
+      isCut ||= mayFitAlone || isUnavailable(outcome)
+      if (mayFitAlone && (await (running.find((one) => one instanceof Promise) ?? UNWANTED)) === UNWANTED) return true
+      answer(request, outcome)
+    } else {
+      report(outcome)
+      answer(request, withReceivers(request, replyOf(outcome)))
+      isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
+    }
   }
-  // The client has its replies, so if it loses access now, its next command says so.
-  if (operationCount > 0) await runner.admitMany(caller, routesOf(database.space).cas, operationCount).catch(() => {})
+  return false
 }
+
+const isTooLarge = (error: Error): boolean =>
+  !(error instanceof InsiError) || error.code === 'BODY_TOO_LARGE' || error.code === 'TOO_MUCH_STORED_DATA'
+
+/** Only this node knows its subscribers, so it makes the reply to PUBLISH. */
+export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
+  command.access === 'publish' && !isError(reply) ? [accepted(0)] : reply
 
 export const replyOf = ({ replies }: Outcome): Buffer => must(replies?.[0], 'a command has a reply')
 
-/** Writes a reply that is already encoded, and counts its command. */
-export function answer(
-  { deps, out, runner }: RedisConnection,
-  caller: Caller,
-  request: { readonly name: string; readonly route: Route },
-  reply: Buffer | Error,
-  startedMs: number,
-): void {
-  const failure = reply instanceof Error ? reply : undefined
-  if (reply instanceof Error) out.error(errorReplyText(reply))
-  else out.raw(reply)
-  const durationMs = deps.clock.monotonicMs() - startedMs
-  runner.count(request.name, reply instanceof Error || isError(reply), durationMs)
-  runner.note(caller, request, durationMs, failure)
+export function jobOf(
+  { caller, connection }: Errand,
+  { context }: Pick<Request, 'context'>,
+  { command, hints }: JobPart,
+): Submitted {
+  const { version } = connection.out
+  return {
+    caller,
+    hints,
+    job: { grants: caller.grants, version, number: context.number, watched: [], commands: [command] },
+  }
+}
+
+export function partOf({ args, places, plan }: Request): JobPart {
+  const read = plan?.operations.filter((one) => one.op !== 'publish' && one.op !== 'replace')
+  return { command: { args, text: null }, hints: read ?? places }
+}
+
+export async function scriptPartOf(
+  { caller, connection }: Errand,
+  { args, command, context }: Request,
+): Promise<JobPart> {
+  const { questions } = connection.deps
+  const keyCount = integerOf(args[2])
+  if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")
+  if (3 + keyCount > args.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
+  const [, source = NO_BYTES] = args
+  const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.entityId, source)
+  const text = await questions.scriptOf(caller.entityId, hash)
+  if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
+  return { command: { args: args.with(1, NO_BYTES), text }, hints: placesOf(args.slice(3, 3 + keyCount), context) }
 }

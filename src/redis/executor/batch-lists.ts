@@ -1,22 +1,14 @@
-// The commands for many keys at once, in a transaction or a script. They see what the batch has changed so far.
+// The keys of a database for a transaction or a script, with what the batch has changed so far.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Grant } from '../../contract/grant.ts'
-import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { accessOf, permittedPrefixes } from '../../services/authorization/grants.ts'
-import { DATABASE_COUNT, databaseOfKey, nameOf } from '../../state/database-keys.ts'
+import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
+import { ALL_KEYS, checkKeyCount } from '../cluster/stored-keys.ts'
+import type { KeyLists } from '../commands/call.ts'
+import { updateOf } from '../commands/plan.ts'
 import { globOf } from '../protocol/glob.ts'
-import {
-  ALL_KEYS,
-  checkFlushOptions,
-  checkKeyCount,
-  replyKeys,
-  replyScan,
-  scanOptionsOf,
-} from '../cluster/stored-keys.ts'
-import { typeOf, updateOf } from '../commands/plan.ts'
-import type { Replies } from '../commands/plan.ts'
 import type { Overlay } from './overlay.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -26,71 +18,39 @@ interface Lists {
   readonly database: Database
   /** Narrowed to the command. See requireAccess(). */
   readonly grants: readonly Grant[]
-  readonly seed: number
 }
 
-interface ListCommand {
-  /** See DataCommand. */
-  readonly arity: number
-  readonly route: keyof StoreRoutes
-  /** The databases that it uses. By default, the selected one. */
-  readonly numbers?: readonly number[]
-  readonly run: (lists: Lists, args: readonly Buffer[]) => (out: Replies) => void
-}
-
-export const KEY_LIST_COMMANDS: Readonly<Record<string, ListCommand>> = {
-  SCAN: {
-    arity: -2,
-    route: 'iterate',
-    run: (lists, args) => {
-      const { typeName, ...options } = scanOptionsOf(args)
-      const { cursor, keys } = pageOf(lists, { ...options, after: NO_BYTES })
-      if (typeName === null) return (out) => replyScan(out, { cursor, keys })
-      const found = lists.overlay.run(keys.map((key) => updateOf(key, { ...lists.database, valueBytesMax: 0 })))
-      return (out) =>
-        replyScan(out, {
-          cursor,
-          keys: keys.filter((_, at) => found[at]?.ok === true && typeOf(found[at]) === typeName),
-        })
-    },
-  },
-  KEYS: {
-    arity: 2,
-    route: 'iterate',
-    run: (lists, [, pattern = NO_BYTES]) => {
-      const keys = keysOf(lists, pattern)
-      return (out) => replyKeys(out, keys)
-    },
-  },
-  RANDOMKEY: {
-    arity: 1,
-    route: 'iterate',
-    run: (lists) => {
+/** `open` checks the permissions for a database, by default the selected one. */
+export function batchListsOf(
+  open: (number?: number) => Lists,
+  seed: number,
+  onFlush: (number: number) => void,
+): KeyLists {
+  const lists = open()
+  const { database, grants, overlay } = lists
+  const { space } = database
+  return {
+    scan: (options) => pageOf(lists, { ...options, after: NO_BYTES }),
+    read: (keys) => overlay.run(keys.map((key) => updateOf(key, { space, valueBytesMax: 0 }))),
+    matching: (pattern) => keysOf(lists, pattern),
+    random() {
       const keys = keysOf(lists, ALL_KEYS, 1)
-      const key = keys[lists.seed % keys.length]
-      return (out) => out.bytes(key && nameOf(key))
+      return keys[seed % keys.length]
     },
-  },
-  DBSIZE: {
-    arity: 1,
-    route: 'count',
-    run: (lists) => {
-      const { database, grants, overlay } = lists
-      const { space } = database
+    count() {
       let { count } = overlay.ask({ type: 'count', database, grants })
       for (const key of changedKeys(lists, ALL_KEYS))
         count += Number(overlay.exists(space, key)) - Number(overlay.wasStored(space, key))
-      return (out) => out.integer(count)
+      return count
     },
-  },
-  FLUSHDB: { arity: -1, route: 'deleteRange', run: flush },
-  FLUSHALL: { arity: -1, route: 'deleteRange', numbers: [...Array(DATABASE_COUNT).keys()], run: flush },
-}
-
-function flush(lists: Lists, args: readonly Buffer[]): (out: Replies) => void {
-  checkFlushOptions(args)
-  for (const key of keysOf(lists, ALL_KEYS)) lists.overlay.delete(lists.database.space, key)
-  return (out) => out.status('OK')
+    flush(numbers = [database.number]) {
+      for (const one of numbers.map((number) => open(number))) {
+        const keys = keysOf(one, ALL_KEYS)
+        for (const key of keys) overlay.delete(one.database.space, key)
+        if (keys.length > 0) onFlush(one.database.number)
+      }
+    },
+  }
 }
 
 function keysOf(lists: Lists, pattern: Buffer, enoughCount = Number.POSITIVE_INFINITY): Buffer[] {

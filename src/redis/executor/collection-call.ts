@@ -7,12 +7,16 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { accessOf, requireAccess, requireKeys } from '../../services/authorization/grants.ts'
+import { routeOf } from '../commands/access.ts'
+import type { AccessName } from '../commands/access.ts'
+import type { Call } from '../commands/call.ts'
+import type { Run } from '../commands/command.ts'
+import { targetOf } from '../commands/plan.ts'
+import type { PlanContext } from '../commands/plan.ts'
 import { keyOf } from '../protocol/arguments.ts'
-import type { Call, CollectionCommand } from '../commands/call.ts'
-import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import { RedisError, SAME_KEYS, WRONG_TYPE } from '../protocol/errors.ts'
-import { routesOf, targetOf } from '../commands/plan.ts'
-import type { PlanContext, Replies } from '../commands/plan.ts'
+import type { Replies } from '../protocol/reply-writer.ts'
+import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import type { Content } from './effects.ts'
 import { NoRoom } from './overlay.ts'
 import type { Overlay } from './overlay.ts'
@@ -61,13 +65,11 @@ export class CollectionCall implements Call {
   }
 
   /** `texts` do not include the command's name. */
-  run({ keys, route, run }: CollectionCommand, texts: readonly string[]): void {
+  run(access: AccessName, run: Run, texts: readonly string[]): void {
     const { context, overlay } = this.#parts
-    this.require(route)
-    if (route === 'get') this.#counted = new Set()
+    this.require(access)
+    if (access === 'get') this.#counted = new Set()
     if (texts.some(({ length }) => length > this.valueBytesMax)) throw insiError('VALUE_TOO_LARGE')
-    // Otherwise, a wrong key would only be noticed when the others have members.
-    if (this.#parts.grants.length > 0) for (const name of keys?.(texts) ?? []) this.#keyOf(name)
     run(this, texts)
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection
@@ -76,9 +78,9 @@ export class CollectionCall implements Call {
     }
   }
 
-  require(route: CollectionCommand['route']): void {
+  require(name: AccessName): void {
     if (this.#parts.grants.length === 0) return
-    const access = requireAccess(this.#parts, routesOf(this.#parts.context.space)[route])
+    const access = requireAccess(this.#parts, routeOf(name, this.#parts.context.space))
     for (const key of this.#checkedKeys) requireKeys(access, key)
     this.#grants = [...this.#grants, ...access.grants]
   }

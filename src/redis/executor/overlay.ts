@@ -310,7 +310,7 @@ export class Overlay {
         `ERR the script or transaction changes too much data. The limit is ${OPERATIONS_BYTES_MAX} bytes`,
       )
     if (Math.max(this.#reads.size, this.#changes.size + this.#events.length) <= KEYS_MAX) return
-    throw new NoRoom(`ERR the script or transaction uses too many keys. The limit is ${KEYS_MAX}`)
+    throw new NoRoom(`ERR the command or transaction uses too many keys. The limit is ${KEYS_MAX}`)
   }
 }
 

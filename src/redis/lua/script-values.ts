@@ -1,7 +1,6 @@
 // Converts between replies and the values of Lua.
 import { INT64_MIN } from '../../base/int64.ts'
-import type { Replies } from '../commands/plan.ts'
-import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import type { Replies, ReplyWriter } from '../protocol/reply-writer.ts'
 
 /** A value that Lua and the Redis protocol share. `ok` is a status, and `err` an error. A string has one character for each byte. */
 export type ScriptValue =

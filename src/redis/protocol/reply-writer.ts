@@ -139,3 +139,29 @@ export class ReplyWriter {
     return isRead
   }
 }
+
+/** What the replies to commands on data consist of. */
+export type Replies = Pick<
+  ReplyWriter,
+  'array' | 'bytes' | 'double' | 'integer' | 'map' | 'null' | 'nullArray' | 'set' | 'status' | 'text' | 'version'
+>
+
+/** Converts a reply that was encoded in RESP3. */
+export function asResp2(reply: Buffer): Buffer {
+  const out = new ReplyWriter()
+  for (let at = 0; at < reply.length;) {
+    const end = reply.indexOf('\r\n', at)
+    const [sign, line] = [reply.toString('latin1', at, at + 1), reply.toString('latin1', at + 1, end)]
+    const start = at
+    at = end + 2
+    if (sign === '$' || sign === '=') {
+      out.bytes(reply.subarray(at + (sign === '=' ? 'txt:'.length : 0), at + Number(line)))
+      at += Number(line) + 2
+    } else if (sign === '_') out.null()
+    else if (sign === '%') out.map(Number(line))
+    else if (sign === '~') out.array(Number(line))
+    else if (sign === ',' || sign === '(') out.bytes(Buffer.from(line, 'latin1'))
+    else out.raw(reply.subarray(start, at))
+  }
+  return out.take()
+}

@@ -4,7 +4,8 @@ import { expiryOf } from '../../base/expiry.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { dataRange } from '../../storage/keyspace.ts'
 import type { RecordContent } from '../../storage/record.ts'
-import { pagesKeyOf, summaryOf } from '../collection-records.ts'
+import { writeChangeOf } from '../changes.ts'
+import { isPage, pagesKeyOf, summaryOf } from '../collection-records.ts'
 import { entriesUsedBy } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { accepted, rejected } from '../commands/commands.ts'
@@ -168,6 +169,11 @@ function applyPut(tx: EntryContext, cell: Cell, limits: EntityLimits, command: P
     return writeRecord(tx, cell, write) ?? accepted(tx.index)
   }
   if (cell.stored !== undefined) removeRecord(tx, cell, keepsPages)
+  else if (!isPage(cell.storeKey)) {
+    // The executor has created the key and deleted it again.
+    tx.writes.deleteMissing(cell.storeKey)
+    tx.changes.add(writeChangeOf(cell.storeKey, tx.index, null))
+  }
   return accepted(tx.index)
 }
 

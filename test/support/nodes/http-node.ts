@@ -15,6 +15,7 @@ import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
+import { Threads } from '../../../src/redis/executor/threads.ts'
 import { runRequest } from '../../../src/redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
@@ -122,7 +123,10 @@ export class HttpNode {
       metrics: this.metrics.redis,
       version: '1.2.3',
     }
-    this.redis = createRedisService(redisDeps, options.engineOf?.(deps.clock))
+    // With the usual time limit, results would depend on the speed of the machine.
+    const engine =
+      options.engineOf?.(deps.clock) ?? new Threads(deps.clock, { reader: redisDeps.reader, msMax: 60_000 })
+    this.redis = createRedisService(redisDeps, engine)
     this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({
       ...deps,

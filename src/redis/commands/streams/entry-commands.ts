@@ -1,8 +1,9 @@
 // The commands for the entries of streams.
 import { wrongCount } from '../../protocol/errors.ts'
-import { command } from '../call.ts'
-import type { Call, CollectionCommand, CollectionCommands } from '../call.ts'
 import { pack } from '../../trees/nodes.ts'
+import type { Call } from '../call.ts'
+import { command } from '../command.ts'
+import type { Command, Commands } from '../command.ts'
 import { NO_SUCH_KEY, fail, integerOf, oneOf, upper } from '../options.ts'
 import {
   ID_MAX,
@@ -106,7 +107,7 @@ function add(call: Call, [key, ...args]: readonly string[]): void {
   call.text(textOfId(id))
 }
 
-const rangeCommand = (isReversed: boolean): CollectionCommand =>
+const rangeCommand = (isReversed: boolean): Command =>
   command(-4, 'get', (call, [key, first, last, ...options]) => {
     const bounds = [boundOf(isReversed ? last : first, 'start'), boundOf(isReversed ? first : last, 'end')] as const
     let count = Number.POSITIVE_INFINITY
@@ -147,7 +148,7 @@ function setId(call: Call, [key, idText, ...options]: readonly string[]): void {
   call.out.status('OK')
 }
 
-export const STREAM_COMMANDS: CollectionCommands = {
+export const STREAM_COMMANDS: Commands = {
   XADD: command(-5, 'set', add),
   XTRIM: command(-4, 'delete', (call, [key, ...args]) => {
     const [trimming] = trimmingOf(args, false)

@@ -1,18 +1,18 @@
 // The commands that manage consumer groups and their pending entries, and XINFO.
-import { wrongCount } from '../../protocol/errors.ts'
-import { command } from '../call.ts'
-import type { Call, CollectionCommands } from '../call.ts'
+import type { Entry } from '../../trees/tree.ts'
+import type { Call } from '../call.ts'
+import { command, family } from '../command.ts'
+import type { Commands, More } from '../command.ts'
 import { NO_SUCH_KEY, atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
 import { Delivery, Group, UNKNOWN, groupsOf } from './group.ts'
 import { Stream, boundOf, idOf, idOfKey, keyOfId, parseId, replyEntries, replyEntry, textOfId } from './stream.ts'
-import type { Entry } from '../../trees/tree.ts'
 
 const AUTOCLAIM_COUNT = 100
 /** XAUTOCLAIM looks at this many times as many entries as it may claim. */
 const AUTOCLAIM_FACTOR = 10
 
 const textOfKey = (key: string): string => textOfId(idOfKey(key))
-const second = (args: readonly string[]): string[] => args.slice(1, 2)
+const SECOND: More = { keys: [2, 2, 1] }
 
 function groupOf(call: Call, key?: string, name?: string): Group {
   const group = new Group(new Stream(call, key), name)
@@ -22,30 +22,8 @@ function groupOf(call: Call, key?: string, name?: string): Group {
 const noGroup = (key?: string, name?: string): never =>
   fail(`NOGROUP No such consumer group '${shown(name)}' for key name '${shown(key)}'`)
 
-/** Returns the subcommand. `arities` do not count the command's name. */
-function subcommandOf<Name extends string>(name: string, args: readonly string[], arities: Record<Name, number>): Name {
-  const subcommand = upper(args[0]) as Name
-  if (!Object.hasOwn(arities, subcommand))
-    fail(`ERR unknown subcommand '${shown(args[0])}'. Use one of ${Object.keys(arities).join(', ')}`)
-  const arity = arities[subcommand]
-  return (arity < 0 ? args.length >= -arity : args.length === arity)
-    ? subcommand
-    : fail(wrongCount(`${name}|${subcommand}`))
-}
-
-const groupSubcommandOf = (args: readonly string[]) =>
-  subcommandOf('XGROUP', args, {
-    CREATE: -4,
-    SETID: -4,
-    DESTROY: 3,
-    CREATECONSUMER: 4,
-    DELCONSUMER: 4,
-  })
-const infoSubcommandOf = (args: readonly string[]) =>
-  subcommandOf('XINFO', args, { STREAM: -2, GROUPS: 2, CONSUMERS: 3 })
-
 function manage(call: Call, args: readonly string[]): void {
-  const subcommand = groupSubcommandOf(args)
+  const subcommand = upper(args[0])
   const [, key, name, argument = '', ...options] = args
   let [createsStream, readCount] = [false, UNKNOWN]
   for (let at = 0; at < options.length; at += 1) {
@@ -216,7 +194,7 @@ function replyFacts(call: Call, facts: Readonly<Record<string, Entry | number | 
 }
 
 function describe(call: Call, args: readonly string[]): void {
-  const subcommand = infoSubcommandOf(args)
+  const subcommand = upper(args[0])
   const [, key, name] = args
   const stream = new Stream(call, key)
   const { collection, details, entries } = stream
@@ -269,8 +247,14 @@ function consumerFacts({ nowMs }: Call, group: Group, key?: string) {
   }))
 }
 
-export const STREAM_GROUP_COMMANDS: CollectionCommands = {
-  XGROUP: command(-2, 'set', manage, { keys: second, check: groupSubcommandOf }),
+export const STREAM_GROUP_COMMANDS: Commands = {
+  XGROUP: family({
+    CREATE: command(-5, 'set', manage, SECOND),
+    SETID: command(-5, 'set', manage, SECOND),
+    DESTROY: command(4, 'set', manage, SECOND),
+    CREATECONSUMER: command(5, 'set', manage, SECOND),
+    DELCONSUMER: command(5, 'set', manage, SECOND),
+  }),
   XACK: command(-4, 'delete', (call, [key, name, ...texts]) => {
     const group = new Group(new Stream(call, key), name)
     const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
@@ -279,5 +263,9 @@ export const STREAM_GROUP_COMMANDS: CollectionCommands = {
   XCLAIM: command(-6, 'cas', claim),
   XAUTOCLAIM: command(-6, 'cas', claimIdle),
   XPENDING: command(-3, 'get', listPending),
-  XINFO: command(-2, 'get', describe, { keys: second, check: infoSubcommandOf }),
+  XINFO: family({
+    STREAM: command(-3, 'get', describe, SECOND),
+    GROUPS: command(3, 'get', describe, SECOND),
+    CONSUMERS: command(4, 'get', describe, SECOND),
+  }),
 }

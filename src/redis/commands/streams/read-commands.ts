@@ -1,6 +1,8 @@
 // XREAD and XREADGROUP.
-import { command } from '../call.ts'
-import type { Call, CollectionCommand, CollectionCommands } from '../call.ts'
+import type { AccessName } from '../access.ts'
+import type { Call } from '../call.ts'
+import { command } from '../command.ts'
+import type { Command, Commands, Run } from '../command.ts'
 import { fail, firstOf, integerOf, shown, upper } from '../options.ts'
 import { Delivery, Group } from './group.ts'
 import { ID_MAX, Stream, idOf, replyEntries, textOfId } from './stream.ts'
@@ -99,13 +101,8 @@ function readGroup(
   return found
 }
 
-function readCommand(
-  name: Name,
-  arity: number,
-  route: CollectionCommand['route'],
-  read: typeof readStream,
-): CollectionCommand {
-  const run: CollectionCommand['run'] = (call, args) => {
+function readCommand(name: Name, arity: number, route: AccessName, read: typeof readStream): Command {
+  const run: Run = (call, args) => {
     const options = optionsOf(name, args)
     const all = options.keys.flatMap((key, at) => {
       const entries = read(call, key, options.ids[at] ?? '', options)
@@ -121,7 +118,7 @@ function readCommand(
     }
   }
   return command(arity, route, run, {
-    keys: (args) => optionsOf(name, args).keys,
+    moreKeys: (args) => optionsOf(name, args).keys,
     wait: (args) => {
       const { group, timeoutMs } = optionsOf(name, args)
       return timeoutMs === null ? null : { type: 'stream', timeoutMs, ...(group !== undefined && { group }) }
@@ -129,7 +126,7 @@ function readCommand(
   })
 }
 
-export const STREAM_READ_COMMANDS: CollectionCommands = {
+export const STREAM_READ_COMMANDS: Commands = {
   XREAD: {
     ...readCommand('XREAD', -4, 'get', readStream),
     pinned: (call, args) => {

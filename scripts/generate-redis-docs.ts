@@ -1,0 +1,34 @@
+// The list of commands in docs/REDIS.md.
+import { readFile } from 'node:fs/promises'
+import path from 'node:path'
+import { COMMANDS } from '../src/redis/commands/table.ts'
+import { ROOT, code, markdownFile, replaceSection } from './markdown.ts'
+import type { GeneratedFile } from './markdown.ts'
+
+const FILE = 'docs/REDIS.md'
+const TITLES: Readonly<Record<string, string>> = {
+  string: 'Strings',
+  bitmap: 'Bits',
+  hash: 'Hashes',
+  list: 'Lists',
+  set: 'Sets',
+  'sorted-set': 'Sorted sets',
+  stream: 'Streams',
+  generic: 'Keys',
+  transactions: 'Transactions',
+  scripting: 'Scripts',
+  pubsub: 'Messages',
+  connection: 'Connection',
+  server: 'Server',
+}
+
+export async function renderRedisDocs(): Promise<GeneratedFile> {
+  const lines = [...Map.groupBy(COMMANDS.values(), ({ group }) => group)].map(([group, commands]) => {
+    const names = commands
+      .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+      .map(({ children, name }) => code(name) + (children ? ` (${[...children.keys()].map(code).join(', ')})` : ''))
+    return `- **${TITLES[group] ?? group}:** ${names.join(', ')}`
+  })
+  const document = await readFile(path.join(ROOT, FILE), 'utf8')
+  return markdownFile(FILE, replaceSection(document, 'commands', lines.join('\n'), 'src/redis/commands'))
+}

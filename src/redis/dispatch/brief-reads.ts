@@ -1,0 +1,98 @@
+// Runs short reads of collections in the main thread.
+import { must } from '../../base/assert.ts'
+import { asError } from '../../base/errors.ts'
+import { isPageKey } from '../../state/collection-records.ts'
+import type { Entries } from '../../state/state-reader.ts'
+import type { PlanContext } from '../commands/plan.ts'
+import { foundAt } from '../executor/attempt.ts'
+import { CollectionCall } from '../executor/collection-call.ts'
+import { SEED_COUNT } from '../executor/formats.ts'
+import type { Answer, Question } from '../executor/formats.ts'
+import { NoRoom, Overlay } from '../executor/overlay.ts'
+import { textsOf } from '../protocol/arguments.ts'
+import { ReplyWriter } from '../protocol/reply-writer.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import type { Request } from './request.ts'
+
+/** What commands can read and return before the node does something else. This takes a few milliseconds. */
+const BRIEF_BYTES_MAX = 2 * 1024 * 1024
+/** Reading and decoding a record, handling an argument, or looking at a member takes about as long as copying this much. */
+const RECORD_BYTES = 16 * 1024
+const ARGUMENT_BYTES = 2 * 1024
+const MEMBER_BYTES = 128
+
+/** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
+export class BriefReads {
+  readonly #connection: RedisConnection
+  readonly #entries: Entries
+  #leftBytes: number
+
+  constructor(connection: RedisConnection, entries: Entries, bytesMax = BRIEF_BYTES_MAX) {
+    this.#connection = connection
+    this.#entries = entries
+    this.#leftBytes = bytesMax
+  }
+
+  callTo(context: PlanContext, out: ReplyWriter, overlay = this.#newOverlay()): CollectionCall {
+    const { deps } = this.#connection
+    const seed = deps.random.int(SEED_COUNT)
+    return new CollectionCall({
+      overlay,
+      context,
+      grants: this.#connection.caller.grants,
+      out,
+      seed,
+      replyBytesMax: this.#leftBytes,
+    })
+  }
+
+  /** Null if there is no time left for the command. */
+  run({ args, command, context }: Request): Buffer | Error | null {
+    const out = new ReplyWriter()
+    out.version = this.#connection.out.version
+    try {
+      this.#spend(args.length * ARGUMENT_BYTES)
+      const overlay = this.#newOverlay()
+      this.callTo(context, out, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
+      const { deps, tenant } = this.#connection
+      deps.services.keyReads.add(this.#connection.caller.entityId, overlay.tally)
+      tenant.hitCount += overlay.tally[context.space].hit
+      tenant.missCount += overlay.tally[context.space].miss
+      this.#leftBytes -= out.sizeBytes
+      return out.take()
+    } catch (error) {
+      return error instanceof NoRoom ? null : asError(error)
+    }
+  }
+
+  #newOverlay(): Overlay {
+    const nowMs = this.#connection.deps.services.clock.nowMs()
+    const batch = { nowMs, cacheTtlMs: 0, replyBytesMax: 0, idStart: Buffer.alloc(0), records: [] }
+    const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
+    overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
+    return overlay
+  }
+
+  #answer(question: Question, nowMs: number): Answer {
+    const { deps } = this.#connection
+    const { entityId } = this.#connection.caller
+    if (question.type === 'cursor')
+      return {
+        type: 'cursor',
+        cursor: deps.questions.remember({ entityId, space: question.space, after: question.key }),
+      }
+    const scanned = question.type === 'member' ? deps.questions.cursors.use(question.cursor) : undefined
+    if (scanned?.entityId === entityId) return { type: 'member', key: scanned.after }
+    const place = question.type === 'records' ? question.places[0] : undefined
+    // The primary of the cache only sends the keys that a command names.
+    if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
+    const found = foundAt(this.#entries, entityId, place, nowMs)
+    this.#spend(RECORD_BYTES + (found.value?.length ?? 0))
+    return { type: 'records', records: [found] }
+  }
+
+  #spend(sizeBytes: number): void {
+    this.#leftBytes -= sizeBytes
+    if (this.#leftBytes < 0) throw new NoRoom()
+  }
+}

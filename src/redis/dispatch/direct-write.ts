@@ -1,0 +1,111 @@
+// The route for writes that the state machine can apply without the executor.
+import { InsiError } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import type { StoreOperation } from '../../services/operation-commands.ts'
+import type { Ran } from '../../services/transactions.ts'
+import type { CommandResult, Compare } from '../../state/commands/commands.ts'
+import { updateOf } from '../commands/plan.ts'
+import type { PlannedOperation } from '../commands/plan.ts'
+import { answerWith, operationsOf, routeFor } from './request.ts'
+import type { Errand, Request } from './request.ts'
+
+const COMMIT_OPERATIONS_MAX = 16_384
+const OPERATION_OVERHEAD_BYTES = 64
+/** They reject a commit as a whole, but perhaps only because of one of its commands. */
+const SIZE_CODES: ReadonlySet<string> = new Set(['BODY_TOO_LARGE', 'CACHE_FULL', 'DISK_FULL', 'TOO_MUCH_STORED_DATA'])
+
+export const isDirect = (request: Request): boolean => request.plan !== null && routeFor(request) !== 'job'
+
+/** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
+export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
+  const { caller, connection } = errand
+  const { transactions } = connection.deps.services
+  const operations = operationsOf(requests)
+  const shared =
+    operations[0] && operations.length === 1 ? transactions.shared.submit(caller, operations[0]) : undefined
+  if (shared !== undefined) answerWith(errand, requests, [await shared])
+  else if (operations.length === 1 || requests.every(isIndependent)) await writeEach(errand, requests, operations)
+  else {
+    const outcome = await writeTogether(errand, operations)
+    if (outcome === null) return false
+    answerWith(errand, requests, outcome.results)
+  }
+  return true
+}
+
+/** Resolves with null, and has changed nothing, if any operation fails. Only the executor knows what Redis does with the others then. */
+export function writeTogether(
+  { caller, connection }: Errand,
+  operations: readonly PlannedOperation[],
+  compare: readonly Compare[] = [],
+): Promise<Ran | null> {
+  const { config, services } = connection.deps
+  // An existing key would make it fail.
+  const withoutSetnx = (one: PlannedOperation): PlannedOperation => {
+    if (one.op !== 'setnx') return one
+    const expiry = { type: 'after', ms: one.ttlMs ?? (one.space === 'cache' ? config.cache.standardTtlMs : 0) } as const
+    const update = { conditions: [{ type: 'missing' }], change: { type: 'set', value: one.value }, expiry } as const
+    return updateOf(one.key, { space: one.space, valueBytesMax: one.value.length }, update)
+  }
+  return services.transactions
+    .run(caller, operations.map(withoutSetnx), { compare, isAtomic: true })
+    .catch((error: unknown) => {
+      if (error instanceof InsiError && (error.details['operation'] !== undefined || SIZE_CODES.has(error.code)))
+        return null
+      throw error
+    })
+}
+
+/** Whether no limit can reject a part of the command, or let a later command overtake it. No quota stops a deletion. */
+function isIndependent({ context, plan }: Request, _at: number, all: readonly Request[]): boolean {
+  const operations = plan?.operations ?? []
+  return operations.every((one) => {
+    // The cache and the log each have their own limit for a commit.
+    if (context.space === 'cache' && (one.op === 'publish') !== (all[0]?.command.access === 'publish')) return false
+    if (one.op !== 'update') return operations.length === 1
+    return !one.withValue && (operations.length === 1 || one.change.type === 'delete')
+  })
+}
+
+/** A commit rejects its last operations if those before them have processed too much stored data. These run in the next one. */
+async function writeEach(
+  errand: Errand,
+  requests: readonly Request[],
+  operations: readonly PlannedOperation[],
+): Promise<void> {
+  const { transactions } = errand.connection.deps.services
+  let results: readonly CommandResult[] = []
+  try {
+    while (results.length < operations.length) {
+      const next = await transactions.run(errand.caller, nextCommit(operations, results.length))
+      const last = next.results.findLastIndex((one) => one.ok || one.code !== 'TOO_MUCH_STORED_DATA')
+      results = results.concat(next.results.slice(0, Math.max(0, last) + 1))
+    }
+  } catch (error) {
+    throw answerWith(errand, requests, results) > 0 ? insiError('OUTCOME_UNKNOWN') : error
+  }
+  answerWith(errand, requests, results)
+}
+
+/** The operations from `start` on that share a commit. Only a DEL of many keys needs more than one. */
+function nextCommit(operations: readonly StoreOperation[], start: number): readonly StoreOperation[] {
+  let sizeBytes = 0
+  let end = start
+  for (const operation of operations.slice(start, start + COMMIT_OPERATIONS_MAX)) {
+    sizeBytes += sizeOf(operation) + OPERATION_OVERHEAD_BYTES
+    if (end > start && sizeBytes > OPERATIONS_BYTES_MAX) break
+    end += 1
+  }
+  return operations.slice(start, end)
+}
+
+/** Of its keys and values. */
+function sizeOf(operation: StoreOperation): number {
+  if (operation.op === 'publish') return operation.topic.length + operation.data.length
+  let sizeBytes = operation.key.length + (operation.op === 'copy' ? operation.target.length : 0)
+  for (const part of operation.op === 'update' ? [operation.change, ...operation.conditions] : [operation]) {
+    if ('value' in part && part.value instanceof Uint8Array) sizeBytes += part.value.length
+  }
+  return sizeBytes
+}

@@ -1,0 +1,213 @@
+// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its route, writes its reply and counts it.
+import { must } from '../../base/assert.ts'
+import { InsiError, asError } from '../../base/errors.ts'
+import { hasFlag, waitOf } from '../commands/command.ts'
+import { COMMANDS, lookUp } from '../commands/table.ts'
+import type { Outcome } from '../executor/formats.ts'
+import type { JobSender } from '../executor/job-sender.ts'
+import { word } from '../protocol/arguments.ts'
+import { NO_AUTH, RedisError, errorReplyText, isServerError, isUnavailable } from '../protocol/errors.ts'
+import { isError } from '../protocol/reply-writer.ts'
+import type { Dispatching, RedisConnection } from '../session/connection.ts'
+import { runBlocking } from './blocking.ts'
+import { isDirect, writeDirectly } from './direct-write.ts'
+import { prepareTransaction, runTransaction, usesData } from './exec.ts'
+import { groupAt, isGroupable } from './groups.ts'
+import { jobOf, replyOf, runJobs } from './job.ts'
+import { readLocally } from './local-read.ts'
+import { Meter } from './meter.ts'
+import { admit, charge } from './rate-limits.ts'
+import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, routeFor } from './request.ts'
+import type { Errand, Reply, Request } from './request.ts'
+import { auditFlushes, storedListsOf } from './stored-lists.ts'
+
+/** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
+export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
+
+type Args = readonly Buffer[]
+
+export class Dispatcher implements Dispatching {
+  readonly #connection: RedisConnection
+  readonly #jobs: JobSender
+  readonly #meter: Meter
+  #answerCount = 0
+  /** What jobs have done beyond what was admitted. */
+  #owed: { dataCount: number; eventCount: number; flushedBits: number } | null = null
+
+  constructor(connection: RedisConnection, jobs: JobSender) {
+    this.#connection = connection
+    this.#jobs = jobs
+    this.#meter = new Meter(connection)
+  }
+
+  answer(received: Args | Error): Promise<void> {
+    const connection = this.#connection
+    const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
+    if (received instanceof Error || !isOrdinary || !isGroupable(received)) return this.#answerOne(received)
+    return this.#run([received, ...connection.following(isGroupable)], true)
+  }
+
+  async exec(): Promise<void> {
+    const connection = this.#connection
+    const { out, transaction } = connection
+    try {
+      if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
+      if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
+      await connection.authenticated()
+      const requests = await prepareTransaction(connection)
+      await admit(connection, requests.filter(usesData))
+      this.#meter.onAdmitted()
+      await runTransaction(this.#errand, requests, (args) => new Dispatcher(connection, this.#jobs).#runOne(args))
+    } finally {
+      transaction.end()
+    }
+  }
+
+  async compile(text: Buffer): Promise<Buffer> {
+    const part = { command: { args: [Buffer.from('SCRIPT')], text }, hints: [] }
+    return replyOf(await this.#jobs.runHere(jobOf(this.#errand, { context: contextOf(this.#connection) }, part)))
+  }
+
+  async #answerOne(received: Args | Error): Promise<void> {
+    const connection = this.#connection
+    const { isLoggedIn, isSubscriber, out, transaction } = connection
+    const args = received instanceof Error ? [] : received
+    const name = word(args[0])
+    if (HTTP_WORDS.has(name)) return connection.quit()
+    const named = COMMANDS.get(name)
+    const isQueued = transaction.isOpen && !hasFlag(named, 'not-queued')
+    try {
+      if (received instanceof Error) throw received
+      if (!isLoggedIn && !hasFlag(named, 'before-login')) throw new RedisError(NO_AUTH)
+      if (isSubscriber && !hasFlag(named, 'while-subscribed')) {
+        const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
+        throw new RedisError(`ERR Can't execute '${name.toLowerCase()}': only ${allowed} are allowed in this context`)
+      }
+      if (!isQueued) return await this.#runOne(args)
+      requireDatabase(connection, lookUp(args))
+      transaction.add(name, args)
+      out.status('QUEUED')
+    } catch (error) {
+      if (isQueued) transaction.break()
+      if (isServerError(error)) connection.deps.metrics.onServerError()
+      this.#refuse(args, error)
+    }
+  }
+
+  #runOne(args: Args): Promise<void> {
+    const named = COMMANDS.get(word(args[0])) ?? lookUp(args)
+    return this.#run([args], (named.children?.get(word(args[1])) ?? named).access !== null)
+  }
+
+  /** Answers all commands, unless the connection ends. */
+  async #run(all: readonly Args[], needsCaller: boolean): Promise<void> {
+    const [connection, meter] = [this.#connection, this.#meter]
+    let refusal: Error | null = null
+    try {
+      const caller = needsCaller && connection.authenticated()
+      if (caller instanceof Promise) await caller
+    } catch (error) {
+      refusal = asError(error)
+    }
+    const context = contextOf(connection)
+    const requests = all.map((args) => prepare(connection, args, context))
+    let [admittedCount, isAlone] = [0, requests.length === 1]
+    for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
+      const start = this.#answerCount
+      const group = isAlone ? requests.slice(start, start + 1) : groupAt(requests, start)
+      const end = start + group.length
+      meter.begin()
+      try {
+        const error = refusal ?? group[0]?.error
+        if (error) throw error
+        if (start < admittedCount || connection.out.sizeBytes > REPLY_BYTES_AT_ONCE)
+          await connection.flush().then(() => connection.nextTurn())
+        const admitted = admit(connection, start < admittedCount ? requests.slice(admittedCount, end) : group)
+        if (admitted !== undefined) await admitted.then(() => meter.onAdmitted())
+        admittedCount = Math.max(admittedCount, end)
+        isAlone = (await this.#route(group)) === true
+      } catch (error) {
+        for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
+      }
+      meter.end()
+    }
+    if (this.#owed !== null) await this.#settle(this.#owed)
+  }
+
+  /** Answers the first requests of a group. Resolves with true if the next one has to run alone. */
+  #route(group: readonly Request[]): Promise<boolean | void> | void {
+    const first = must(group[0], 'a group is not empty')
+    const { args, command } = first
+    if (command.serve ?? command.list) return this.#serve(first)
+    if (command.access === null) return this.#reply(first, [])
+    const errand = this.#errand
+    const wait = waitOf(command, args)
+    // The time that a client has blocked is not latency.
+    if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
+    if (routeFor(first) === 'read') return this.#meter.traced(() => readLocally(errand, group))
+    if (!group.every(isDirect)) return runJobs(errand, group)
+    return this.#meter.traced(() => writeDirectly(errand, group)).then((isDone) => !isDone && runJobs(errand, group))
+  }
+
+  /** For commands that write their own reply. */
+  async #serve(request: Request): Promise<void> {
+    const connection = this.#connection
+    const { access, list, serve } = request.command
+    await (list && access
+      ? list(storedListsOf(connection, access), request.args, connection.out)
+      : serve?.(connection, request.args))
+    this.#answerCount += 1
+    this.#meter.count(request, false)
+  }
+
+  get #errand(): Errand {
+    const connection = this.#connection
+    return { connection, caller: connection.caller, jobs: this.#jobs, answer: this.#reply, report: this.#report }
+  }
+
+  readonly #reply = (request: Request, reply: Reply): void => {
+    const { out } = this.#connection
+    this.#answerCount += 1
+    try {
+      if (reply instanceof Error) throw reply
+      if (Buffer.isBuffer(reply)) out.raw(reply)
+      else request.plan?.reply(out, reply)
+    } catch (error) {
+      // Programs that publish messages do not expect errors, and many would end.
+      if (request.command.access === 'publish' && isUnavailable(error)) out.null()
+      else this.#refuse(request.args, error)
+      return this.#meter.count(request, true, error)
+    }
+    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply))
+  }
+
+  #refuse([name, number]: Args, error: unknown): void {
+    const connection = this.#connection
+    // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
+    if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
+      connection.hasDatabase = false
+    connection.out.error(errorReplyText(error))
+    if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') connection.endSoon()
+  }
+
+  readonly #report = ({ eventCount, flushedBits, operationCount }: Outcome): void => {
+    const owed = (this.#owed ??= { dataCount: 0, eventCount: 0, flushedBits: 0 })
+    owed.dataCount += Math.max(0, operationCount - 1)
+    owed.eventCount += eventCount
+    owed.flushedBits |= flushedBits
+  }
+
+  async #settle({
+    dataCount,
+    eventCount,
+    flushedBits,
+  }: Record<'dataCount' | 'eventCount' | 'flushedBits', number>): Promise<void> {
+    this.#owed = null
+    if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits)
+    try {
+      await charge(this.#connection, dataCount, eventCount)
+    } catch {
+      // The client has its replies, so if it loses access now, its next command says so.
+    }
+  }
+}

@@ -1,0 +1,84 @@
+// Makes commands wait until the rate limits allow them, because Redis clients cannot be told to come back later.
+import { delay } from '../../base/clock.ts'
+import { insiError } from '../../contract/errors.ts'
+import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
+import type { RateClass } from '../../peers/service-messages.ts'
+import type { RateVerdict } from '../../services/rates/limiter.ts'
+import { hasLostAccess } from '../../services/streams/stream-access.ts'
+import { RedisError } from '../protocol/errors.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import type { Request } from './request.ts'
+
+type Verdict = RateVerdict | Promise<RateVerdict>
+
+/** Each key of a command counts, like each operation of a batch. Returns a promise only if the commands have to wait. */
+export function admit(connection: RedisConnection, requests: readonly Request[]): Promise<void> | undefined {
+  const { addresses, admission } = connection.deps.services
+  let [dataCount, eventCount] = [0, 0]
+  for (const { command, places, plan, rules } of requests) {
+    if (rules === null) continue
+    admission.countOperation(rules)
+    admission.countTraffic(connection.caller)
+    const count = plan?.operations.length ?? Math.max(1, command.wait === undefined ? places.length : 1)
+    if (rules.keyLimiter === 'data') dataCount += count
+    else if (rules.keyLimiter === 'events') eventCount += count
+  }
+  if (addresses.isOff) return charge(connection, dataCount, eventCount)
+  return admitAddress(connection, requests).then(() => charge(connection, dataCount, eventCount))
+}
+
+/** The same for numbers of operations. */
+export function charge(connection: RedisConnection, dataCount: number, eventCount: number): Promise<void> | undefined {
+  return (
+    take(connection, 'data', dataCount)?.then(() => take(connection, 'events', eventCount)) ??
+    take(connection, 'events', eventCount)
+  )
+}
+
+async function admitAddress(connection: RedisConnection, requests: readonly Request[]): Promise<void> {
+  const isRoot = (): boolean => connection.caller.kind === 'root'
+  for (const { rules } of requests) {
+    const ask = (): RateVerdict =>
+      rules && connection.deps.services.admission.limitAddress(rules, connection.address, isRoot)
+    for (let denial = ask(); denial !== null; denial = ask()) await wait(connection, denial)
+  }
+}
+
+function take(connection: RedisConnection, rateClass: RateClass, count: number): Promise<void> | undefined {
+  if (count === 0) return undefined
+  const ask = (part: number): Verdict => connection.deps.services.admission.limitKey(connection.caller, rateClass, part)
+  const first = ask(count)
+  if (first !== null) return takeSlowly(connection, ask, count, first)
+  requireValid(connection)
+  return undefined
+}
+
+/** `first` is the verdict for all `count` operations. */
+async function takeSlowly(
+  connection: RedisConnection,
+  ask: (part: number) => Verdict,
+  count: number,
+  first: Verdict,
+): Promise<void> {
+  let partMax = count
+  for (let [left, isFirst] = [count, true]; left > 0; isFirst = false) {
+    const part = Math.min(left, partMax)
+    const denial = await (isFirst ? first : ask(part))
+    if (denial === null) left -= part
+    else if (part > denial.burst && denial.burst >= 1) partMax = Math.floor(denial.burst)
+    else await wait(connection, denial)
+  }
+  requireValid(connection)
+}
+
+async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNullable<RateVerdict>): Promise<void> {
+  if (limit === 0) throw new RedisError('ERR the rate limit of this API key allows no requests')
+  connection.hasWaited = true
+  await connection.flush()
+  await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
+  requireValid(connection)
+}
+
+function requireValid({ caller, deps }: RedisConnection): void {
+  if (hasLostAccess(deps.reader, deps.clock, caller)) throw insiError('AUTHENTICATION_FAILED')
+}

@@ -1,0 +1,116 @@
+// Prepares a command for its route: finds it in the table, plans it, and checks the caller's permissions.
+import { asError } from '../../base/errors.ts'
+import type { Route } from '../../contract/route.ts'
+import type { Caller } from '../../services/caller.ts'
+import type { CommandResult } from '../../state/commands/commands.ts'
+import { authorize, needsDatabase, routeOf } from '../commands/access.ts'
+import { keyNamesOf } from '../commands/command.ts'
+import type { TableEntry } from '../commands/command.ts'
+import { isRead, mayCreateWithoutTtl, planContextOf } from '../commands/plan.ts'
+import type { CommandPlan, PlanContext, PlannedOperation } from '../commands/plan.ts'
+import { COMMANDS, lookUp } from '../commands/table.ts'
+import type { Outcome, Place } from '../executor/formats.ts'
+import type { JobSender } from '../executor/job-sender.ts'
+import { isArityMet, placesOf, word } from '../protocol/arguments.ts'
+import { NO_DATABASE, RedisError } from '../protocol/errors.ts'
+import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
+import type { RedisConnection } from '../session/connection.ts'
+
+export interface Request {
+  readonly args: readonly Buffer[]
+  readonly command: TableEntry
+  readonly context: PlanContext
+  /** The route of the HTTP API whose permissions and limits apply. */
+  readonly rules: Route | null
+  readonly plan: CommandPlan | null
+  /** The keys of a command without a plan. */
+  readonly places: readonly Place[]
+  /** Why it cannot run. */
+  readonly error: Error | null
+}
+
+/** Encoded, or as the results of a plan's operations. */
+export type Reply = Buffer | Error | readonly CommandResult[]
+
+/** What a route needs to run requests. */
+export interface Errand {
+  readonly connection: RedisConnection
+  readonly caller: Caller
+  readonly jobs: JobSender
+  /** Call this for the requests in their order. */
+  readonly answer: (request: Request, reply: Reply) => void
+  /** Call this for each job, because some of what it does is only known afterward. */
+  readonly report: (outcome: Outcome) => void
+}
+
+/** The client must read replies of this size before more commands run. */
+export const REPLY_BYTES_AT_ONCE = 1024 * 1024
+
+const NONE = [] as const
+
+export function contextOf(connection: RedisConnection, number = connection.database.number): PlanContext {
+  const { config, services } = connection.deps
+  const effort = { left: COUNT_EFFORT_MAX }
+  const context = planContextOf(number, {
+    spaceOf: (one) => connection.databaseOf(one).space,
+    nowMs: () => services.clock.nowMs(),
+    valueBytesMax: config.limits.valueSizeBytesMax,
+    cacheTtlMs: config.cache.standardTtlMs,
+    receiverCount: (topic) => services.events.hub.countFor(connection.caller.entityId, topic, effort),
+  })
+  return connection.isSubscriber ? { ...context, isSubscriber: true } : context
+}
+
+/** Throws only if the command is unknown. */
+export function prepare(connection: RedisConnection, args: readonly Buffer[], context: PlanContext): Request {
+  let command = COMMANDS.get(word(args[0])) ?? lookUp(args)
+  let rules: Route | null = null
+  try {
+    requireDatabase(connection, command)
+    if (command.children !== null || !isArityMet(command.arity, args))
+      requireDatabase(connection, (command = lookUp(args)))
+    const access = command.accessWith?.(args) ?? command.access
+    rules = access && routeOf(access, context.space)
+    const plan = command.plan?.(args, context) ?? null
+    const places = plan === null && access !== 'script' ? placesOf(keyNamesOf(command, args), context) : NONE
+    if (rules !== null && access !== 'script') authorize(connection.caller, rules, plan?.operations ?? places)
+    return { args, command, context, rules, plan, places, error: null }
+  } catch (error) {
+    return { args, command, context, rules, plan: null, places: NONE, error: asError(error) }
+  }
+}
+
+/** In a transaction with a SELECT, the executor checks this. */
+export function requireDatabase({ hasDatabase, transaction }: RedisConnection, { access }: TableEntry): void {
+  if (!hasDatabase && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(NO_DATABASE)
+}
+
+/** The route that a request takes when it is alone. */
+export function routeFor({ command, context, plan }: Request): 'read' | 'direct' | 'job' {
+  if (plan === null) return command.run !== undefined && command.access === 'get' ? 'read' : 'job'
+  if (plan.operations.every(isRead)) return 'read'
+  return context.standardTtlMs > 0 && plan.operations.some(mayCreateWithoutTtl) ? 'job' : 'direct'
+}
+
+/** Not with flatMap(), which takes a twentieth of the time of a GET. */
+export function operationsOf(requests: readonly Request[]): PlannedOperation[] {
+  const operations: PlannedOperation[] = []
+  for (const { plan } of requests) for (const operation of plan?.operations ?? NONE) operations.push(operation)
+  return operations
+}
+
+/** Answers the first requests, as far as their operations have results. Returns the number of results that are left over. */
+export function answerWith(
+  { answer }: Errand,
+  requests: readonly Request[],
+  results: readonly CommandResult[],
+): number {
+  let at = 0
+  for (const request of requests) {
+    const count = request.plan?.operations.length ?? 0
+    if (at + count > results.length) break
+    answer(request, request.error ?? (count === results.length ? results : results.slice(at, at + count)))
+    at += count
+  }
+  return results.length - at
+}

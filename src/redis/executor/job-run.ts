@@ -1,0 +1,185 @@
+// Runs the commands of one job against an overlay, and those that its scripts call.
+import { latin1Of } from '../../base/latin1.ts'
+import type { Space } from '../../contract/limits.ts'
+import { requireAccess } from '../../services/authorization/grants.ts'
+import { authorize, needsDatabase, onlyReads, routeOf } from '../commands/access.ts'
+import { keyNamesOf } from '../commands/command.ts'
+import type { TableEntry } from '../commands/command.ts'
+import { fail, upper } from '../commands/options.ts'
+import { isRead, planContextOf } from '../commands/plan.ts'
+import type { PlanContext } from '../commands/plan.ts'
+import { COMMANDS, lookUp } from '../commands/table.ts'
+import { MIB } from '../lua/lua-stack.ts'
+import type { Lua } from '../lua/lua.ts'
+import { ReplyValue, writeValue } from '../lua/script-values.ts'
+import type { ScriptValue } from '../lua/script-values.ts'
+import { withoutShebang } from '../lua/shebang.ts'
+import { databaseNumberOf, integerOf, isArityMet, placesOf, word } from '../protocol/arguments.ts'
+import { NO_DATABASE, RedisError, errorReplyText, isRefusal } from '../protocol/errors.ts'
+import { ReplyWriter } from '../protocol/reply-writer.ts'
+import type { Replies } from '../protocol/reply-writer.ts'
+import { batchListsOf } from './batch-lists.ts'
+import { CollectionCall } from './collection-call.ts'
+import { EMPTY_OUTCOME, SEED_COUNT, outcomeFormat } from './formats.ts'
+import type { Batch, Job, JobCommand } from './formats.ts'
+import { NoRoom } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
+
+const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
+const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
+
+interface JobParts {
+  readonly batch: Batch
+  readonly job: Job
+  readonly lua: Lua
+  readonly overlay: Overlay
+  readonly spaces: readonly Space[]
+  readonly seed: number
+}
+
+/** What commands depend on. A script has its own. */
+interface Scope {
+  /** Of the database. Null if the last SELECT has failed. */
+  number: number | null
+  readonly isScript: boolean
+  readonly isReadOnly: boolean
+}
+
+export class JobRun {
+  readonly #parts: JobParts
+  readonly #outcome = { ...EMPTY_OUTCOME }
+  #seedCount = 0
+
+  constructor(parts: JobParts) {
+    this.#parts = parts
+  }
+
+  run(): Buffer {
+    const { job, overlay } = this.#parts
+    overlay.prepare(job.watched)
+    if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
+    return outcomeFormat.encode(this.#outcome)
+  }
+
+  #replies(): Buffer[] {
+    const { commands, number, version } = this.#parts.job
+    const scope: Scope = { number, isScript: false, isReadOnly: false }
+    const out = new ReplyWriter()
+    out.version = version === 3 ? 3 : 2
+    const { replyBytesMax } = this.#parts.batch
+    let sizeBytes = 0
+    return commands.map(({ args, text }) => {
+      try {
+        if (text === null) this.#command(out, lookUp(args), args, scope)
+        else writeValue(out, this.#script(args, text, scope))
+      } catch (error) {
+        out.take()
+        out.error(textOf(error))
+      }
+      sizeBytes += out.sizeBytes
+      if (sizeBytes <= replyBytesMax) return out.take()
+      throw new NoRoom(`ERR the replies of the transaction are too large. The limit is ${replyBytesMax / MIB} MiB`)
+    })
+  }
+
+  #nextSeed(): number {
+    this.#seedCount += 1
+    return (this.#parts.seed + this.#seedCount) % SEED_COUNT
+  }
+
+  #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {
+    const { lua } = this.#parts
+    const { hasNoWrites, text } = withoutShebang(source)
+    if (word(name) === 'SCRIPT') return lua.check(text)
+    if (number === null) throw new RedisError(NO_DATABASE)
+    const scope: Scope = { number, isScript: true, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
+    const keyCount = integerOf(count)
+    const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
+    return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
+  }
+
+  /** Runs a command for a script. */
+  #call(args: readonly (string | undefined)[], scope: Scope): ScriptValue {
+    const reply = new ReplyValue()
+    const name = upper(args[0])
+    try {
+      // The script can ignore an error, and would then change the wrong database.
+      if (name === 'SELECT') scope.number = null
+      const given = args.filter((one) => one !== undefined)
+      if (args.length === 0) throw new RedisError('ERR Please specify at least one argument for this call')
+      if (given.length < args.length) throw new RedisError('ERR Command arguments must be strings or integers')
+      const named = COMMANDS.get(name) ?? fail(cannotCall(name))
+      const entry = named.children === null || args.length === 1 ? named : named.children.get(upper(args[1]))
+      if (entry === undefined || !isArityMet(entry.arity, args)) throw new RedisError(WRONG_COUNT)
+      const count = this.#command(reply, entry, given, scope)
+      this.#outcome[entry.access === 'publish' ? 'eventCount' : 'operationCount'] += count
+      return reply.value
+    } catch (error) {
+      return { err: Buffer.from(textOf(error)) }
+    }
+  }
+
+  /** Returns the number of operations. */
+  #command(out: Replies, entry: TableEntry, args: readonly (Buffer | string)[], scope: Scope): number {
+    const { batch, job, overlay } = this.#parts
+    const { access, list, plan, run } = entry
+    if (entry.name === 'SELECT') {
+      scope.number = null
+      scope.number = databaseNumberOf(args.map(bytesOf)[1])
+      out.status('OK')
+      return 0
+    }
+    if (scope.number === null && needsDatabase(access)) throw new RedisError(NO_DATABASE)
+    const context = this.#contextOf(scope.number ?? job.number, scope)
+    if (plan !== undefined) {
+      const bytes = args.map(bytesOf)
+      const { operations, reply } = plan(bytes, context)
+      if (access !== null) authorize(job, routeOf(entry.accessWith?.(bytes) ?? access, context.space), operations)
+      if (scope.isReadOnly && !operations.every(isRead)) throw new RedisError(READ_ONLY)
+      reply(out, overlay.run(operations))
+      return operations.length
+    }
+    if (access === null || (list ?? run) === undefined) throw new RedisError(cannotCall(entry.name))
+    if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
+    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch]
+    if (run === undefined) {
+      const open = (number = context.number) => {
+        const space = context.spaceOf(number)
+        return { overlay, grants: requireAccess(job, routeOf(access, space)).grants, database: { number, space } }
+      }
+      void list?.(
+        batchListsOf(open, seed, (number) => (this.#outcome.flushedBits |= 1 << number)),
+        args.map(bytesOf),
+        out,
+      )
+      return 1
+    }
+    // Otherwise, a wrong key would only be noticed when the others have members.
+    if (grants.length > 0)
+      authorize(job, routeOf(access, context.space), placesOf(keyNamesOf(entry, args.map(bytesOf)), context))
+    const texts = args.slice(1).map((one) => (typeof one === 'string' ? one : latin1Of(one)))
+    new CollectionCall({ overlay, context, grants, out, seed, replyBytesMax }).run(access, run, texts)
+    return 1
+  }
+
+  #contextOf(number: number, { isScript }: Scope): PlanContext {
+    const { batch, overlay, spaces } = this.#parts
+    return planContextOf(number, {
+      spaceOf: (one) => spaces[one] ?? 'value',
+      nowMs: () => batch.nowMs,
+      valueBytesMax: batch.valueBytesMax,
+      cacheTtlMs: batch.cacheTtlMs,
+      // Outside of scripts, the client's node fills it in.
+      receiverCount: (topic) => (isScript ? overlay.ask({ type: 'receivers', topic }).count : 0),
+    })
+  }
+}
+
+const bytesOf = (one: Buffer | string): Buffer => (typeof one === 'string' ? Buffer.from(one, 'latin1') : one)
+const cannotCall = (name: string): string => `ERR scripts cannot call the command '${name}'`
+
+/** Throws what ends the whole job. */
+function textOf(error: unknown): string {
+  if (isRefusal(error)) throw error
+  return errorReplyText(error)
+}
