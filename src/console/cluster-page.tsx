@@ -77,14 +77,14 @@ function weaknessOf(cluster: ClusterStatus | null): keyof typeof STATES {
 
 function Problems({ problems }: Pick<Overview, 'problems'>) {
   return problems.map(({ check, cure, nodeId, runbook, since, text }) => (
-    <p key={`${nodeId} ${check}`} class="problem">
+    <p key={`${nodeId} ${check} ${runbook || text}`} class="problem">
       <strong>
         {nodeId}, {check}:
       </strong>{' '}
       {text}
       {since === null ? '' : ` (since ${time(since)})`}
       <small>{inline(cure)}</small>
-      <RunbookLink name={runbook} />
+      {runbook !== '' && <RunbookLink name={runbook} />}
     </p>
   ))
 }

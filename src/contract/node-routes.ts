@@ -49,7 +49,7 @@ const PROBLEM = {
   text: string('the disk has not responded for 7 s'),
   /** When it was noticed. Null if that is not known. */
   since: nullable(time),
-  /** The name of a page in docs/runbooks. */
+  /** The name of a page in docs/runbooks. Empty if `cure` says it all. */
   runbook: string('InsiDiskStalled'),
   cure: string('Check the volume'),
 } as const

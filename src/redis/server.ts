@@ -94,8 +94,10 @@ export class RedisServer {
   #check(): void {
     const { config, services } = this.#deps
     const isLeaving = services.cluster.isLeaving || services.health.isWorseThanOthers
+    const { isLeaderless } = services.health
     for (const connection of this.#connections) {
-      if (isLeaving) connection.finish()
+      if (isLeaderless) connection.letGo()
+      else if (isLeaving) connection.finish()
       else connection.check(config.limits.headersTimeoutMs)
     }
   }

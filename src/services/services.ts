@@ -29,6 +29,7 @@ import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { createClientMemory } from './fairness/client-memory.ts'
+import { QuotaMargin } from './fairness/quota-margin.ts'
 import { createKeyValues } from './key-values.ts'
 import { AuditService } from './observe/audit.ts'
 import type { ClusterHistory } from './observe/cluster-history.ts'
@@ -210,6 +211,7 @@ export function createServices(given: ServicesDeps) {
     },
     waiters,
     missingKeys,
+    margin: new QuotaMargin(shared),
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),

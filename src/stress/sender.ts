@@ -198,6 +198,7 @@ interface RedisCall {
 
 /** Beginnings of error replies, and their codes. The entities under load have no quotas, so only a full disk rejects their writes. */
 const MEANINGS = [
+  ['LOADING', 'NO_LEADER'],
   ['TRYAGAIN', 'NO_LEADER'],
   ['OOM', 'DISK_FULL'],
   ['ERR The outcome is unknown', 'OUTCOME_UNKNOWN'],

@@ -41,11 +41,11 @@ async function build(commit: string): Promise<void> {
 afterEach(() => rm(checkout, { recursive: true, force: true }))
 
 async function expectCollectionsRefused(cluster: ProcessCluster, nodeId: string): Promise<void> {
-  const client = await cluster.redis(nodeId)
   for (const number of [0, 1]) {
-    await client.send('SELECT', number)
     for (const line of ['RPUSH list a', 'EVAL redis.call("SADD","list","a") 0']) {
-      expect(await client.line(line)).toHaveProperty('message', expect.stringMatching(/^TRYAGAIN/))
+      const client = await cluster.redis(nodeId)
+      await client.send('SELECT', number)
+      expect(await client.line(line)).toHaveProperty('message', expect.stringMatching(/^LOADING TRYAGAIN/))
     }
   }
 }

@@ -4,7 +4,7 @@ import type { RedisClient } from '../support/connections/redis-client.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { HeldBytes, Lifetime } from '../../src/services/fairness/byte-budget.ts'
 
-const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^TRYAGAIN .*too much memory/) })
+const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^LOADING TRYAGAIN .*too much memory/) })
 const MANY_KEYS = Array.from({ length: 100 }, () => 'k')
 
 let node: RedisNode
@@ -38,30 +38,31 @@ test('a large command waits, while other entities are served', async () => {
   expect(await waiting).toEqual([MANY_KEYS.length, 'PONG'])
 })
 
-test('a command that waits too long fails, and the connection continues', async () => {
+test('a command that waits too long fails, and so does the rest of its pipeline', async () => {
   await useUp('brief')
   expect(
     await client.sendAll([
       ['SET', 'k', 1],
       ['DEL', ...MANY_KEYS],
-      ['GET', 'k'],
+      ['INCR', 'k'],
     ]),
-  ).toEqual(['OK', TRY_AGAIN, '1'])
+  ).toEqual(['OK', TRY_AGAIN, TRY_AGAIN])
+  await client.ended()
+  expect(await (await node.connect(token)).line('GET k')).toBe('1')
 })
 
 test('transactions, watched keys, subscriptions and further connections are refused', async () => {
+  const [watcher, subscriber, witness] = [
+    await node.connect(token),
+    await node.connect(token),
+    await node.connect(token),
+  ]
   await useUp('lasting')
-  const replies = await client.sendAll([
-    ['WATCH', 'k'],
-    ['SUBSCRIBE', 'news'],
-    ['MULTI'],
-    ['SET', 'k', 1],
-    ['SET', 'k', 2],
-    ['EXEC'],
-    ['GET', 'k'],
-  ])
-  const aborted = new Error('EXECABORT Transaction discarded because of previous errors.')
-  expect(replies).toEqual([TRY_AGAIN, TRY_AGAIN, 'OK', TRY_AGAIN, 'QUEUED', aborted, null])
+  expect([await watcher.line('WATCH k'), await subscriber.line('SUBSCRIBE news')]).toEqual([TRY_AGAIN, TRY_AGAIN])
+  const replies = await client.sendAll([['MULTI'], ['SET', 'k', 1], ['SET', 'k', 2], ['EXEC']])
+  expect([...replies, await witness.line('GET k')]).toEqual(['OK', TRY_AGAIN, TRY_AGAIN, TRY_AGAIN, null])
+  // The closed connections have made room.
+  await useUp('lasting')
   const late = await node.connect(null)
   expect(await late.send('AUTH', token)).toMatchObject({ message: expect.stringMatching(/^ERR max number of clients/) })
 })

@@ -73,11 +73,14 @@ test('failures of the server are counted once, and mistakes of the client are no
   await client.send('EVAL', 'return redis.error_reply("TRYAGAIN pretended")', 0)
   expect(await sumOf('insi_redis_server_errors_total')).toBe(0)
   expect(await sumOf('insi_redis_commands_total.*"error"')).toBe(3)
+  // A failure closes its connection.
+  const others = await Promise.all(Array.from({ length: 6 }, () => node.connect(token)))
   node.http.replicator.refuseWith('OVERLOADED')
   const failing = [['SET a 1'], ['GET a'], ['DBSIZE'], ['WATCH a'], ['MULTI', 'SET a 1', 'EXEC'], ['PUBLISH a b']]
   for (const [at, lines] of failing.entries()) {
     await sendLines(...lines)
     expect([lines, await sumOf('insi_redis_server_errors_total')]).toEqual([lines, at + 1])
+    client = others[at]!
   }
   await client.send('EVAL', 'return redis.call("INCR", KEYS[1])', 1, 'n')
   expect(await sumOf('insi_redis_server_errors_total')).toBe(failing.length + 1)

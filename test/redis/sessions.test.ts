@@ -429,7 +429,7 @@ test('PUBLISH replies null if the cluster cannot confirm it, because libraries e
     node.http.replicator.refuseWith(null)
     expect(replies).toEqual([null, expect.any(Error)])
   }
-  expect(await client.line('PUBLISH a 1')).toBe(0)
+  expect(await (await node.connect()).line('PUBLISH a 1')).toBe(0)
 })
 
 test('a tenant that is too fast waits instead of getting errors', async () => {

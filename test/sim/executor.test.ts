@@ -171,9 +171,9 @@ class Trial {
       take: [this.#blocking.take(node.nodeId)],
     }[kind]
     const reply = (await must(node.redis, 'it runs')(number, commands)).replace(/^\+OK\r\n(\+QUEUED\r\n)+/, '')
-    if (reply.startsWith('-TRYAGAIN')) return null
-    if (!/^[:$*]/.test(reply)) throw new Error(`${kind}: ${reply}`)
+    if (/^(\+OK\r\n)?-LOADING TRYAGAIN/.test(reply)) return null
     this.isQueueWrong ||= kind === 'queue' && reply !== repliesOfStep(numberIn(reply))
+    if (!/^[:$*]/.test(reply)) throw new Error(`${kind}: ${reply}`)
     return kind === 'add' ? null : numberIn(reply)
   }
 

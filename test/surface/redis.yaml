@@ -189,6 +189,7 @@ commands:
   WAIT: 3 words
   READONLY: 1 words
   READWRITE: 1 words
+  SENTINEL: 2 or more words
   COMMAND: 1 or more words
 in transactions and scripts:
   - GET

@@ -141,14 +141,17 @@ test.each([
 )
 
 test('COMMAND describes the arguments and keys as Valkey does', async () => {
+  // Valkey only has SENTINEL in another mode.
+  const entries = ENTRIES.filter(({ name }) => name !== 'SENTINEL')
+  const examples = EXAMPLES.filter(({ words }) => words[0] !== 'SENTINEL')
   const factsOf = async (client: RedisClient): Promise<string[]> => {
-    const infos = (await client.send('COMMAND', 'INFO', ...ENTRIES.map(({ fullName }) => fullName))) as [
+    const infos = (await client.send('COMMAND', 'INFO', ...entries.map(({ fullName }) => fullName))) as [
       string,
       number,
       string[],
       ...number[],
     ][]
-    const keys = await client.sendAll(EXAMPLES.map(({ words }) => ['COMMAND', 'GETKEYS', ...words]))
+    const keys = await client.sendAll(examples.map(({ words }) => ['COMMAND', 'GETKEYS', ...words]))
     client.close()
     const flagsIn = (flags: Words) => ['write', 'readonly', 'movablekeys'].filter((one) => flags.includes(one))
     return [

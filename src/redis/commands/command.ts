@@ -30,6 +30,8 @@ type Flag =
   | 'not-queued'
   /** Only makes sense on a connection that stays open. */
   | 'not-over-http'
+  /** Workers take or finish jobs with it, so it can use the margin above a quota. All pops can. */
+  | 'for-workers'
 
 /** What a client waits for if the reply to its command is null. */
 export interface Wait {
@@ -86,6 +88,8 @@ export interface TableEntry extends Command {
   readonly children: ReadonlyMap<string, TableEntry> | null
 }
 
+export const FOR_WORKERS: More = { flags: ['for-workers'] }
+
 export const planned = (arity: number, access: AccessName | null, plan: Plan, more?: More): Command => ({
   arity,
   access,
@@ -124,6 +128,9 @@ export const acting = (arity: number, act: Serve, more?: More): Command =>
 export const family = (subcommands: Commands): Command => ({ arity: -2, access: null, keys: NO_KEYS, subcommands })
 
 export const hasFlag = (one: Command | undefined, flag: Flag): boolean => one?.flags?.includes(flag) === true
+
+export const isForWorkers = (one: Command): boolean =>
+  (one.access === 'getdel' && one.run !== undefined) || hasFlag(one, 'for-workers')
 
 /** Some may be missing if the arguments are wrong. */
 export function keyNamesOf({ keys: [first, last, step], moreKeys }: Command, args: Args): Buffer[] {

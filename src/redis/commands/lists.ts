@@ -2,7 +2,7 @@
 import { wrongCount } from '../protocol/errors.ts'
 import type { Entry, Tree } from '../trees/tree.ts'
 import type { Call } from './call.ts'
-import { command } from './command.ts'
+import { FOR_WORKERS, command } from './command.ts'
 import type { Command, Commands, More, Run } from './command.ts'
 import {
   NOT_POSITIVE,
@@ -88,8 +88,9 @@ function move(call: Call, [source, target, fromText, toText, seconds = '0']: rea
 }
 
 const rotate: Run = (call, [source, target, seconds]) => move(call, [source, target, 'RIGHT', 'LEFT', seconds])
+const MOVE: More = { ...FOR_WORKERS, keys: [1, 2, 1] }
 const BLOCKING_MOVE = {
-  keys: [1, 2, 1],
+  ...MOVE,
   awaitedCount: 1,
   wait: (args) => waitFor(args.at(-1)),
 } satisfies More
@@ -125,6 +126,14 @@ function findPositions(call: Call, [key, value = '', ...options]: readonly strin
   for (const one of ranks) call.out.integer(one)
 }
 
+function remove(call: Call, [key, countText, value = '']: readonly string[]): void {
+  const count = integerOf(countText)
+  const list = listOf(call, key)
+  const ranks = firstOf(ranksIn(list, value, count < 0), Math.abs(count) || list.count)
+  for (const rank of count < 0 ? ranks : ranks.toReversed()) list.deleteRange(rank, rank + 1)
+  call.out.integer(ranks.length)
+}
+
 export const LIST_COMMANDS: Commands = {
   LPUSH: pushCommand('LEFT', false),
   RPUSH: pushCommand('RIGHT', false),
@@ -139,9 +148,9 @@ export const LIST_COMMANDS: Commands = {
     moreKeys: (args) => countedKeys(args.slice(1)),
     wait: ([seconds]) => waitFor(seconds),
   }),
-  LMOVE: command(5, 'cas', move, { keys: [1, 2, 1] }),
+  LMOVE: command(5, 'cas', move, MOVE),
   BLMOVE: command(6, 'cas', move, BLOCKING_MOVE),
-  RPOPLPUSH: command(3, 'cas', rotate, { keys: [1, 2, 1] }),
+  RPOPLPUSH: command(3, 'cas', rotate, MOVE),
   BRPOPLPUSH: command(4, 'cas', rotate, BLOCKING_MOVE),
 
   LSET: command(4, 'set', (call, [key, position, value = '']) => {
@@ -159,13 +168,7 @@ export const LIST_COMMANDS: Commands = {
     if (rank !== undefined) list.insertAt(rank + Number(isAfter), value)
     call.out.integer(rank === undefined && list.count > 0 ? -1 : list.count)
   }),
-  LREM: command(4, 'delete', (call, [key, countText, value = '']) => {
-    const count = integerOf(countText)
-    const list = listOf(call, key)
-    const ranks = firstOf(ranksIn(list, value, count < 0), Math.abs(count) || list.count)
-    for (const rank of count < 0 ? ranks : ranks.toReversed()) list.deleteRange(rank, rank + 1)
-    call.out.integer(ranks.length)
-  }),
+  LREM: command(4, 'delete', remove, FOR_WORKERS),
   LTRIM: command(4, 'delete', (call, [key = '', first, last]) => {
     const positions = [integerOf(first), integerOf(last)] as const
     const list = call.open(key, 'list')

@@ -1,7 +1,7 @@
 // The commands for sets. The tree has the members as keys, with empty values.
 import type { Tree } from '../trees/tree.ts'
 import type { Call } from './call.ts'
-import { command } from './command.ts'
+import { FOR_WORKERS, command } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
 import { deleteAll, keysIn, randomEntries, replyRandom, scan } from './members.ts'
 import { NOT_POSITIVE, atLeast, countUpToLimit, countedKeys, fail } from './options.ts'
@@ -56,6 +56,17 @@ const storeCommand = (name: keyof typeof OPERATIONS): Command =>
     allKeys,
   )
 
+function move(call: Call, [source, target, member = '']: readonly string[]): void {
+  const from = setOf(call, source)
+  const to = from.count === 0 ? from : setOf(call, target)
+  const isThere = has(from, member)
+  if (isThere && from !== to) {
+    from.delete(member)
+    to.set(member, '')
+  }
+  call.out.integer(Number(isThere))
+}
+
 export const SET_COMMANDS: Commands = {
   SADD: command(-3, 'set', (call, [key, ...members]) => {
     const set = setOf(call, key)
@@ -72,21 +83,7 @@ export const SET_COMMANDS: Commands = {
     if (countText === undefined) call.text(members[0])
     else replySet(call, members)
   }),
-  SMOVE: command(
-    4,
-    'cas',
-    (call, [source, target, member = '']) => {
-      const from = setOf(call, source)
-      const to = from.count === 0 ? from : setOf(call, target)
-      const isThere = has(from, member)
-      if (isThere && from !== to) {
-        from.delete(member)
-        to.set(member, '')
-      }
-      call.out.integer(Number(isThere))
-    },
-    { keys: [1, 2, 1] },
-  ),
+  SMOVE: command(4, 'cas', move, { ...FOR_WORKERS, keys: [1, 2, 1] }),
   SINTERSTORE: storeCommand('inter'),
   SUNIONSTORE: storeCommand('union'),
   SDIFFSTORE: storeCommand('diff'),

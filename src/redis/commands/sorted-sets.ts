@@ -2,7 +2,7 @@
 import { numberText } from '../lua/libraries/wide-numbers.ts'
 import { wrongCount } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
-import { command } from './command.ts'
+import { FOR_WORKERS, command } from './command.ts'
 import type { Command, Commands } from './command.ts'
 import { replyPairs, replyRandom, scan } from './members.ts'
 import {
@@ -288,13 +288,15 @@ const combineCommands = (operation: Operation): Commands => ({
   }),
 })
 
+function remove(call: Call, [key, ...members]: readonly string[]): void {
+  const set = open(call, key)
+  call.out.integer(members.filter((member) => set.delete(member)).length)
+}
+
 export const SORTED_SET_COMMANDS: Commands = {
   ZADD: command(-4, 'set', add),
   ZINCRBY: command(4, 'cas', (call, [key = '', ...args]) => add(call, [key, 'INCR', ...args])),
-  ZREM: command(-3, 'delete', (call, [key, ...members]) => {
-    const set = open(call, key)
-    call.out.integer(members.filter((member) => set.delete(member)).length)
-  }),
+  ZREM: command(-3, 'delete', remove, FOR_WORKERS),
   ZREMRANGEBYRANK: countCommand('RANK', 'delete'),
   ZREMRANGEBYSCORE: countCommand('BYSCORE', 'delete'),
   ZREMRANGEBYLEX: countCommand('BYLEX', 'delete'),

@@ -12,6 +12,7 @@ import { LIST_COMMANDS } from './lists.ts'
 import { fail } from './options.ts'
 import { PUBSUB_COMMANDS } from './pubsub.ts'
 import { SCRIPT_COMMANDS } from './scripts.ts'
+import { SENTINEL } from './sentinel.ts'
 import { SERVER_COMMANDS } from './server.ts'
 import { SET_COMMANDS } from './sets.ts'
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts'
@@ -38,7 +39,7 @@ const GROUPS: Readonly<Record<string, Commands>> = {
   scripting: SCRIPT_COMMANDS,
   pubsub: PUBSUB_COMMANDS,
   connection: CONNECTION_COMMANDS,
-  server: { ...SERVER_COMMANDS, COMMAND: describing(COMMANDS, lookUp) },
+  server: { ...SERVER_COMMANDS, SENTINEL, COMMAND: describing(COMMANDS, lookUp) },
 }
 for (const [group, commands] of Object.entries(GROUPS))
   for (const [name, one] of Object.entries(commands)) table.set(name, entryOf(one, group, name))

@@ -28,17 +28,20 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
   try {
     // A client that has only closed its side may still read the first reply.
     let isWanted = (): boolean => !connection.isClosed
-    for (;;) {
+    for (let isLast = false; ;) {
       const reply = await attempt(errand, request, isWanted)
       if (reply === UNWANTED) return connection.quit()
       if (!Buffer.isBuffer(reply) || !isNull(reply)) return answer(request, reply)
+      if (isLast) break
       await connection.flush()
       isWanted = () => !connection.isLeaving
-      const isWoken = isWanted() && (await waiter.sleep(endMs))
+      isLast = !isWanted() || !(await waiter.sleep(endMs))
       onWake()
       if (!isWanted()) return connection.quit()
-      if (!isWoken) return answer(request, Buffer.from(connection.out.version === 3 ? '_\r\n' : '*-1\r\n'))
+      // A node that is cut off hears of no changes.
+      if (isLast && !(await services.transactions.read(caller, places, () => waiter.isCalled))) break
     }
+    answer(request, Buffer.from(connection.out.version === 3 ? '_\r\n' : '*-1\r\n'))
   } finally {
     connection.blocked = null
     waiter.leave()

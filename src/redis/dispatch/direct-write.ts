@@ -2,6 +2,7 @@
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { isQuotaCode, isWorkerKey } from '../../services/fairness/quota-margin.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { Ran } from '../../services/transactions.ts'
 import type { CommandResult, Compare } from '../../state/commands/commands.ts'
@@ -22,10 +23,14 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
   const { caller, connection } = errand
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
-  const shared =
-    operations[0] && operations.length === 1 ? transactions.shared.submit(caller, operations[0]) : undefined
-  if (shared !== undefined) answerWith(errand, requests, [await shared])
-  else if (operations.length === 1 || requests.every(isIndependent)) await writeEach(errand, requests, operations)
+  const [only] = operations
+  if (only !== undefined && operations.length === 1) {
+    const shared = transactions.shared.submit(caller, only)
+    const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
+    // Only the executor can use the margin.
+    if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkerKey(only.key)) return false
+    answerWith(errand, requests, results)
+  } else if (requests.every(isIndependent)) await writeEach(errand, requests, operations)
   else {
     const outcome = await writeTogether(errand, operations)
     if (outcome === null) return false

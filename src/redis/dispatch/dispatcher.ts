@@ -1,12 +1,13 @@
 // Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its route, writes its reply and counts it.
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
-import { hasFlag, waitOf } from '../commands/command.ts'
+import { insiError } from '../../contract/errors.ts'
+import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
-import { NO_AUTH, RedisError, errorReplyText, isServerError, isUnavailable } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, errorReplyText, isServerError, isTemporary, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
@@ -31,6 +32,10 @@ export class Dispatcher implements Dispatching {
   readonly #jobs: JobSender
   readonly #meter: Meter
   #answerCount = 0
+  /** A command gets no reply, so the following ones must not get any either. */
+  #isSilent = false
+  /** Why no more commands of this connection run. */
+  #outage: Error | null = null
   /** What jobs have done beyond what was admitted. */
   #owed: { dataCount: number; eventCount: number; flushedBits: number } | null = null
 
@@ -42,6 +47,7 @@ export class Dispatcher implements Dispatching {
 
   answer(received: Args | Error): Promise<void> {
     const connection = this.#connection
+    if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
     if (received instanceof Error || !isOrdinary || !isGroupable(received)) return this.#answerOne(received)
     return this.#run([received, ...connection.following(isGroupable)], true)
@@ -84,6 +90,7 @@ export class Dispatcher implements Dispatching {
         throw new RedisError(`ERR Can't execute '${name.toLowerCase()}': only ${allowed} are allowed in this context`)
       }
       if (!isQueued) return await this.#runOne(args)
+      if (this.#outage !== null) throw this.#outage
       requireDatabase(connection, lookUp(args))
       transaction.add(name, args)
       out.status('QUEUED')
@@ -104,7 +111,7 @@ export class Dispatcher implements Dispatching {
     const [connection, meter] = [this.#connection, this.#meter]
     let refusal: Error | null = null
     try {
-      const caller = needsCaller && connection.authenticated()
+      const caller = needsCaller && this.#outage === null && connection.authenticated()
       if (caller instanceof Promise) await caller
     } catch (error) {
       refusal = asError(error)
@@ -118,7 +125,7 @@ export class Dispatcher implements Dispatching {
       const end = start + group.length
       meter.begin()
       try {
-        const error = refusal ?? group[0]?.error
+        const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error
         if (start < admittedCount || connection.out.sizeBytes > REPLY_BYTES_AT_ONCE)
           await connection.flush().then(() => connection.nextTurn())
@@ -137,10 +144,12 @@ export class Dispatcher implements Dispatching {
   /** Answers the first requests of a group. Resolves with true if the next one has to run alone. */
   #route(group: readonly Request[]): Promise<boolean | void> | void {
     const first = must(group[0], 'a group is not empty')
-    const { args, command } = first
+    const { args, command, context } = first
     if (command.serve ?? command.list) return this.#serve(first)
     if (command.access === null) return this.#reply(first, [])
     const errand = this.#errand
+    if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
+      this.#connection.deps.services.cachedQueues.note(errand.caller.entityId, context.number)
     const wait = waitOf(command, args)
     // The time that a client has blocked is not latency.
     if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
@@ -168,14 +177,20 @@ export class Dispatcher implements Dispatching {
   readonly #reply = (request: Request, reply: Reply): void => {
     const { out } = this.#connection
     this.#answerCount += 1
+    if (this.#isSilent) return
     try {
       if (reply instanceof Error) throw reply
       if (Buffer.isBuffer(reply)) out.raw(reply)
       else request.plan?.reply(out, reply)
     } catch (error) {
       // Programs that publish messages do not expect errors, and many would end.
-      if (request.command.access === 'publish' && isUnavailable(error)) out.null()
-      else this.#refuse(request.args, error)
+      if (request.command.access === 'publish' && isUnavailable(error)) {
+        out.null()
+        this.#turnAway(error)
+      } else if (this.#isCutOff(request, error)) {
+        this.#isSilent = true
+        this.#connection.quit()
+      } else this.#refuse(request.args, error)
       return this.#meter.count(request, true, error)
     }
     this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply))
@@ -186,8 +201,24 @@ export class Dispatcher implements Dispatching {
     // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
     if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
       connection.hasDatabase = false
-    connection.out.error(errorReplyText(error))
+    connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${errorReplyText(error)}`)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') connection.endSoon()
+  }
+
+  /** Clients of a single Redis survive LOADING and a closed connection. Returns whether the client gets these. */
+  #turnAway(error: unknown): boolean {
+    const connection = this.#connection
+    if (!isTemporary(error) || connection.memory.isForRequest || connection.isInReply) return false
+    this.#outage ??= error
+    connection.finish()
+    return true
+  }
+
+  /** Whether to close the connection without a reply, which is how clients expect to learn of an unknown outcome. */
+  #isCutOff({ command }: Request, error: unknown): boolean {
+    const { deps, memory } = this.#connection
+    if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || memory.isForRequest) return false
+    return command.wait !== undefined || deps.replicator.status().leader === null
   }
 
   readonly #report = ({ eventCount, flushedBits, operationCount }: Outcome): void => {

@@ -20,7 +20,7 @@ export async function runJobs(errand: Errand, requests: readonly Request[]): Pro
   for (const one of requests)
     parts.push(one.command.script ? await scriptPartOf(errand, one).catch(asError) : partOf(one))
   let isCut = false
-  const isWanted = (): boolean => !isCut
+  const isWanted = (): boolean => !isCut && !connection.hasQuit
   const running = requests.map((request, at) => {
     const part = must(parts[at], 'each request has a part')
     return part instanceof Error ? part : jobs.run({ ...jobOf(errand, request, part), isWanted }).catch(asError)

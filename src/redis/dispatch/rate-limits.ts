@@ -76,6 +76,9 @@ async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNul
   connection.hasWaited = true
   await connection.flush()
   await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
+  // A client that has given up sends its commands again.
+  if (connection.hasHungUp && !connection.memory.isForRequest) connection.destroy()
+  await connection.flush()
   requireValid(connection)
 }
 

@@ -1,9 +1,10 @@
 // Runs a batch once against the state of this node, and finds out whether what it has read still holds. A batch that cannot claim keys reads
 // a snapshot instead.
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
+import { isQuotaCode } from '../../services/fairness/quota-margin.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { Entries, Frozen } from '../../state/state-reader.ts'
@@ -88,17 +89,21 @@ export class Attempt {
         return answerFormat.encode({ type: 'end' })
       }
     }
-    const effects = await engine.run(batch, answer, pool)
+    const effects = await engine.run(batch, answer, pool).catch(asError)
     if (this.#failure !== null) throw this.#failure.error
+    if (effects instanceof Error) throw effects
     return effectsFormat.decode(effects)
   }
 
   /** Stores the changes, and `receipts` with them. Resolves with false, and has changed nothing, if other writers were faster. */
   async commit(
-    { changes, events, freeSpaces, reads }: Effects,
+    effects: Effects,
+    requests: readonly Work[],
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
-    const { config, services } = this.#deps
+    const { addedBytes, changes, events, otherCount, outcomes, reads, workerCount } = effects
+    const { services } = this.#deps
+    const { entityId } = this.#caller
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
     const isWanted = this.#leading?.isWanted
     if (this.#snapshots === null) for (const space of spaces) this.#leading?.require(space)
@@ -108,7 +113,7 @@ export class Attempt {
     if (changes.length + events.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
-        (entries.get(space, this.#caller.entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
+        (entries.get(space, entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
       const holds = await services.transactions.read(this.#caller, reads, (_, entries) =>
         reads.every((one) => isSame(one, entries)),
       )
@@ -116,15 +121,34 @@ export class Attempt {
       if (isWanted?.() === false) throw insiError('NO_LEADER')
       return holds
     }
-    const { valueSizeBytesMax: valueBytesMax } = config.limits
-    const operations: StoreOperation[] = changes.map((one) => {
-      const { expiresAtMs: ms, isDeleted, key, space, value } = one
-      if (isDeleted || value !== null) return { op: 'put', ...one, isFree: freeSpaces.includes(space) }
-      return updateOf(key, { space, valueBytesMax }, { expiry: { type: 'at', ms } })
+    const more = [
+      ...events.map((event) => ({ op: 'publish', ...event }) as const),
+      ...receipts(events.length === 0 && !spaces.has('value')),
+    ]
+    const store = (isFree: (space: Space) => boolean): Promise<boolean> => {
+      const operations = changes.map((one): StoreOperation => {
+        if (one.isDeleted || one.value !== null) return { op: 'put', ...one, isFree: isFree(one.space) }
+        return updateOf(
+          one.key,
+          { space: one.space, valueBytesMax: 0 },
+          { expiry: { type: 'at', ms: one.expiresAtMs } },
+        )
+      })
+      return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
+    }
+    if (workerCount > 0) for (const outcome of outcomes.flat()) services.margin.noteTaken(entityId, outcome)
+    // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
+    const isOneKind = otherCount === 0 || workerCount + otherCount === 1
+    return store((space) => isOneKind && addedBytes[space] <= 0).catch((error: unknown) => {
+      const [space, other] = (['value', 'cache'] as const).filter((one) => addedBytes[one] > 0)
+      const isAtQuota = error instanceof InsiError && isQuotaCode(error.code)
+      if (!isAtQuota || !isOneKind || this.#snapshots !== null || space === undefined || other !== undefined)
+        throw error
+      const sent = Buffer.concat(requests.map(({ jobs }) => jobs))
+      const isWork = otherCount === 0 || services.margin.isForJob(entityId, sent, changes)
+      if (isWork && services.margin.hasRoom(entityId, space, addedBytes[space])) return store(() => true)
+      throw error
     })
-    for (const event of events) operations.push({ op: 'publish', ...event })
-    operations.push(...receipts(events.length === 0 && !spaces.has('value')))
-    return services.transactions.commit(this.#caller, operations, reads.map(compareOf), isWanted)
   }
 
   async #answer(question: Question): Promise<Answer> {

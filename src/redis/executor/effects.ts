@@ -19,7 +19,7 @@ export interface Change extends Place {
   readonly before: Content | undefined
 }
 
-type Records = Pick<Effects, 'changes' | 'freeSpaces'>
+type Records = Pick<Effects, 'addedBytes' | 'changes'>
 
 export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => PageStore, newId: () => Buffer): Records {
   const changes: Effects['changes'][number][] = []
@@ -54,8 +54,5 @@ export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => Pag
         ...plain,
       })
   }
-  return {
-    changes,
-    freeSpaces: (['value', 'cache'] as const).filter((space) => addedBytes[space] <= 0),
-  }
+  return { changes, addedBytes }
 }

@@ -190,7 +190,7 @@ export class Executor {
       )
       const receiptsOf = (isOnlyCache: boolean): StoreOperation[] =>
         claim === null ? [] : this.#receiptsOf(ran, isOnlyCache)
-      if (await attempt.commit(effects, receiptsOf)) {
+      if (await attempt.commit(effects, batch, receiptsOf)) {
         this.#deps.services.keyReads.add(request.entityId, effects.tally)
         for (const { one, outcomes } of ran) answer(one, outcomes)
         return

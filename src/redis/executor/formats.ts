@@ -238,8 +238,11 @@ export const effectsFormat = payloadOf(
         keepsPages: boolean,
       }),
     ),
-    /** Those in which the changes together need no more room. */
-    freeSpaces: list(space),
+    /** How much more room the changes need together, at most. */
+    addedBytes: struct({ value: double, cache: double }),
+    /** Of the jobs that have changed keys: those of a queue's workers, and the others. */
+    workerCount: uint,
+    otherCount: uint,
     events: list(struct({ topic: string, data: buffer })),
     tally: struct({ value: readCounts, cache: readCounts }),
   }),

@@ -3,7 +3,7 @@ import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
 import { requireAccess } from '../../services/authorization/grants.ts'
 import { authorize, needsDatabase, onlyReads, routeOf } from '../commands/access.ts'
-import { keyNamesOf } from '../commands/command.ts'
+import { isForWorkers, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
 import { fail, upper } from '../commands/options.ts'
 import { isRead, planContextOf } from '../commands/plan.ts'
@@ -46,6 +46,8 @@ interface Scope {
 }
 
 export class JobRun {
+  /** Whether it has taken or finished a job of a queue. */
+  isWorker = false
   readonly #parts: JobParts
   readonly #outcome = { ...EMPTY_OUTCOME }
   #seedCount = 0
@@ -158,7 +160,9 @@ export class JobRun {
     if (grants.length > 0)
       authorize(job, routeOf(access, context.space), placesOf(keyNamesOf(entry, args.map(bytesOf)), context))
     const texts = args.slice(1).map((one) => (typeof one === 'string' ? one : latin1Of(one)))
+    const { storeCount } = overlay
     new CollectionCall({ overlay, context, grants, out, seed, replyBytesMax }).run(access, run, texts)
+    this.isWorker ||= overlay.storeCount > storeCount && isForWorkers(entry)
     return 1
   }
 

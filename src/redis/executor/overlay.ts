@@ -59,6 +59,8 @@ export class Overlay {
   #readBytes = 0
   #commitBytes = 0
   #visitCount = 0
+  /** Grows with each change. */
+  storeCount = 0
   /** What the commands that only read have found. */
   tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
@@ -174,7 +176,7 @@ export class Overlay {
     }))
   }
 
-  get effects(): Omit<Effects, 'outcomes'> {
+  get effects(): Omit<Effects, 'otherCount' | 'outcomes' | 'workerCount'> {
     const changes = [...this.#changes].map(([id, change]) => ({ ...change, before: this.#reads.get(id)?.content }))
     let idCount = 0
     const newId = (): Buffer => {
@@ -296,6 +298,7 @@ export class Overlay {
   store(space: Space, key: Buffer, content: Content | undefined): void {
     const id = placeId(space, key)
     const before = this.#changes.get(id)
+    this.storeCount += 1
     this.#changes.set(id, { space, key, content })
     if (!this.#replaced.has(id)) this.#replaced.set(id, before)
     const addedBytes = sizeOf(content) - sizeOf(before?.content)

@@ -25,6 +25,7 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
   )
   const outcomes: Buffer[][] = []
   let [jobCount, replyBytes] = [0, 0]
+  const counts = { workerCount: 0, otherCount: 0 }
   const startStepCount = lua.stepCount
   const isFull = (): boolean =>
     jobCount >= batch.jobCountMax ||
@@ -39,7 +40,10 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
       let outcome: Buffer
       let isCut = false
       try {
-        outcome = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length }).run()
+        const { storeCount } = overlay
+        const run = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length })
+        outcome = run.run()
+        if (overlay.storeCount > storeCount) counts[run.isWorker ? 'workerCount' : 'otherCount'] += 1
       } catch (error) {
         isCut = error instanceof NoRoom || error instanceof Ended
         undo(!isCut)
@@ -54,7 +58,7 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
       if (isCut || isFull()) break all
     }
   }
-  return effectsFormat.encode({ outcomes, ...overlay.effects })
+  return effectsFormat.encode({ outcomes, ...counts, ...overlay.effects })
 }
 
 /** Undefined if the record is damaged, because the node has to find that out itself. */

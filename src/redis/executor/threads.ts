@@ -1,6 +1,6 @@
 // Runs batches in threads, so that an endless script does not block the node. An entity has one batch at a time in each pool.
 import { MessageChannel, Worker } from 'node:worker_threads'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
@@ -14,6 +14,7 @@ import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
+const PREPARE_MS = 1_000
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
@@ -22,7 +23,7 @@ interface Thread extends Omit<ThreadData, 'store'> {
 
 interface ThreadsOptions {
   /** Without it, threads ask for all records. */
-  readonly reader?: Pick<StateReader, 'sharedStore'>
+  readonly reader?: Pick<StateReader, 'hasCollections' | 'sharedStore'>
   readonly msMax?: number
 }
 
@@ -32,12 +33,27 @@ export class Threads implements Engine {
   readonly #reader: ThreadsOptions['reader']
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
+  readonly #preparing: Timer
+  /** Including those that are starting. */
+  #threadCount = 0
   #isClosed = false
 
   constructor(clock: Clock, { msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
     this.#clock = clock
     this.#msMax = msMax
     this.#reader = reader
+    this.#preparing = clock.every(PREPARE_MS, () => void this.#prepare().catch(() => {}), { unref: true })
+  }
+
+  /** Starting a thread takes longer than an election, so each node has one before it becomes the leader. */
+  async #prepare(): Promise<void> {
+    if (this.#threadCount === 0 && this.#reader?.hasCollections === true)
+      this.#keep(await this.#start(this.#reader.sharedStore))
+  }
+
+  #keep(thread: Thread): void {
+    if (this.#isClosed || this.#idle.length >= THREADS_MAX) void thread.worker.terminate()
+    else this.#idle.push(thread)
   }
 
   get readsValues(): boolean {
@@ -51,6 +67,7 @@ export class Threads implements Engine {
 
   close(): void {
     this.#isClosed = true
+    this.#preparing.cancel()
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
@@ -61,15 +78,25 @@ export class Threads implements Engine {
     const [thread = await this.#start(store)] = at === -1 ? [] : this.#idle.splice(at, 1)
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
-    const late = this.#clock.after(this.#msMax, () =>
-      reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`)),
-    )
+    // The longest wait for an answer does not count, because the cluster may have had an outage.
+    const endMs = this.#clock.monotonicMs() + this.#msMax
+    let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
+    const check = (): void => {
+      const nowMs = this.#clock.monotonicMs()
+      const leftMs = endMs + Math.max(longestWaitMs, nowMs - askedMs) - nowMs
+      if (leftMs > 0) late = this.#clock.after(Math.ceil(leftMs), check)
+      else reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`))
+    }
+    let late = this.#clock.after(this.#msMax, check)
     const reply = (data: Buffer): void => {
+      longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
+      askedMs = Number.POSITIVE_INFINITY
       answers.postMessage(copyOf(data))
       Atomics.store(signal, 0, 1)
       Atomics.notify(signal, 0)
     }
     const onMessage = ({ data, isDone }: ThreadMessage): void => {
+      askedMs = this.#clock.monotonicMs()
       if (isDone) resolve(bufferOf(data))
       else void answer(bufferOf(data)).then(reply)
     }
@@ -79,8 +106,7 @@ export class Threads implements Engine {
       worker.postMessage(copyOf(batch))
       const effects = await promise
       worker.off('error', reject)
-      if (this.#isClosed || this.#idle.length >= THREADS_MAX) void worker.terminate()
-      else this.#idle.push(thread)
+      this.#keep(thread)
       return effects
     } catch (error) {
       void worker.terminate()
@@ -103,6 +129,7 @@ export class Threads implements Engine {
     // Bundles contain the program.
     const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
     worker.unref()
+    this.#threadCount += 1
     const started = new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
     const thread = { answers, signal, store, worker }
     const end = async (): Promise<void> => {
@@ -114,6 +141,7 @@ export class Threads implements Engine {
     store?.users.add(end)
     // It may run out of memory at any time.
     worker.once('exit', () => {
+      this.#threadCount -= 1
       store?.users.delete(end)
       const at = this.#idle.indexOf(thread)
       if (at !== -1) this.#idle.splice(at, 1)

@@ -42,7 +42,7 @@ const BEGINNINGS: Readonly<Record<string, string>> = {
   DISK_FULL: 'OOM command not allowed:',
 }
 
-/** Errors after which nothing has changed, and that go away by themselves, begin with TRYAGAIN, because many clients then try again. */
+/** Errors after which nothing has changed, and that go away by themselves, begin with TRYAGAIN. */
 export function errorReplyText(error: unknown): string {
   if (error instanceof RedisError) return error.message
   if (!(error instanceof InsiError) || !isErrorCode(error.code)) return 'ERR internal error'
@@ -53,6 +53,9 @@ export function codeText(code: ErrorCode, message = ERRORS[code].meaning): strin
   const { retryable } = ERRORS[code]
   return TEXTS[code] ?? `${BEGINNINGS[code] ?? (retryable ? 'TRYAGAIN' : 'ERR')} ${message}`
 }
+
+export const isTemporary = (error: unknown): error is InsiError =>
+  error instanceof InsiError && isErrorCode(error.code) && ERRORS[error.code].retryable
 
 /** Whether the cluster could not run the command, or cannot say if it did. */
 export function isUnavailable(error: unknown): boolean {

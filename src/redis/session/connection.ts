@@ -1,5 +1,6 @@
 // One client: receives its commands, passes them to its dispatcher, and sends the replies.
 import type { Socket } from 'node:net'
+import type { Address } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
@@ -75,6 +76,10 @@ export class RedisConnection {
   hasWaited = false
   /** Null unless a command blocks. */
   blocked: { readonly waiter: Waiter; readonly space: Database['space'] } | null = null
+  /** The client has closed its side. */
+  hasHungUp = false
+  /** A part of the reply to EXEC has been written. */
+  isInReply = false
   readonly #socket: Socket
   readonly #sender: ReplySender
   readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
@@ -92,7 +97,6 @@ export class RedisConnection {
   #refusal: Error | null = null
   #refusedAtMs = Number.NEGATIVE_INFINITY
   #isBusy = false
-  #isInReply = false
   #hasQuit = false
   #isEnding = false
   /** Later commands are ignored. Infinity until `finish` is called. */
@@ -118,7 +122,10 @@ export class RedisConnection {
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     // The client sends nothing more, but may still read.
-    socket.on('end', () => this.finish())
+    socket.on('end', () => {
+      this.hasHungUp = true
+      this.finish()
+    })
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
@@ -152,6 +159,11 @@ export class RedisConnection {
   /** No more commands run. */
   get hasQuit(): boolean {
     return this.#hasQuit
+  }
+
+  /** Where the client has reached this node. */
+  get localAddress(): Address {
+    return { host: plainAddress(this.#socket.localAddress ?? ''), port: this.#socket.localPort ?? 0 }
   }
 
   get isClosed(): boolean {
@@ -213,7 +225,14 @@ export class RedisConnection {
     this.#isEnding = true
   }
 
+  /** Call this regularly while there is no leader. A command that may have reached the old one gets no reply. */
+  letGo(): void {
+    if (this.deps.clock.monotonicMs() > this.#acceptsUntilMs + WAITING_MS_MAX) this.destroy()
+    else this.finish()
+  }
+
   destroy(): void {
+    this.#hasQuit = true
     this.#socket.destroy()
   }
 
@@ -423,8 +442,8 @@ export class RedisConnection {
 
   /** Sends nothing while `write` runs, so that no message arrives in the middle of its reply. */
   async inOneReply(write: () => Promise<void>): Promise<void> {
-    this.#isInReply = true
-    await write().finally(() => (this.#isInReply = false))
+    this.isInReply = true
+    await write().finally(() => (this.isInReply = false))
   }
 
   /** Lets other connections run. */
@@ -435,7 +454,7 @@ export class RedisConnection {
   /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
   async flush(): Promise<void> {
     if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
-    const waiting = this.out.sizeBytes === 0 || this.#isInReply ? undefined : this.#sender.send(this.out)
+    const waiting = this.out.sizeBytes === 0 || this.isInReply ? undefined : this.#sender.send(this.out)
     if (waiting === undefined) return
     this.hasWaited = true
     await waiting

@@ -47,6 +47,8 @@ export class HealthService {
   /** Whether the node was unready at the last sample although others may be ready. Without a leader, none of them is. */
   isWorseThanOthers = false
   #leaderSeenMs = Number.NEGATIVE_INFINITY
+  #startedMs = Number.POSITIVE_INFINITY
+  #wasLeaderless = false
   /** The index that this node had applied at the last sample, and when it last made progress or had nothing to apply. */
   #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
@@ -61,11 +63,17 @@ export class HealthService {
 
   /** Starts watching for a leader, so that the grace period starts when the leader is lost and not at the last probe. */
   start(): void {
+    this.#startedMs = this.#deps.clock.monotonicMs()
     this.#timer = this.#deps.clock.every(READINESS_SAMPLE_INTERVAL_MS, () => this.readiness(), { unref: true })
   }
 
   stop(): void {
     this.#timer?.cancel()
+  }
+
+  /** Whether this node has been without a leader for longer than an election takes. */
+  get isLeaderless(): boolean {
+    return this.#wasLeaderless && this.#deps.replicator.status().leader === null
   }
 
   /** Must be called whenever the HTTP listeners switch to another certificate. */
@@ -167,6 +175,7 @@ export class HealthService {
   #leader({ leader, otherSecretNodes: others = [] }: ReplicaStatus): HealthCheck {
     const nowMs = this.#deps.clock.monotonicMs()
     if (leader !== null) this.#leaderSeenMs = nowMs
+    this.#wasLeaderless = nowMs - Math.max(this.#leaderSeenMs, this.#startedMs) > READINESS_GRACE_MS
     if (nowMs - this.#leaderSeenMs <= READINESS_GRACE_MS) return { name: 'leader', ok: true, text: '' }
     if (others.length === 0) return { name: 'leader', ok: false, text: 'no leader is known', runbook: 'InsiNoLeader' }
     const text = `no leader is known, and ${secretText(others)}`

@@ -4,6 +4,7 @@ import type { NodeRequests } from '../../contract/node-routes.ts'
 import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Parts } from '../parts.ts'
+import { CachedQueues } from './cached-queues.ts'
 import type { HealthService } from './health.ts'
 import { LoadHistory, SlowRequests } from './request-history.ts'
 
@@ -13,7 +14,7 @@ export type NodeReports = ReturnType<typeof createReports>
 
 export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
 
-interface ReportsDeps extends Parts<'clock' | 'reader' | 'replicator'> {
+interface ReportsDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
   readonly health: HealthService
   readonly machineLoad: () => Promise<MachineLoad>
 }
@@ -22,6 +23,7 @@ export function createReports(deps: ReportsDeps) {
   const { clock, health, machineLoad, replicator } = deps
   const load = new LoadHistory(clock)
   const slowRequests = new SlowRequests(deps)
+  const cachedQueues = new CachedQueues(deps)
   const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
     nodeId: replicator.status().nodeId,
     ...(await machineLoad()),
@@ -30,9 +32,10 @@ export function createReports(deps: ReportsDeps) {
   }))
   const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,
-    problems: health.problems(),
+    problems: [...health.problems(), ...cachedQueues.problems()],
   }))
   return {
+    cachedQueues,
     /** Must be notified of each request. */
     load,
     /** Must be notified of each data read and write. */

@@ -57,6 +57,11 @@ export class Waiter {
     return true
   }
 
+  /** Whether a key has changed since the last attempt began. */
+  get isCalled(): boolean {
+    return this.#called.size > 0
+  }
+
   interrupt(): void {
     this.#wake?.()
   }

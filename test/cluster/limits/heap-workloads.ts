@@ -25,11 +25,16 @@ export function signedToken({ token }: Tenant, number: number): string {
 
 /** Runs commands in pipelines of 100, and accepts that the node is too busy for some. */
 async function pipeline(tenant: Tenant, database: number, count: number, commandAt: (at: number) => Words) {
-  const client = await tenant.redis()
-  await client.send('SELECT', database)
+  let client = await tenant.redis()
   for (let start = 0; start < count; start += 100) {
-    const replies = await client.sendAll(times(Math.min(100, count - start), (at) => commandAt(start + at)))
-    expect(replies.filter((reply) => reply instanceof Error && !reply.message.startsWith('TRYAGAIN'))).toEqual([])
+    const replies = await client.sendAll([
+      ['SELECT', database],
+      ...times(Math.min(100, count - start), (at) => commandAt(start + at)),
+    ])
+    const refusal = replies.find((reply) => reply instanceof Error)
+    if (refusal === undefined) continue
+    expect(refusal.message).toMatch(/^LOADING TRYAGAIN/)
+    client = await tenant.redis()
   }
 }
 

@@ -1,7 +1,7 @@
 // The commands that manage consumer groups and their pending entries, and XINFO.
 import type { Entry } from '../../trees/tree.ts'
 import type { Call } from '../call.ts'
-import { command, family } from '../command.ts'
+import { FOR_WORKERS, command, family } from '../command.ts'
 import type { Commands, More } from '../command.ts'
 import { NO_SUCH_KEY, atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
 import { Delivery, Group, UNKNOWN, groupsOf } from './group.ts'
@@ -13,6 +13,7 @@ const AUTOCLAIM_FACTOR = 10
 
 const textOfKey = (key: string): string => textOfId(idOfKey(key))
 const SECOND: More = { keys: [2, 2, 1] }
+const MANAGING: More = { ...SECOND, ...FOR_WORKERS }
 
 function groupOf(call: Call, key?: string, name?: string): Group {
   const group = new Group(new Stream(call, key), name)
@@ -247,21 +248,23 @@ function consumerFacts({ nowMs }: Call, group: Group, key?: string) {
   }))
 }
 
+function acknowledge(call: Call, [key, name, ...texts]: readonly string[]): void {
+  const group = new Group(new Stream(call, key), name)
+  const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
+  call.out.integer(keys.filter((one) => group.acknowledge(one)).length)
+}
+
 export const STREAM_GROUP_COMMANDS: Commands = {
   XGROUP: family({
-    CREATE: command(-5, 'set', manage, SECOND),
-    SETID: command(-5, 'set', manage, SECOND),
-    DESTROY: command(4, 'set', manage, SECOND),
-    CREATECONSUMER: command(5, 'set', manage, SECOND),
-    DELCONSUMER: command(5, 'set', manage, SECOND),
+    CREATE: command(-5, 'set', manage, MANAGING),
+    SETID: command(-5, 'set', manage, MANAGING),
+    DESTROY: command(4, 'set', manage, MANAGING),
+    CREATECONSUMER: command(5, 'set', manage, MANAGING),
+    DELCONSUMER: command(5, 'set', manage, MANAGING),
   }),
-  XACK: command(-4, 'delete', (call, [key, name, ...texts]) => {
-    const group = new Group(new Stream(call, key), name)
-    const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
-    call.out.integer(keys.filter((one) => group.acknowledge(one)).length)
-  }),
-  XCLAIM: command(-6, 'cas', claim),
-  XAUTOCLAIM: command(-6, 'cas', claimIdle),
+  XACK: command(-4, 'delete', acknowledge, FOR_WORKERS),
+  XCLAIM: command(-6, 'cas', claim, FOR_WORKERS),
+  XAUTOCLAIM: command(-6, 'cas', claimIdle, FOR_WORKERS),
   XPENDING: command(-3, 'get', listPending),
   XINFO: family({
     STREAM: command(-3, 'get', describe, SECOND),

@@ -1,7 +1,7 @@
 // XREAD and XREADGROUP.
 import type { AccessName } from '../access.ts'
 import type { Call } from '../call.ts'
-import { command } from '../command.ts'
+import { FOR_WORKERS, command } from '../command.ts'
 import type { Command, Commands, Run } from '../command.ts'
 import { fail, firstOf, integerOf, shown, upper } from '../options.ts'
 import { Delivery, Group } from './group.ts'
@@ -135,5 +135,5 @@ export const STREAM_READ_COMMANDS: Commands = {
       return [...args.slice(0, -ids.length), ...pinned]
     },
   },
-  XREADGROUP: readCommand('XREADGROUP', -7, 'cas', readGroup),
+  XREADGROUP: { ...readCommand('XREADGROUP', -7, 'cas', readGroup), ...FOR_WORKERS },
 }

@@ -1,4 +1,5 @@
 // What one node shows about all nodes.
+import { silentLog } from '../../../../src/base/log.ts'
 import { createReports } from '../../../../src/services/observe/node-reports.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import { unwatched } from '../../../support/nodes/unwatched.ts'
@@ -22,6 +23,7 @@ test('nodes are sorted, and those that do not respond or have a different releas
     },
   }
   const { requestsOfAll } = createReports({
+    log: silentLog,
     ...unwatched(clock),
     clock,
     reader: state.reader,

@@ -1,0 +1,70 @@
+// Lets the workers of a queue exceed a quota a little, because taking a job needs room before finishing it frees any.
+import { latin1Of } from '../../base/latin1.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { isPageKey } from '../../state/collection-records.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
+import { nameOf } from '../../state/database-keys.ts'
+import type { Parts } from '../parts.ts'
+
+const MARGIN_SHARE = 0.05
+const TAKEN_JOBS_MAX = 10_000
+const JOB_ID = /"jid":"(\w{1,64})"/
+
+/** Where workers keep jobs and results, with commands that look like those of any other client. */
+const WORKER_KEYS = [
+  // Celery
+  /unacked(_index|_mutex)?$|_kombu\.binding\.|celery-task(set)?-meta-|\.reply\.celery\.pidbox/,
+  // Sidekiq
+  /^(retry|dead)$/,
+  // BullMQ
+  /:stalled-check$/,
+]
+
+export const isWorkerKey = (key: Buffer): boolean => WORKER_KEYS.some((pattern) => pattern.test(latin1Of(nameOf(key))))
+
+export const isQuotaCode = (code: string): boolean => code === 'DISK_LIMIT_EXCEEDED' || code === 'MEMORY_LIMIT_EXCEEDED'
+
+const jobIdIn = (bytes: Buffer): string | undefined => {
+  const at = bytes.indexOf('"jid":"')
+  return at === -1 ? undefined : JOB_ID.exec(bytes.toString('latin1', at, at + 80))?.[1]
+}
+
+export class QuotaMargin {
+  readonly #deps: Parts<'clock' | 'reader'>
+  /** Sidekiq takes a job that is due with one command, and pushes it to its queue with another. */
+  readonly #taken = new RecentMap<string, true>(TAKEN_JOBS_MAX)
+
+  constructor(deps: Parts<'clock' | 'reader'>) {
+    this.#deps = deps
+  }
+
+  noteTaken(entityId: EntityId, reply: Buffer): void {
+    const id = jobIdIn(reply)
+    if (id !== undefined) this.#taken.set(`${entityId} ${id}`, true)
+  }
+
+  /** Whether a command keeps or finishes a job, although it takes none. `sent` contains its arguments. */
+  isForJob(
+    entityId: EntityId,
+    sent: Buffer,
+    changed: readonly { readonly space: Space; readonly key: Buffer }[],
+  ): boolean {
+    const { clock, reader } = this.#deps
+    if (this.#taken.get(`${entityId} ${jobIdIn(sent) ?? ''}`) === true) return true
+    return changed.some(({ key, space }) => {
+      if (isPageKey(key)) return false
+      // BullMQ has a lock beside the hash of an active job, whose progress and logs grow.
+      const jobKey = latin1Of(key).replace(/:logs$/, '')
+      const find = (name: string) => reader.get(space, entityId, Buffer.from(name, 'latin1'), clock.nowMs())
+      return isWorkerKey(key) || (find(`${jobKey}:lock`) !== undefined && find(jobKey)?.collection?.type === 'hash')
+    })
+  }
+
+  /** Only one commit at a time may rely on this. Other writes can fill the quota meanwhile, so the room below it does not count. */
+  hasRoom(entityId: EntityId, space: Space, addedBytes: number): boolean {
+    const { reader } = this.#deps
+    const kind = space === 'value' ? 'diskBytes' : 'memoryBytes'
+    const limit = reader.entity(entityId)?.limits[kind] ?? 0
+    return Math.max(reader.usage(entityId)[kind], limit) + addedBytes <= (1 + MARGIN_SHARE) * limit
+  }
+}

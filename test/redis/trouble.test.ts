@@ -1,0 +1,165 @@
+// What clients see at a full quota, under a rate limit, during an outage, and with a queue in the cache.
+import { delay } from '../../src/base/clock.ts'
+import { insiError } from '../../src/contract/errors.ts'
+import { Threads } from '../../src/redis/executor/threads.ts'
+import type { RedisClient } from '../support/connections/redis-client.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+
+let node: RedisNode
+let key: string
+let client: RedisClient
+beforeAll(async () => {
+  node = await RedisNode.start()
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  key = await node.http.createKey()
+  client = await node.connect(key)
+})
+
+const lines = (...all: readonly string[]) => client.sendAll(all.map((line) => line.split(' ')))
+const error = (text: RegExp) => expect.objectContaining({ message: expect.stringMatching(text) as string }) as Error
+const [OOM, LOADING] = [error(/^OOM/), error(/^LOADING TRYAGAIN /)]
+
+/** Until the end of the block. */
+function replace<Of extends object>(object: Of, changes: Partial<Of>): Disposable {
+  const before = Object.fromEntries(Object.keys(changes).map((name) => [name, object[name as keyof Of]]))
+  Object.assign(object, changes)
+  return { [Symbol.dispose]: () => void Object.assign(object, before) }
+}
+
+describe('at the quota', () => {
+  const usedBytes = async () => Number(/used_memory:(\d+)/.exec((await client.line('INFO memory')) as string)?.[1])
+  let quotaBytes: number
+  beforeEach(async () => {
+    await client.send('RPUSH', 'jobs', ...Array.from({ length: 200 }, () => 'x'.repeat(50)))
+    await lines(
+      'XADD stream 1 f v',
+      'XGROUP CREATE stream g 0',
+      'ZADD schedule 1 {"jid":"a1"} 2 b',
+      'HSET b:q:1 a 1',
+      'SET b:q:1:lock 1',
+    )
+    quotaBytes = await usedBytes()
+    const body = { api_key: key, limits: { bytes_on_disk: quotaBytes } }
+    await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  })
+
+  test.each([
+    [['BLMOVE jobs processing RIGHT LEFT 1']],
+    [['XREADGROUP GROUP g worker STREAMS stream >']],
+    [['MULTI', 'ZADD unacked_index 1 tag', 'HSET unacked tag job', 'EXEC']],
+    [['SET unacked_mutex 1 NX']],
+    [['ZADD retry 1 job']],
+    [['HSET b:q:1 progress 50', 'RPUSH b:q:1:logs started']],
+    [['ZPOPMIN schedule', 'PING', `LPUSH jobs {"jid":"a1","more":"${'x'.repeat(99)}"}`]],
+  ])('workers can send %j, but producers stop', async (commands) => {
+    const producers = ['LPUSH jobs {"jid":"b2"}', 'XADD stream * f v', 'ZADD schedule 3 c', 'SET a 1', 'HSET b:q:2 a 1']
+    expect(await lines(...producers)).toEqual(producers.map(() => OOM))
+    expect(await lines(...commands)).not.toContainEqual(expect.any(Error))
+    expect(await usedBytes()).toBeGreaterThan(quotaBytes)
+    expect(await lines(...producers)).toEqual(producers.map(() => OOM))
+    expect(
+      (await node.http.call('public', '/db/api/v1/set', { token: key, body: { key: 'unacked_mutex', value: 'more' } }))
+        .status,
+    ).toBe(400)
+  })
+
+  test('the margin ends at 5%, and producers do not get what workers free in it', async () => {
+    expect(
+      (await lines(...Array.from({ length: 60 }, (_, at) => `LMOVE jobs processing:${at} RIGHT LEFT`))).at(-1),
+    ).toEqual(OOM)
+    expect(Math.ceil((100 * (await usedBytes())) / quotaBytes)).toBe(105)
+    expect(await lines('RPOP jobs', 'LPUSH jobs 1')).toEqual([expect.any(String), OOM])
+  })
+})
+
+test('commands that wait for the rate limit do not run after their client has left', async () => {
+  const { admission } = node.http.services
+  let isAllowed = false
+  const asked = Promise.withResolvers<void>()
+  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof admission.limitKey>
+  {
+    using _ = replace(admission, { limitKey: () => (asked.resolve(), isAllowed ? null : denial) })
+    const replies = lines('RPUSH list 1', 'RPUSH list 2')
+    await asked.promise
+    client.socket.end()
+    await client.ended()
+    isAllowed = true
+    expect(await replies).toEqual([new Error('closed'), new Error('closed')])
+  }
+  expect(await (await node.connect(key)).line('LLEN list')).toBe(0)
+})
+
+describe('if the cluster cannot be reached', () => {
+  const cutOff = () => replace(node.http.services.transactions, { read: () => Promise.reject(insiError('NO_LEADER')) })
+
+  test('the rest of a pipeline does not run, and the connection closes', async () => {
+    {
+      using _ = cutOff()
+      expect(await lines('GET a', 'SET a 1', 'LPUSH b 1', 'MULTI', 'INCR c', 'EXEC', 'PING')).toEqual(
+        Array(7).fill(LOADING),
+      )
+      await client.ended()
+    }
+    expect(await (await node.connect(key)).line('DBSIZE')).toBe(0)
+  })
+
+  test('replies over HTTP begin with TRYAGAIN', async () => {
+    using _ = cutOff()
+    const answer = await node.http.call('public', '/pipeline', { token: key, body: [['GET', 'a'], ['PING']] })
+    expect(answer.json()).toMatchObject([{ error: expect.stringMatching(/^TRYAGAIN/) as string }, { result: 'PONG' }])
+  })
+
+  test('a blocked client is not told that the list is empty', async () => {
+    const { transactions } = node.http.services
+    const reads = [transactions.read.bind(transactions)]
+    using _ = replace(transactions, {
+      read: (...args) => reads.pop()?.(...args) ?? Promise.reject(insiError('NO_LEADER')),
+    })
+    expect(await client.line('BRPOP list 0.01')).toEqual(LOADING)
+  })
+
+  test('the wait does not count toward the time of a script', async () => {
+    let skippedMs = 0
+    const slow = await RedisNode.start({
+      engineOf: (clock) => {
+        const after: typeof clock.after = (_, callback) => clock.after(1, callback)
+        const threads = new Threads({ ...clock, after, monotonicMs: () => skippedMs })
+        const late = (answer: Buffer) => ((skippedMs += 60_000), delay(clock, 2).then(() => answer))
+        return {
+          run: (batch, answer) => threads.run(batch, (one) => answer(one).then(late)),
+          close: () => threads.close(),
+        }
+      },
+    })
+    try {
+      expect(await (await slow.connect()).send('EVAL', 'return redis.call("INCR", "a")', 0)).toBe(1)
+    } finally {
+      await slow.stop()
+    }
+  })
+})
+
+test('a queue in a cache is a problem until its database is durable', async () => {
+  const problems = async () =>
+    (await node.http.services.problemsOfAll()).flatMap((one) => one.problems).filter(({ check }) => check === 'queues')
+  await lines('BRPOP jobs 0.001', 'SELECT 1', 'LPUSH jobs 1', 'XREAD STREAMS news 0')
+  expect(await problems()).toEqual([])
+  await client.line('BRPOP jobs 1')
+  expect(await problems()).toMatchObject([
+    {
+      text: expect.stringContaining('database 1') as string,
+      cure: expect.stringContaining('cacheDatabases') as string,
+    },
+  ])
+  await node.http.call('public', '/db/api/v1/settings/set', { token: key, body: { cache_databases: [] } })
+  expect(await problems()).toEqual([])
+})
+
+test('Sentinel clients learn nothing before their login', async () => {
+  const line = 'SENTINEL get-master-addr-by-name any'
+  expect(await (await node.connect(null)).line(line)).toEqual(error(/^NOAUTH/))
+  expect(await client.line(line)).toEqual(['127.0.0.1', String(node.port)])
+})
