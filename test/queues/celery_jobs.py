@@ -1,7 +1,8 @@
-# The tasks of a Celery worker. As a program, it is their producer: `python3 -m celery_jobs features|load`.
+# The tasks of a Celery worker. As a program, it is their producer: `python3 -m celery_jobs features|load|steady`.
 import itertools
 import os
 import sys
+import time
 
 from celery import Celery, chord
 
@@ -25,6 +26,22 @@ def fail(self, times):
     return self.request.retries
 
 
+@app.task
+def show(number):
+    print(f"ran {number};")
+
+
+def steady():
+    """Keeps adding tasks, whatever goes wrong."""
+    for number in itertools.count():
+        try:
+            show.delay(number)
+            print(f"added {number};", flush=True)
+        except Exception as error:
+            print("refused", repr(error), flush=True)
+        time.sleep(0.05)
+
+
 def features():
     print("result:", double.delay(1).get())
     print("delayed:", double.apply_async([2], countdown=0.5).get())
@@ -43,4 +60,4 @@ def load():
 
 
 if __name__ == "__main__":
-    {"features": features, "load": load}[sys.argv[1]]()
+    {"features": features, "load": load, "steady": steady}[sys.argv[1]]()

@@ -1,4 +1,4 @@
-// Runs job queues on three nodes. Needs python3 and sidekiq.
+// Runs job queues on three nodes. Needs python3, go and sidekiq.
 import base from '../../jest.config.js'
 
 export default {

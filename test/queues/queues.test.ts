@@ -1,30 +1,23 @@
 // BullMQ, Celery and Sidekiq on three nodes with the default limits. For more kills, set LEADER_KILLS.
-import { execFileSync } from 'node:child_process'
-import { copyFileSync } from 'node:fs'
-import path from 'node:path'
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq'
 import type { Job } from 'bullmq'
 import { Redis } from 'ioredis'
 import { eventually } from '../support/eventually.ts'
-import { ExampleProgram } from '../support/examples/example-program.ts'
+import type { ExampleProgram } from '../support/examples/example-program.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { fileOf, programsIn } from './programs.ts'
 
 const KILL_COUNT = Number(process.env['LEADER_KILLS'] ?? 2)
 const TIMEOUT_MS = 120_000
 /** The node of all producers and workers. */
 const HOME = 'node0'
 
-const fileOf = (name: string): string => path.join(import.meta.dirname, name)
-
 let cluster: ProcessCluster
 /** Each framework has its own entity. */
 let urls: Record<'bullmq' | 'celery' | 'sidekiq', string>
 let workers: readonly ExampleProgram[] = []
+let start: ReturnType<typeof programsIn>
 
-function start(url: string, ...command: [string, ...string[]]): ExampleProgram {
-  const env = { ...process.env, REDIS_URL: url, PYTHONPATH: cluster.layout.home }
-  return new ExampleProgram(command, env)
-}
 const celery = (task: string) => start(urls.celery, 'python3', '-m', 'celery_jobs', task)
 const sidekiq = (task: string) => start(urls.sidekiq, 'ruby', fileOf('sidekiq-jobs.rb'), task)
 
@@ -33,13 +26,7 @@ beforeAll(async () => {
   const urlOf = async (name: string) =>
     `redis://:${await cluster.createKey(name)}@127.0.0.1:${cluster.node(HOME).redisPort}/0`
   urls = { bullmq: await urlOf('bullmq'), celery: await urlOf('celery'), sidekiq: await urlOf('sidekiq') }
-  const { home } = cluster.layout
-  execFileSync(
-    'python3',
-    ['-m', 'pip', 'install', '--no-compile', '--target', home, '-r', fileOf('requirements.txt')],
-    { stdio: 'pipe' },
-  )
-  copyFileSync(fileOf('celery_jobs.py'), path.join(home, 'celery_jobs.py'))
+  start = programsIn(cluster.layout.home)
   workers = [
     start(urls.celery, 'python3', '-m', 'celery', '--app', 'celery_jobs', 'worker', '--concurrency', '2'),
     start(urls.sidekiq, 'sidekiq', '--require', fileOf('sidekiq-jobs.rb')),

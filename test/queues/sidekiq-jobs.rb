@@ -1,4 +1,4 @@
-# The jobs of a Sidekiq worker. As a program, it is their producer: `ruby sidekiq-jobs.rb features|load`. Sidekiq reads REDIS_URL.
+# The jobs of a Sidekiq worker. As a program, it is their producer: `ruby sidekiq-jobs.rb features|load|steady`. Sidekiq reads REDIS_URL.
 require 'sidekiq'
 require 'sidekiq/api'
 
@@ -27,6 +27,22 @@ class Broken
   def perform = raise('broken')
 end
 
+class Show
+  include Sidekiq::Worker
+  def perform(number) = warn("ran #{number};")
+end
+
+# Keeps adding jobs, whatever goes wrong.
+def steady
+  (0..).each do |number|
+    sleep 0.05
+    number.even? ? Show.perform_async(number) : Show.perform_in(0.5, number)
+    warn "added #{number};"
+  rescue StandardError => e
+    warn "refused #{e}"
+  end
+end
+
 def features
   Broken.perform_async
   Report.perform_async('result', 1)
@@ -47,4 +63,4 @@ def produce
   end
 end
 
-(ARGV[0] == 'load' ? produce : features) if $PROGRAM_NAME == __FILE__
+send(ARGV[0] == 'load' ? :produce : ARGV[0]) if $PROGRAM_NAME == __FILE__

@@ -1,0 +1,159 @@
+// Applications continue by themselves after a full quota and after outages. For longer ones, set OUTAGE_SECONDS.
+import { execFileSync } from 'node:child_process'
+import path from 'node:path'
+import { RedisClient } from '../support/connections/redis-client.ts'
+import { eventually } from '../support/eventually.ts'
+import type { ExampleProgram } from '../support/examples/example-program.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { fileOf, programsIn } from './programs.ts'
+
+const OUTAGE_MS = 1_000 * Number(process.env['OUTAGE_SECONDS'] ?? 0)
+const TIMEOUT_MS = 120_000 + OUTAGE_MS
+/** The node of all producers and workers. */
+const HOME = 'node0'
+
+let cluster: ProcessCluster
+let start: ReturnType<typeof programsIn>
+beforeAll(async () => {
+  cluster = await ProcessCluster.running(3, { hasRedis: true, preload: fileOf('cut-off.ts') })
+  start = programsIn(cluster.layout.home)
+}, 600_000)
+afterAll(() => cluster.destroy())
+
+const toggleNetwork = (nodeId: string): void => void cluster.process(nodeId)?.kill('SIGUSR2')
+
+const until = (what: string, program: ExampleProgram, isReached: () => boolean) =>
+  eventually(
+    what,
+    () => {
+      if (isReached()) return true
+      throw new Error(program.output.slice(-3_000))
+    },
+    { timeoutMs: TIMEOUT_MS },
+  )
+
+describe('BullMQ, Celery and Sidekiq', () => {
+  const FRAMEWORKS: { name: string; add: [string, ...string[]]; work: [string, ...string[]] }[] = [
+    { name: 'bullmq', add: ['node', fileOf('bullmq-jobs.ts')], work: ['node', fileOf('bullmq-jobs.ts'), 'work'] },
+    {
+      name: 'celery',
+      add: ['python3', '-m', 'celery_jobs'],
+      work: ['python3', '-m', 'celery', '--app', 'celery_jobs', 'worker', '--concurrency', '2'],
+    },
+    {
+      name: 'sidekiq',
+      add: ['ruby', fileOf('sidekiq-jobs.rb')],
+      work: ['sidekiq', '--require', fileOf('sidekiq-jobs.rb')],
+    },
+  ]
+  const programs = new AsyncDisposableStack()
+  const apps: { name: string; producer: ExampleProgram; worker: ExampleProgram }[] = []
+  afterAll(() => programs.disposeAsync())
+
+  const numbers = ({ output }: ExampleProgram, verb: string): number[] =>
+    Array.from(output.matchAll(new RegExp(`${verb} (\\d+);`, 'g')), ([, number]) => Number(number))
+
+  test(
+    'work off a full quota while producers keep filling it',
+    async () => {
+      const runs = FRAMEWORKS.map(async ({ add, name, work }) => {
+        const key = await cluster.createKey(name)
+        const url = `redis://:${key}@127.0.0.1:${cluster.node(HOME).redisPort}/0`
+        const limit = (sizeBytes: number) =>
+          cluster.call(HOME, '/db/api/v1/admin/limits/set', {
+            private: true,
+            body: { api_key: key, limits: { bytes_on_disk: sizeBytes } },
+          })
+        await limit(name === 'celery' ? 200_000 : 50_000)
+        const producer = programs.use(start(url, ...add, 'steady'))
+        await until(`${name} fills its quota`, producer, () => producer.output.includes('command not allowed'))
+        const backlog = new Set(numbers(producer, 'added'))
+        const worker = programs.use(start(url, ...work))
+        apps.push({ name, producer, worker })
+        await until(`${name} runs every job`, worker, () => backlog.isSubsetOf(new Set(numbers(worker, 'ran'))))
+        expect(backlog.size).toBeGreaterThan(50)
+        await limit(1e9)
+      })
+      await Promise.all(runs)
+    },
+    2 * TIMEOUT_MS,
+  )
+
+  async function goThrough(begin: () => unknown, end: () => unknown): Promise<void> {
+    const [blocked, subscriber] = [await cluster.redis(HOME), await cluster.redis(HOME)]
+    const popped = blocked.line('BRPOP empty 0')
+    await subscriber.line('SUBSCRIBE news')
+    const endMs = performance.now() + OUTAGE_MS
+    await begin()
+    expect(await popped).toBeInstanceOf(Error)
+    await subscriber.ended()
+    await eventually('the outage has lasted long enough', () => performance.now() > endMs || undefined, {
+      timeoutMs: TIMEOUT_MS,
+    })
+    const late = await RedisClient.open(cluster.node(HOME).redisPort)
+    expect(((await late.send('AUTH', cluster.rootKey)) as Error).message).toMatch(/LOADING TRYAGAIN|closed/)
+    const lastNumbers = apps.map(({ producer }) => Math.max(...numbers(producer, 'added')))
+    await end()
+    expect(apps).toHaveLength(FRAMEWORKS.length)
+    for (const [at, { name, producer, worker }] of apps.entries()) {
+      const areNew = (all: readonly number[]): boolean => all.filter((one) => one > lastNumbers[at]!).length > 10
+      await until(`${name} adds jobs again`, producer, () => areNew(numbers(producer, 'added')))
+      await until(`${name} runs them`, worker, () => areNew(numbers(worker, 'ran')))
+    }
+  }
+
+  test(
+    'continue after the quorum was lost',
+    () => {
+      const others = cluster.nodeIds.filter((one) => one !== HOME)
+      return goThrough(
+        () => Promise.all(others.map((one) => cluster.kill(one))),
+        () => (others.forEach((one) => cluster.start(one)), cluster.ready()),
+      )
+    },
+    2 * TIMEOUT_MS,
+  )
+
+  test.each([HOME, 'node1'])(
+    'continue after their node was cut off while %s was the leader',
+    async (leader) => {
+      await cluster.insic('--root', 'cluster', 'transfer', leader)
+      await goThrough(
+        () => toggleNetwork(HOME),
+        () => toggleNetwork(HOME),
+      )
+    },
+    2 * TIMEOUT_MS,
+  )
+})
+
+test(
+  'Sentinel clients find another node when theirs is killed or cut off',
+  async () => {
+    const goClient = path.join(cluster.layout.home, 'client')
+    execFileSync('go', ['build', '-buildvcs=false', '-o', goClient], { cwd: fileOf('sentinel'), stdio: 'pipe' })
+    const words = [
+      await cluster.createKey('sentinel'),
+      ...cluster.layout.nodes.map(({ redisPort }) => String(redisPort)),
+    ]
+    await using ioredis = start('', 'node', fileOf('sentinel/client.ts'), ...words)
+    await using python = start('', 'python3', fileOf('sentinel/client.py'), ...words)
+    await using go = start('', goClient, ...words)
+    const clients = [ioredis, python, go]
+    const nodeOf = ({ output }: ExampleProgram): string => [...output.matchAll(/insi_node:(\w+)/g)].at(-1)?.[1] ?? ''
+    const leave = (nodeId: string) =>
+      Promise.all(clients.map((one) => until('a client uses another node', one, () => nodeOf(one) !== nodeId)))
+    await leave('')
+    for (const isKilled of [true, false]) {
+      for (const nodeId of new Set(clients.map(nodeOf))) {
+        if (isKilled) await cluster.kill(nodeId)
+        else toggleNetwork(nodeId)
+        await leave(nodeId)
+        if (isKilled) cluster.start(nodeId)
+        else toggleNetwork(nodeId)
+        await cluster.ready()
+      }
+    }
+  },
+  4 * TIMEOUT_MS,
+)
