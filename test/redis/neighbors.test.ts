@@ -113,9 +113,11 @@ describe.each([0, 1])('in database %d', (number) => {
     await client.send('EVAL', 'for at = 1, 5 do redis.call("PUBLISH", "news", at) end', 0)
     admission.limitKey = limitKey
     expect(counts).toEqual({ data: 1, events: 5 })
-    await lines(client, 'SET a 1', 'MULTI', 'FLUSHDB', 'EXEC')
+    await lines(client, 'SET a 1', 'MULTI', 'FLUSHDB', `AUTH ${ROOT_KEY}`, 'EXEC')
     const audit = await node.http.call('private', '/db/api/v1/admin/audit?limit=1', { token: ROOT_KEY })
-    expect(audit.json()).toMatchObject({ records: [{ action: 'values.delete', details: { db: number } }] })
+    expect(audit.json()).toMatchObject({
+      records: [{ action: 'values.delete', by: { kind: 'entity' }, details: { db: number } }],
+    })
   })
 })
 

@@ -65,6 +65,13 @@ describe.each([0, 1])('in database %d', (number) => {
     expect([await client.line('SCARD active'), await client.line('KEYS *')]).toEqual([2, ['active', 'from']])
   })
 
+  test('a script cannot catch the limit of its memory', async () => {
+    expect(await client.send('EVAL', 'redis.call("DEL", "from") pcall(string.rep, "x", 4e7)', 0)).toMatchObject(
+      error(/too much memory/),
+    )
+    expect(await client.line('GET from')).toBe('job')
+  })
+
   test('the errors of Redis leave the other commands in effect', async () => {
     await client.line('SADD set 1')
     expect(await exec('INCR n', 'GET set', 'INCR from', 'SETNX from 1', 'SET a b c', 'INCR n')).toMatchObject([

@@ -31,13 +31,14 @@ function replace<Of extends object>(object: Of, changes: Partial<Of>): Disposabl
 
 describe('at the quota', () => {
   const usedBytes = async () => Number(/used_memory:(\d+)/.exec((await client.line('INFO memory')) as string)?.[1])
+  const sidekiqJob = (ageSeconds: number): string => JSON.stringify({ created_at: 4e9, enqueued_at: 4e9 + ageSeconds })
   let quotaBytes: number
   beforeEach(async () => {
     await client.send('RPUSH', 'jobs', ...Array.from({ length: 200 }, () => 'x'.repeat(50)))
     await lines(
       'XADD stream 1 f v',
       'XGROUP CREATE stream g 0',
-      'ZADD schedule 1 {"jid":"a1"} 2 b',
+      'ZADD schedule 1 a 2 b',
       'HSET b:q:1 a 1',
       'SET b:q:1:lock 1',
     )
@@ -51,11 +52,18 @@ describe('at the quota', () => {
     [['XREADGROUP GROUP g worker STREAMS stream >']],
     [['MULTI', 'ZADD unacked_index 1 tag', 'HSET unacked tag job', 'EXEC']],
     [['SET unacked_mutex 1 NX']],
+    [['SET celery-task-meta-1 1', 'SET celery-task-meta-2 1']],
     [['ZADD retry 1 job']],
     [['HSET b:q:1 progress 50', 'RPUSH b:q:1:logs started']],
-    [['ZPOPMIN schedule', 'PING', `LPUSH jobs {"jid":"a1","more":"${'x'.repeat(99)}"}`]],
+    [[`LPUSH jobs ${sidekiqJob(15)}`]],
   ])('workers can send %j, but producers stop', async (commands) => {
-    const producers = ['LPUSH jobs {"jid":"b2"}', 'XADD stream * f v', 'ZADD schedule 3 c', 'SET a 1', 'HSET b:q:2 a 1']
+    const producers = [
+      `LPUSH jobs ${sidekiqJob(0.001)}`,
+      'XADD stream * f v',
+      'ZADD schedule 3 c',
+      'SET a 1',
+      'HSET b:q:2 a 1',
+    ]
     expect(await lines(...producers)).toEqual(producers.map(() => OOM))
     expect(await lines(...commands)).not.toContainEqual(expect.any(Error))
     expect(await usedBytes()).toBeGreaterThan(quotaBytes)
@@ -104,6 +112,12 @@ describe('if the cluster cannot be reached', () => {
       await client.ended()
     }
     expect(await (await node.connect(key)).line('DBSIZE')).toBe(0)
+  })
+
+  test('a FLUSHALL that has deleted something does not say that nothing was changed', async () => {
+    await lines('SET a 1', 'SELECT 1', 'SET a 1')
+    using _ = replace(node.http.services.cache, { deleteRange: () => Promise.reject(insiError('NO_LEADER')) })
+    expect(await client.line('FLUSHALL')).toEqual(error(/outcome is unknown/))
   })
 
   test('replies over HTTP begin with TRYAGAIN', async () => {

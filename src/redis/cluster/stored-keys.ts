@@ -1,6 +1,7 @@
 // Lists, counts and deletes the stored keys of a database. It only sees those that the caller may use.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Random } from '../../base/random.ts'
+import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { permittedPrefixes } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
@@ -154,9 +155,16 @@ export async function randomKey(lists: StoredKeys, random: Random): Promise<Buff
   return (await pageOf(lists, { pattern: ALL_KEYS, after: NO_BYTES, limit: 1 })).keys[0]
 }
 
-export async function flush(lists: StoredKeys): Promise<void> {
-  const { caller, store } = lists
-  for (const prefix of await usedPrefixesOf(lists)) {
-    while (!(await store.deleteRange(caller, prefix)).done);
+export async function flush(databases: readonly StoredKeys[]): Promise<void> {
+  let hasDeleted = false
+  try {
+    for (const lists of databases) {
+      for (const prefix of await usedPrefixesOf(lists)) {
+        for (let isDone = false; !isDone; hasDeleted = true)
+          isDone = (await lists.store.deleteRange(lists.caller, prefix)).done
+      }
+    }
+  } catch (error) {
+    throw hasDeleted ? insiError('OUTCOME_UNKNOWN') : error
   }
 }

@@ -7,6 +7,7 @@ import type { Update } from '../../state/commands/update-codec.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { Refusal } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
+import type { Transaction } from '../session/transaction.ts'
 
 /** What commands depend on besides their arguments. */
 interface Surroundings {
@@ -66,16 +67,7 @@ export function updateOf(
   more: Partial<Update> = {},
 ): UpdateOperation {
   const { change = NO_CHANGE, conditions = NO_CONDITIONS, expiry = SAME_EXPIRY, withValue = false } = more
-  return {
-    op: 'update',
-    space,
-    key,
-    conditions,
-    change,
-    expiry,
-    withValue,
-    valueBytesMax: more.valueBytesMax ?? valueBytesMax,
-  }
+  return { op: 'update', space, key, conditions, change, expiry, withValue, valueBytesMax }
 }
 
 /** Whether the operation only reads. */
@@ -105,15 +97,7 @@ export function typeOf(result: CommandResult | undefined): string {
 }
 
 /** The comparison that is true while a key has this revision. That of a missing key is 0. */
-export function compareOf({
-  key,
-  revision,
-  space,
-}: {
-  readonly space: Space
-  readonly key: Buffer
-  readonly revision: number
-}): Compare {
+export function compareOf({ key, revision, space }: Transaction['watched'][number]): Compare {
   return revision === 0 ? { type: 'missing', space, key } : { type: 'revision', space, key, revision }
 }
 

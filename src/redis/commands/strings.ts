@@ -2,11 +2,12 @@
 import { addDecimals } from '../../base/decimals.ts'
 import { insiError } from '../../contract/errors.ts'
 import { checkedValue } from '../../services/names.ts'
-import type { UpdateCondition } from '../../state/commands/update-codec.ts'
+import type { Update, UpdateCondition } from '../../state/commands/update-codec.ts'
 import { int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from '../protocol/arguments.ts'
 import type { Expiry, TimeOption } from '../protocol/arguments.ts'
 import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, WRONG_TYPE } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
+import type { Call } from './call.ts'
 import { command, planned } from './command.ts'
 import type { Commands } from './command.ts'
 import { pairsOf } from './options.ts'
@@ -17,10 +18,7 @@ const [EXISTS, MISSING, TEMPORARY] = [{ type: 'exists' }, { type: 'missing' }, {
 const NEVER: Expiry = { type: 'at', ms: 0 }
 
 export const STRING_COMMANDS: Commands = {
-  GET: planned(2, 'get', ([, key], context) => ({
-    operations: [updateOf(keyOf(key, context), context, { withValue: true })],
-    reply: replyValue,
-  })),
+  GET: planned(2, 'get', ([, key], context) => returning(key, context)),
   MGET: planned(
     -2,
     'get',
@@ -44,48 +42,15 @@ export const STRING_COMMANDS: Commands = {
   SUBSTR: planned(4, 'get', rangeOf),
   SET: planned(-3, 'set', planSet, { accessWith: (args) => (isRevealing(args) ? 'cas' : undefined) }),
   SETNX: planned(3, 'set', ([, key, value], context) => ({
-    operations: [{ ...stored(key, value, context), op: 'setnx' }],
+    operations: [stored(key, value, context, 'setnx')],
     reply: (out, [result]) => out.integer(Number(isStored(result))),
   })),
   SETEX: planned(4, 'set', (args, context) => setFor('EX', args, context)),
   PSETEX: planned(4, 'set', (args, context) => setFor('PX', args, context)),
-  MSET: planned(
-    -3,
-    'set',
-    (args, context) => ({
-      operations: pairsOf('MSET', args.slice(1)).map(([key, value]) => ({
-        ...stored(key, value, context),
-        op: 'replace',
-      })),
-      reply: replyOk,
-    }),
-    { keys: [1, -1, 2] },
-  ),
-  MSETNX: command(
-    -3,
-    'set',
-    (call, args) => {
-      const pairs = pairsOf('MSETNX', args)
-      const areNew = pairs.every(([key]) => call.typeOf(key) === 'none')
-      if (areNew) for (const [key, value] of pairs) call.setString(key, Buffer.from(value, 'latin1'), 'reset')
-      call.out.integer(Number(areNew))
-    },
-    { keys: [1, -1, 2] },
-  ),
-  GETSET: planned(3, 'cas', ([, key, value], context) => ({
-    operations: [
-      updateOf(keyOf(key, context), context, {
-        change: { type: 'set', value: valueOf(value, context) },
-        expiry: { type: 'after', ms: context.standardTtlMs },
-        withValue: true,
-      }),
-    ],
-    reply: replyValue,
-  })),
-  GETDEL: planned(2, 'getdel', ([, key], context) => ({
-    operations: [updateOf(keyOf(key, context), context, { change: { type: 'delete' }, withValue: true })],
-    reply: replyValue,
-  })),
+  MSET: planned(-3, 'set', planSetAll, { keys: [1, -1, 2] }),
+  MSETNX: command(-3, 'set', setAllIfNew, { keys: [1, -1, 2] }),
+  GETSET: planned(3, 'cas', (args, context) => planSet([...args, Buffer.from('GET')], context)),
+  GETDEL: planned(2, 'getdel', ([, key], context) => returning(key, context, { change: { type: 'delete' } })),
   GETEX: planned(-2, 'cas', planGetEx),
   APPEND: planned(3, 'set', ([, key, value], context) => {
     const added = valueOf(value, context)
@@ -140,9 +105,10 @@ function valueOf(value: Buffer | undefined, { valueBytesMax }: PlanContext): Buf
   return checkedValue(value, valueBytesMax)
 }
 
-/** The fields of a set operation. */
-function stored(key: Buffer | undefined, value: Buffer | undefined, context: PlanContext) {
-  return { space: context.space, key: keyOf(key, context), value: valueOf(value, context), ttlMs: null } as const
+type Argument = Buffer | undefined
+
+function stored(key: Argument, value: Argument, context: PlanContext, op: 'replace' | 'setnx', ttlMs?: number) {
+  return { op, space: context.space, key: keyOf(key, context), value: valueOf(value, context), ttlMs: ttlMs ?? null }
 }
 
 /** Whether a SET returns or compares the current value. */
@@ -180,21 +146,12 @@ function optionsOf(command: 'set' | 'getex', options: readonly Buffer[], context
 
 function planSet([, key, value, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
   const { conditions, expiry, withValue } = optionsOf('set', options, context)
-  const fields = stored(key, value, context)
+  const fields = stored(key, value, context, conditions[0] === MISSING ? 'setnx' : 'replace', expiry?.ms)
   // The most common forms have the smallest commands.
   const isPlain = !withValue && (expiry === undefined || expiry.type === 'after')
-  const isNew = conditions[0] === MISSING
-  if (isPlain && (conditions.length === 0 || isNew)) {
+  if (isPlain && (conditions.length === 0 || fields.op === 'setnx')) {
     return {
-      operations: [
-        {
-          op: isNew ? 'setnx' : 'replace',
-          space: fields.space,
-          key: fields.key,
-          value: fields.value,
-          ttlMs: expiry?.ms ?? null,
-        },
-      ],
+      operations: [fields],
       reply: (out, [result]) => (isStored(result) ? out.status('OK') : out.null()),
     }
   }
@@ -212,31 +169,31 @@ function planSet([, key, value, ...options]: readonly Buffer[], context: PlanCon
 
 function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], context: PlanContext): CommandPlan {
   const expiry = requestedExpiry(option, ttl, { command: word(name), nowMs: context.nowMs() })
-  const fields = stored(key, value, context)
+  const set = stored(key, value, context, 'replace', expiry.ms)
+  const change = { type: 'set', value: set.value } as const
   return {
-    operations: [
-      expiry.type === 'after'
-        ? { op: 'replace', ...fields, ttlMs: expiry.ms }
-        : updateOf(fields.key, context, { change: { type: 'set', value: fields.value }, expiry }),
-    ],
+    operations: [expiry.type === 'after' ? set : updateOf(set.key, context, { change, expiry })],
     reply: replyOk,
   }
+}
+
+function planSetAll([, ...args]: readonly Buffer[], context: PlanContext): CommandPlan {
+  const operations = pairsOf('MSET', args).map(([key, value]) => stored(key, value, context, 'replace'))
+  return { operations, reply: replyOk }
+}
+
+function setAllIfNew(call: Call, args: readonly string[]): void {
+  const pairs = pairsOf('MSETNX', args)
+  const areNew = pairs.every(([key]) => call.typeOf(key) === 'none')
+  if (areNew) for (const [key, value] of pairs) call.setString(key, Buffer.from(value, 'latin1'), 'reset')
+  call.out.integer(Number(areNew))
 }
 
 function planGetEx([, key, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {
   const { expiry } = optionsOf('getex', options, context)
   // Otherwise, a key without a TTL would count as changed for WATCH.
   const conditions = expiry === NEVER ? [TEMPORARY] : []
-  return {
-    operations: [
-      updateOf(keyOf(key, context), context, {
-        conditions,
-        withValue: true,
-        ...(expiry === undefined ? {} : { expiry }),
-      }),
-    ],
-    reply: replyValue,
-  }
+  return returning(key, context, { conditions, ...(expiry && { expiry }) })
 }
 
 function planBump(key: Buffer | undefined, delta: bigint, context: PlanContext): CommandPlan {
@@ -264,10 +221,11 @@ function replyOk(out: Replies, results: Results): void {
   out.status('OK')
 }
 
-/** The value before the command. */
-function replyValue(out: Replies, [found]: Results): void {
-  out.bytes(foundRecord(found)?.value)
-}
+/** Replies with the value before the command. */
+const returning = (key: Argument, context: PlanContext, more?: Partial<Update>): CommandPlan => ({
+  operations: [updateOf(keyOf(key, context), context, { withValue: true, ...more })],
+  reply: (out, [found]) => out.bytes(foundRecord(found)?.value),
+})
 
 function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanContext): CommandPlan {
   const [start, end] = [integerOf(startText), integerOf(endText)]

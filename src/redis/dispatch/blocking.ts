@@ -50,7 +50,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
 
 function attempt(errand: Errand, request: Request, isWanted: () => boolean): Promise<Reply> {
   if (routeFor(request) === 'job')
-    return errand.jobs.run({ ...jobOf(errand, request, partOf(request)), isWanted }).then(replyOf, asError)
+    return errand.jobs.run({ ...jobOf(errand, [partOf(request)]), isWanted }).then(replyOf, asError)
   return new Promise(
     (resolve, reject) => void readLocally({ ...errand, answer: (_, reply) => resolve(reply) }, [request]).catch(reject),
   )

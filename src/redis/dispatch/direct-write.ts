@@ -3,7 +3,6 @@ import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { isQuotaCode, isWorkerKey } from '../../services/fairness/quota-margin.ts'
-import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { Ran } from '../../services/transactions.ts'
 import type { CommandResult, Compare } from '../../state/commands/commands.ts'
 import { updateOf } from '../commands/plan.ts'
@@ -68,6 +67,7 @@ function isIndependent({ context, plan }: Request, _at: number, all: readonly Re
   return operations.every((one) => {
     // The cache and the log each have their own limit for a commit.
     if (context.space === 'cache' && (one.op === 'publish') !== (all[0]?.command.access === 'publish')) return false
+    if (one.op !== 'publish' && operations.length === 1 && isWorkerKey(one.key)) return false
     if (one.op !== 'update') return operations.length === 1
     return !one.withValue && (operations.length === 1 || one.change.type === 'delete')
   })
@@ -93,24 +93,12 @@ async function writeEach(
   answerWith(errand, requests, results)
 }
 
-/** The operations from `start` on that share a commit. Only a DEL of many keys needs more than one. */
-function nextCommit(operations: readonly StoreOperation[], start: number): readonly StoreOperation[] {
+/** The operations from `start` on that share a commit. Only a DEL of many keys, or messages that grow as JSON, need more. */
+function nextCommit(operations: readonly PlannedOperation[], start: number): readonly PlannedOperation[] {
   let sizeBytes = 0
-  let end = start
-  for (const operation of operations.slice(start, start + COMMIT_OPERATIONS_MAX)) {
-    sizeBytes += sizeOf(operation) + OPERATION_OVERHEAD_BYTES
-    if (end > start && sizeBytes > OPERATIONS_BYTES_MAX) break
-    end += 1
-  }
-  return operations.slice(start, end)
-}
-
-/** Of its keys and values. */
-function sizeOf(operation: StoreOperation): number {
-  if (operation.op === 'publish') return operation.topic.length + operation.data.length
-  let sizeBytes = operation.key.length + (operation.op === 'copy' ? operation.target.length : 0)
-  for (const part of operation.op === 'update' ? [operation.change, ...operation.conditions] : [operation]) {
-    if ('value' in part && part.value instanceof Uint8Array) sizeBytes += part.value.length
-  }
-  return sizeBytes
+  return operations.slice(start, start + COMMIT_OPERATIONS_MAX).filter((one, at) => {
+    sizeBytes += OPERATION_OVERHEAD_BYTES + (one.op === 'publish' ? one.topic.length + one.data.length : one.key.length)
+    if (one.op === 'replace' || one.op === 'setnx') sizeBytes += one.value.length
+    return at === 0 || sizeBytes <= OPERATIONS_BYTES_MAX
+  })
 }

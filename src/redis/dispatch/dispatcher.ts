@@ -63,7 +63,9 @@ export class Dispatcher implements Dispatching {
       const requests = await prepareTransaction(connection)
       await admit(connection, requests.filter(usesData))
       this.#meter.onAdmitted()
-      await runTransaction(this.#errand, requests, (args) => new Dispatcher(connection, this.#jobs).#runOne(args))
+      // An AUTH changes who would be charged.
+      const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
+      await runTransaction(this.#errand, requests, runOwn)
     } finally {
       transaction.end()
     }
@@ -71,7 +73,7 @@ export class Dispatcher implements Dispatching {
 
   async compile(text: Buffer): Promise<Buffer> {
     const part = { command: { args: [Buffer.from('SCRIPT')], text }, hints: [] }
-    return replyOf(await this.#jobs.runHere(jobOf(this.#errand, { context: contextOf(this.#connection) }, part)))
+    return replyOf(await this.#jobs.runHere(jobOf(this.#errand, [part])))
   }
 
   async #answerOne(received: Args | Error): Promise<void> {
@@ -138,7 +140,7 @@ export class Dispatcher implements Dispatching {
       }
       meter.end()
     }
-    if (this.#owed !== null) await this.#settle(this.#owed)
+    if (this.#owed !== null) await this.#settle()
   }
 
   /** Answers the first requests of a group. Resolves with true if the next one has to run alone. */
@@ -228,11 +230,8 @@ export class Dispatcher implements Dispatching {
     owed.flushedBits |= flushedBits
   }
 
-  async #settle({
-    dataCount,
-    eventCount,
-    flushedBits,
-  }: Record<'dataCount' | 'eventCount' | 'flushedBits', number>): Promise<void> {
+  async #settle(): Promise<void> {
+    const { dataCount = 0, eventCount = 0, flushedBits = 0 } = this.#owed ?? {}
     this.#owed = null
     if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits)
     try {

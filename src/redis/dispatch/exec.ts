@@ -1,7 +1,7 @@
 // Runs a transaction on one route. The commands that only concern the connection run afterward.
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
-import { InsiError, asError } from '../../base/errors.ts'
+import { InsiError } from '../../base/errors.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
 import type { JobPart } from '../executor/formats.ts'
@@ -12,7 +12,7 @@ import { ReplyWriter, asResp2, isError } from '../protocol/reply-writer.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { writeMessage } from '../session/subscriptions.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
-import { partOf, scriptPartOf, withReceivers } from './job.ts'
+import { jobOf, partOrErrorOf, withReceivers } from './job.ts'
 import { readAll } from './local-read.ts'
 import { answerWith, contextOf, operationsOf, prepare } from './request.ts'
 import type { Errand, Request } from './request.ts'
@@ -70,31 +70,21 @@ export async function runTransaction(
 
 async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
   const { answer, caller, connection, jobs, report } = errand
-  const { database, deps, out, subscriptions, transaction } = connection
+  const { deps, out, subscriptions, transaction } = connection
   const parts: (JobPart | Error | null)[] = []
   for (const request of requests) {
-    const { args, command, error } = request
+    const { args, command } = request
     // A later command of this transaction may need it.
     if (command.fullName === 'script|load') deps.questions.addScript(caller.entityId, must(args[2], 'it has a text'))
     // The executor and the connection both have to know of a SELECT.
-    if (!usesData(request) && command.name !== 'SELECT') parts.push(null)
-    else parts.push(error ?? (command.script ? await scriptPartOf(errand, request).catch(asError) : partOf(request)))
+    parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(errand, request) : null)
   }
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
   const has = (name: string): boolean => requests.some(({ command }) => command.name === name)
   // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
-  const version = requests.some(({ args, command }) => command.name === 'HELLO' && word(args[1]) === '3')
-    ? 3
-    : out.version
-  const { watched } = transaction
-  const job = {
-    grants: caller.grants,
-    version,
-    number: database.number,
-    watched,
-    commands: sent.map(({ command }) => command),
-  }
-  const outcome = await jobs.run({ caller, job, hints: [...watched, ...sent.flatMap(({ hints }) => hints)] })
+  const isUpgrading = requests.some(({ args, command }) => command.name === 'HELLO' && word(args[1]) === '3')
+  const version = isUpgrading ? 3 : out.version
+  const outcome = await jobs.run(jobOf(errand, sent, { version, watched: transaction.watched }))
   const { replies } = outcome
   if (replies === null) return out.nullArray()
   report(outcome)

@@ -2,9 +2,10 @@
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { accepted } from '../../state/commands/commands.ts'
+import type { Later } from '../commands/call.ts'
 import { hashOf } from '../commands/scripts.ts'
 import { UNWANTED } from '../executor/formats.ts'
-import type { JobPart, Outcome, Submitted } from '../executor/formats.ts'
+import type { Job, JobPart, Outcome, Place, Submitted } from '../executor/formats.ts'
 import { integerOf, placesOf } from '../protocol/arguments.ts'
 import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
@@ -17,14 +18,12 @@ const NO_BYTES = Buffer.alloc(0)
 export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<boolean> {
   const { answer, connection, jobs, report } = errand
   const parts: (JobPart | Error)[] = []
-  for (const one of requests)
-    parts.push(one.command.script ? await scriptPartOf(errand, one).catch(asError) : partOf(one))
+  for (const one of requests) parts.push(await partOrErrorOf(errand, one))
   let isCut = false
   const isWanted = (): boolean => !isCut && !connection.hasQuit
-  const running = requests.map((request, at) => {
-    const part = must(parts[at], 'each request has a part')
-    return part instanceof Error ? part : jobs.run({ ...jobOf(errand, request, part), isWanted }).catch(asError)
-  })
+  const running = parts.map((part) =>
+    part instanceof Error ? part : jobs.run({ ...jobOf(errand, [part]), isWanted }).catch(asError),
+  )
   for (const request of requests) {
     // Each reply is written and forgotten as soon as possible, because it can be large.
     const outcome = await must(running.shift(), 'each request has a job')
@@ -52,17 +51,13 @@ export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
 
 export const replyOf = ({ replies }: Outcome): Buffer => must(replies?.[0], 'a command has a reply')
 
-export function jobOf(
-  { caller, connection }: Errand,
-  { context }: Pick<Request, 'context'>,
-  { command, hints }: JobPart,
-): Submitted {
-  const { version } = connection.out
-  return {
-    caller,
-    hints,
-    job: { grants: caller.grants, version, number: context.number, watched: [], commands: [command] },
-  }
+export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[], more?: Partial<Job>): Submitted {
+  const { database, out } = connection
+  const commands = parts.map(({ command }) => command)
+  const job = { grants: caller.grants, version: out.version, number: database.number, watched: [], commands, ...more }
+  const hints: Place[] = [...job.watched]
+  for (const part of parts) for (const hint of part.hints) hints.push(hint)
+  return { caller, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {
@@ -70,10 +65,10 @@ export function partOf({ args, places, plan }: Request): JobPart {
   return { command: { args, text: null }, hints: read ?? places }
 }
 
-export async function scriptPartOf(
-  { caller, connection }: Errand,
-  { args, command, context }: Request,
-): Promise<JobPart> {
+export const partOrErrorOf = (errand: Errand, request: Request): Later<JobPart | Error> =>
+  request.error ?? (request.command.script ? scriptPartOf(errand, request).catch(asError) : partOf(request))
+
+async function scriptPartOf({ caller, connection }: Errand, { args, command, context }: Request): Promise<JobPart> {
   const { questions } = connection.deps
   const keyCount = integerOf(args[2])
   if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")

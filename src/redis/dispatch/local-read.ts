@@ -34,7 +34,7 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
     return null
   })
   if (long !== requests[0]) return
-  const job = jobOf(errand, long, partOf(long))
+  const job = jobOf(errand, [partOf(long)])
   const hasNoCopy = long.context.space === 'cache' && cacheGroup.isBehind
   answer(long, await (hasNoCopy ? jobs.run(job) : jobs.runHere(job)).then(replyOf, asError))
 }

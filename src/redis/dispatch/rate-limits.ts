@@ -74,10 +74,10 @@ async function takeSlowly(
 async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNullable<RateVerdict>): Promise<void> {
   if (limit === 0) throw new RedisError('ERR the rate limit of this API key allows no requests')
   connection.hasWaited = true
-  await connection.flush()
+  if (!connection.isClosed) await connection.flush()
   await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
   // A client that has given up sends its commands again.
-  if (connection.hasHungUp && !connection.memory.isForRequest) connection.destroy()
+  if (connection.isClosed || (connection.hasHungUp && !connection.memory.isForRequest)) connection.destroy()
   await connection.flush()
   requireValid(connection)
 }

@@ -33,9 +33,7 @@ export function storedListsOf(connection: RedisConnection, access: AccessName): 
     },
     count: () => permittedKeyCount(stored),
     random: () => randomKey(stored, deps.random),
-    async flush(numbers = [database.number]) {
-      for (const one of numbers.map((number) => open(connection.databaseOf(number)))) await flush(one)
-    },
+    flush: (numbers = [database.number]) => flush(numbers.map((number) => open(connection.databaseOf(number)))),
   }
 }
 

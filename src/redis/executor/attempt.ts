@@ -101,7 +101,7 @@ export class Attempt {
     requests: readonly Work[],
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
-    const { addedBytes, changes, events, otherCount, outcomes, reads, workerCount } = effects
+    const { addedBytes, changes, events, otherCount, reads, workerCount } = effects
     const { services } = this.#deps
     const { entityId } = this.#caller
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
@@ -136,7 +136,6 @@ export class Attempt {
       })
       return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
     }
-    if (workerCount > 0) for (const outcome of outcomes.flat()) services.margin.noteTaken(entityId, outcome)
     // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
     const isOneKind = otherCount === 0 || workerCount + otherCount === 1
     return store((space) => isOneKind && addedBytes[space] <= 0).catch((error: unknown) => {

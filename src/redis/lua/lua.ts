@@ -552,7 +552,7 @@ export class Lua {
         },
         emscripten_resize_heap: (wantedBytes: number) => {
           const missingBytes = wantedBytes - this.#memory.buffer.byteLength
-          if (wantedBytes > MEMORY_BYTES_MAX) return 0
+          if (wantedBytes > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
           this.#memory.grow(Math.ceil(missingBytes / PAGE_BYTES))
           this.#bytes = Buffer.from(this.#memory.buffer)
           return 1

@@ -54,8 +54,11 @@ export function codeText(code: ErrorCode, message = ERRORS[code].meaning): strin
   return TEXTS[code] ?? `${BEGINNINGS[code] ?? (retryable ? 'TRYAGAIN' : 'ERR')} ${message}`
 }
 
+/** Whether the node could not run a command for now. A new connection would not help against a tenant's quota. */
 export const isTemporary = (error: unknown): error is InsiError =>
-  error instanceof InsiError && isErrorCode(error.code) && ERRORS[error.code].retryable
+  error instanceof InsiError &&
+  error.code !== 'SUBSCRIBER_LIMIT_EXCEEDED' &&
+  errorReplyText(error).startsWith('TRYAGAIN')
 
 /** Whether the cluster could not run the command, or cannot say if it did. */
 export function isUnavailable(error: unknown): boolean {

@@ -1,19 +1,18 @@
 // Lets the workers of a queue exceed a quota a little, because taking a job needs room before finishing it frees any.
 import { latin1Of } from '../../base/latin1.ts'
-import { RecentMap } from '../../base/recent-map.ts'
 import { isPageKey } from '../../state/collection-records.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import type { Parts } from '../parts.ts'
 
 const MARGIN_SHARE = 0.05
-const TAKEN_JOBS_MAX = 10_000
-const JOB_ID = /"jid":"(\w{1,64})"/
+/** Far more than a producer needs between creating a job and pushing it. */
+const DUE_AGE_MS_MIN = 250
 
 /** Where workers keep jobs and results, with commands that look like those of any other client. */
 const WORKER_KEYS = [
   // Celery
-  /unacked(_index|_mutex)?$|_kombu\.binding\.|celery-task(set)?-meta-|\.reply\.celery\.pidbox/,
+  /unacked_(index|mutex)$|_kombu\.binding\.|celery-task(set)?-meta-|\.reply\.celery\.pidbox/,
   // Sidekiq
   /^(retry|dead)$/,
   // BullMQ
@@ -24,23 +23,21 @@ export const isWorkerKey = (key: Buffer): boolean => WORKER_KEYS.some((pattern) 
 
 export const isQuotaCode = (code: string): boolean => code === 'DISK_LIMIT_EXCEEDED' || code === 'MEMORY_LIMIT_EXCEEDED'
 
-const jobIdIn = (bytes: Buffer): string | undefined => {
-  const at = bytes.indexOf('"jid":"')
-  return at === -1 ? undefined : JOB_ID.exec(bytes.toString('latin1', at, at + 80))?.[1]
+/** Sidekiq takes a job that is due with one command, and pushes it to its queue with another. Before version 8, its times are in seconds. */
+function isDueJob(sent: string): boolean {
+  const [createdMs = 0, pushedMs = 0] = ['"created_at":', '"enqueued_at":'].map((name) => {
+    const at = sent.lastIndexOf(name)
+    const time = at === -1 ? Number.NaN : Number.parseFloat(sent.slice(at + name.length))
+    return time < 1e11 ? 1_000 * time : time
+  })
+  return pushedMs - createdMs >= DUE_AGE_MS_MIN
 }
 
 export class QuotaMargin {
   readonly #deps: Parts<'clock' | 'reader'>
-  /** Sidekiq takes a job that is due with one command, and pushes it to its queue with another. */
-  readonly #taken = new RecentMap<string, true>(TAKEN_JOBS_MAX)
 
   constructor(deps: Parts<'clock' | 'reader'>) {
     this.#deps = deps
-  }
-
-  noteTaken(entityId: EntityId, reply: Buffer): void {
-    const id = jobIdIn(reply)
-    if (id !== undefined) this.#taken.set(`${entityId} ${id}`, true)
   }
 
   /** Whether a command keeps or finishes a job, although it takes none. `sent` contains its arguments. */
@@ -50,7 +47,7 @@ export class QuotaMargin {
     changed: readonly { readonly space: Space; readonly key: Buffer }[],
   ): boolean {
     const { clock, reader } = this.#deps
-    if (this.#taken.get(`${entityId} ${jobIdIn(sent) ?? ''}`) === true) return true
+    if (isDueJob(latin1Of(sent))) return true
     return changed.some(({ key, space }) => {
       if (isPageKey(key)) return false
       // BullMQ has a lock beside the hash of an active job, whose progress and logs grow.
