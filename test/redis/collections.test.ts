@@ -124,7 +124,7 @@ describe.each([0, 1])('in database %d', (number) => {
 
 test('a script that is ended leaves its collections as they were', async () => {
   await client.send('RPUSH', 'list', ...members(1_000))
-  const text = 'redis.call("LTRIM", "list", 400, 500) redis.call("SADD", "set", "x") while true do end'
+  const text = 'redis.call("LTRIM", "list", 400, 500) redis.call("SADD", "set", "x") string.rep("x", 4e7)'
   const replies = await client.sendAll([['MULTI'], ['RPOP', 'list'], ['EVAL', text, 0], ['EXEC']])
   expect(replies.at(-1)).toEqual(expect.any(Error))
   expect(await lines('LRANGE list 0 -1', 'EXISTS set')).toEqual([members(1_000), 0])

@@ -249,7 +249,7 @@ test('a script cannot multiply a long text by passing it many times', async () =
 
 test('a script that is ended undoes its whole transaction', async () => {
   const script = (end: string) => ['EVAL', `redis.call("INCR", "n") redis.call("INCR", "n") ${end}`, '0']
-  expect(await exec('INCR n', script(''), script('while true do end'), 'GET n')).toBeInstanceOf(Error)
+  expect(await exec('INCR n', script(''), script('string.rep("x", 4e7)'), 'GET n')).toBeInstanceOf(Error)
   expect(await client.line('GET n')).toBeNull()
 })
 

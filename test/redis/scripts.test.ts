@@ -220,21 +220,21 @@ test('read-only scripts cannot write', async () => {
 })
 
 test('a script that exceeds a limit changes nothing, and others go on', async () => {
-  const endless = await node.connect(key)
+  const other = await node.connect(key)
   const [slow, quick] = await Promise.all([
-    endless.send('EVAL', 'redis.call("SET", "lost", 1) while true do end', 0),
+    other.send('EVAL', 'redis.call("SET", "lost", 1) return ("x"):rep(5e6)', 0),
     run('return 1'),
   ])
-  expect([slow, quick]).toEqual([new Error('ERR the script takes too many steps. The limit is 5000000'), 1])
+  expect([slow, quick]).toEqual([new Error('ERR the reply of the script is too large. The limit is 4 MiB'), 1])
   expect(await run('local s = "x" while true do s = s .. s end')).toEqual(
     new Error('ERR the script needs too much memory. The limit is 32 MiB'),
   )
   expect(await run('for i = 1, 40000 do redis.call("SET", "lost" .. i, 1) end')).toEqual(
     new Error('ERR the command or transaction uses too many keys. The limit is 32768'),
   )
-  const tooLarge = new Error('ERR the reply of the script is too large. The limit is 2 MiB')
-  expect(await run('return ("x"):rep(3e6)')).toEqual(tooLarge)
-  expect(await run('local list = {} for at = 1, 1e5 do list[at] = 1 end return list')).toEqual(tooLarge)
+  const tooLarge = new Error('ERR the reply of the script is too large. The limit is 16 MiB')
+  expect(await run('local s = ("x"):rep(7e6) return {s, s, s}')).toEqual(tooLarge)
+  expect(await run('local list = {} for at = 1, 3e5 do list[at] = 1 end return list')).toEqual(tooLarge)
   expect(await client.line('GET lost')).toBeNull()
 })
 
@@ -249,7 +249,7 @@ test('long keys that a script uses count toward the size of its transaction', as
 })
 
 test('a node reads no more data than a script can use', async () => {
-  const names = Array.from({ length: 40 }, (_, at) => `large${at}`)
+  const names = Array.from({ length: 150 }, (_, at) => `large${at}`)
   for (const name of names) await client.send('SET', name, 'x'.repeat(1e6))
   const { reader } = node.http.parts
   const get = reader.get.bind(reader)
@@ -258,7 +258,7 @@ test('a node reads no more data than a script can use', async () => {
     readCount += 1
     return get(...args)
   }
-  const tooMuch = new Error('ERR the command or transaction uses too much data. The limit is 32 MiB')
+  const tooMuch = new Error('ERR the command or transaction uses too much data. The limit is 128 MiB')
   expect(await run('for _, key in ipairs(KEYS) do redis.call("STRLEN", key) end', names.length, ...names)).toEqual(
     tooMuch,
   )
@@ -274,14 +274,17 @@ test('reading several keys takes no commit', async () => {
   expect(reader.appliedIndex).toBe(before)
 })
 
-test('a script that takes few steps but too long is ended, and its neighbors are not', async () => {
-  const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, { msMax: 1_000 }) })
-  const slow = 'redis.call("INCR", "n") return ("a"):rep(100):find(("a*"):rep(30) .. "b")'
-  const count = 'return redis.call("INCR", "n")'
-  const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
-  expect(replies).toEqual([1, new Error('ERR the command or script takes too long. The limit is 1000 ms'), 2])
-  await hasty.stop()
-})
+test.each(['return ("a"):rep(100):find(("a*"):rep(30) .. "b")', 'while true do end'])(
+  'a script that takes too long is ended, and its neighbors are not: %s',
+  async (end) => {
+    const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, { msMax: 1_000 }) })
+    const slow = `redis.call("INCR", "n") ${end}`
+    const count = 'return redis.call("INCR", "n")'
+    const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
+    expect(replies).toEqual([1, new Error('ERR the command or script takes too long. The limit is 1000 ms'), 2])
+    await hasty.stop()
+  },
+)
 
 test('scripts that arrive together see the changes of those before them', async () => {
   const text = 'return redis.call("INCR", KEYS[1])'

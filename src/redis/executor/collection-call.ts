@@ -14,11 +14,10 @@ import type { Run } from '../commands/command.ts'
 import { targetOf } from '../commands/plan.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { keyOf } from '../protocol/arguments.ts'
-import { RedisError, SAME_KEYS, WRONG_TYPE } from '../protocol/errors.ts'
+import { NoRoom, RedisError, SAME_KEYS, WRONG_TYPE } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import type { Content } from './effects.ts'
-import { NoRoom } from './overlay.ts'
 import type { Overlay } from './overlay.ts'
 
 /** What a string adds to a reply besides its bytes, roughly. */

@@ -47,6 +47,7 @@ interface Waiting extends Work {
   readonly request: JobsRequest
   /** It has no receipt, and does not need the leader. */
   readonly isLocal: boolean
+  readonly mayWrite: boolean
   readonly seed: number
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
   /** Those in which no other batch of the entity may run meanwhile. Without any, it reads a snapshot. */
@@ -113,22 +114,23 @@ export class Executor {
     return result
   }
 
-  /** Runs a request on this node, whether it leads or not. If it writes, it can lose against other writers. */
-  async runHere(request: JobsRequest): Promise<JobsAnswer> {
-    return (await this.#enqueue(request, true)) as JobsAnswer
+  /** Runs a request on this node, whether it leads or not. If it writes, it can lose against other writers, or has no outcome unless it may. */
+  async runHere(request: JobsRequest, mayWrite = true): Promise<JobsAnswer> {
+    return (await this.#enqueue(request, true, mayWrite)) as JobsAnswer
   }
 
-  #enqueue(request: JobsRequest, isLocal: boolean): Promise<JobsAnswer | 'forgotten'> {
+  #enqueue(request: JobsRequest, isLocal: boolean, mayWrite = true): Promise<JobsAnswer | 'forgotten'> {
     const work = workFormat.decode(Buffer.from(request.work.buffer, request.work.byteOffset, request.work.length))
     const done = Promise.withResolvers<JobsAnswer | 'forgotten'>()
     const waiting = {
       ...work,
       request,
       isLocal,
+      mayWrite,
       seed: this.#deps.random.int(SEED_COUNT),
       done,
       ownSpaces: isLocal || work.isReader ? [] : [request.space],
-      isAlone: false,
+      isAlone: !mayWrite,
       isAnswered: false,
     }
     const id = `${request.entityId} ${poolOf(waiting)}`
@@ -185,6 +187,7 @@ export class Executor {
       if (batch.length === 0) return
       const attempt = new Attempt(this.#deps, callerOf(request), claim)
       const effects = await attempt.run(batch, jobCountMax, poolOf(first))
+      if (!first.mayWrite && effects.changes.length + effects.events.length > 0) return answer(first, [])
       const ran = effects.outcomes.flatMap((outcomes, at) =>
         outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
       )

@@ -19,7 +19,7 @@ import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
-import { RedisError, errorReplyText } from '../protocol/errors.ts'
+import { NoRoom, RedisError, errorReplyText } from '../protocol/errors.ts'
 
 /** Byte strings are always read as buffers. */
 const buffer = bytes as unknown as Field<Buffer>
@@ -175,14 +175,23 @@ export const outcomeFormat = payloadOf(
     eventCount: added(uint, 0),
     /** A bit for each database that it has flushed. */
     flushedBits: added(uint, 0),
+    /** It has failed, but may fit on the client's node. */
+    hadNoRoom: added(boolean, false),
   }),
 )
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
 
-export const EMPTY_OUTCOME: Outcome = { failure: null, replies: null, operationCount: 0, eventCount: 0, flushedBits: 0 }
+export const EMPTY_OUTCOME: Outcome = {
+  failure: null,
+  replies: null,
+  operationCount: 0,
+  eventCount: 0,
+  flushedBits: 0,
+  hadNoRoom: false,
+}
 
 export const failedOutcome = (error: unknown): Buffer =>
-  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error) })
+  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error), hadNoRoom: error instanceof NoRoom })
 
 export const outcomesFormat = payloadOf('outcomes', list(buffer))
 

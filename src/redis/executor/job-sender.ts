@@ -9,9 +9,11 @@ import { insiError } from '../../contract/errors.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
+import { Turns } from '../../services/fairness/turns.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
+import { NoRoom } from '../protocol/errors.ts'
 import { EXECUTOR_VERSION, Executor } from './executor.ts'
 import type { ExecutorDeps, JobsAnswer, JobsRequest } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
@@ -47,6 +49,8 @@ export class JobSender {
   /** Only contains the lanes that have jobs. */
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
+  /** They need much memory, so the node runs one for all writers and one for all readers. */
+  readonly #largeReads = new Turns({ runningMax: 1, waitingMax: Number.POSITIVE_INFINITY })
   #sequence = 0
 
   constructor(deps: ExecutorDeps) {
@@ -112,7 +116,14 @@ export class JobSender {
     const fits = request.work.length <= WORK_BYTES_MAX
     const { isAlone, outcomes } = await (fits ? this.#askLeader(request) : this.#executor.runHere(request))
     for (const one of taken) one.isAlone ||= isAlone
-    return outcomes.map(outcomeOf)
+    const decoded = outcomes.map(outcomeOf)
+    const hasCopy = space === 'value' || !this.#deps.services.cacheGroup.isBehind
+    if (!fits || !hasCopy || decoded.length > 1 || !(decoded[0] instanceof NoRoom)) return decoded
+    // Here, its reply does not have to fit into a message between nodes.
+    const first = must(taken[0], 'it has run')
+    const runHere = () => this.#executor.runHere(this.#requestOf(lane, space, [first]), false)
+    const local = await this.#largeReads.run(Number(mayWriteKeys(first.caller)), runHere)
+    return local.outcomes.length === 0 ? decoded : local.outcomes.map(outcomeOf)
   }
 
   /** The leader may be a member that this node has never heard from. */
@@ -178,7 +189,8 @@ export class JobSender {
 
 function outcomeOf(encoded: Uint8Array): Outcome | Error {
   const outcome = outcomeFormat.decode(Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length))
-  return outcome.failure === null ? outcome : errorOfFailure(outcome.failure)
+  if (outcome.failure === null) return outcome
+  return outcome.hadNoRoom ? new NoRoom(outcome.failure.text) : errorOfFailure(outcome.failure)
 }
 
 /** How many of the jobs, from the first, share a request. */

@@ -12,7 +12,7 @@ import type { CommandResult, Space } from '../../state/commands/commands.ts'
 import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
 import type { PlannedOperation } from '../commands/plan.ts'
 import { MIB } from '../lua/lua-stack.ts'
-import { Refusal } from '../protocol/errors.ts'
+import { NoRoom, Refusal } from '../protocol/errors.ts'
 import { decodeState } from '../trees/collection.ts'
 import type { PageStore } from '../trees/collection.ts'
 import { recordsOf } from './effects.ts'
@@ -28,9 +28,6 @@ const FULL_BYTES = MIB
 /** The same, because a batch has the time limit of a single job. */
 const FULL_VISITS = 500_000
 const OPERATION_BYTES = 64
-
-/** A job needs more than is left of a batch. */
-export class NoRoom extends Refusal {}
 
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}

@@ -2,15 +2,18 @@
 // to its questions, so it can run in a thread.
 import type { ReadValue } from '../../state/thread-reader.ts'
 import type { Lua } from '../lua/lua.ts'
+import { NoRoom } from '../protocol/errors.ts'
 import { answerFormat, batchFormat, decodeJobs, effectsFormat, failedOutcome, questionFormat } from './formats.ts'
 import type { Batch, Found } from './formats.ts'
 import { JobRun } from './job-run.ts'
-import { Ended, NoRoom, Overlay } from './overlay.ts'
+import { Ended, Overlay } from './overlay.ts'
 
 /** No more jobs are added after this, because a batch has the same time limit as a single script. */
 const FULL_STEPS = 5_000_000
 /** The same, so that the reply of the next job still fits into the receipts. */
 const FULL_REPLY_BYTES = 256 * 1024
+/** A reply needs about eight times its size in memory, and a script can make one without any data. */
+const SCRIPT_REPLY_BYTES_MAX = 16 * 1024 * 1024
 /** Between the jobs of a request. Each of their commands takes the next seed. */
 const SEED_STEP = 65_537
 
@@ -18,6 +21,7 @@ const SEED_STEP = 65_537
 export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => Buffer, readValue?: ReadValue): Buffer {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
+  lua.replyBytesMax = Math.min(batch.replyBytesMax, SCRIPT_REPLY_BYTES_MAX)
   const overlay = new Overlay(
     batch,
     (question) => answerFormat.decode(ask(questionFormat.encode(question))),

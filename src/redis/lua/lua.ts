@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
+import { NoRoom } from '../protocol/errors.ts'
 import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
@@ -52,7 +53,6 @@ const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT, 
 const [REGISTRY, GLOBALS] = [-10_000, -10_002]
 const COUNT_HOOK = 8
 const OUT_OF_MEMORY = 4
-const STEPS_MAX = 5_000_000
 /** How often the steps are counted. */
 const STEPS_PER_COUNT = 10_000
 const PAGE_BYTES = 64 * 1024
@@ -66,16 +66,12 @@ const PRELUDE_LINE = /^prelude:\d+: /
 const COMPILED = 0x1b
 const NUMBER_BYTES = 8
 const SCRATCH_BYTES = 1024
-const REPLY_BYTES_MAX = 2 * MIB
 /** For compiled scripts together with their texts. */
 const COMPILED_KIB_MAX = 16 * 1024
 const [IMAGE_CODE_BYTES_MIN, IMAGE_CODE_BYTES_MAX] = [4 * 1024, 256 * 1024]
 
 /** Well above how many times its size compiled code takes up when it is loaded. */
 const IMAGE_GROWTH_MAX = 32
-
-const REPLY_ERROR = `ERR the reply of the script is too large. The limit is ${REPLY_BYTES_MAX / MIB} MiB`
-const STEPS_ERROR = `ERR the script takes too many steps. The limit is ${STEPS_MAX}`
 
 /** Lua leaves functions with longjmp(), for which emscripten throws something. */
 const JUMP = new Error('longjmp')
@@ -116,7 +112,6 @@ export class Lua {
     pushBytes: (bytes) => this.#pushBytes(bytes),
   })
   #run: RunCommand = () => null
-  #steps = 0
   #returnedBytes = 0
   #entityId = 0
   /** By the entity and the text. */
@@ -131,6 +126,7 @@ export class Lua {
   /** Of all scripts so far. */
   stepCount = 0
   compileCount = 0
+  replyBytesMax = MIB
 
   constructor() {
     const module = new Wasm.Module(
@@ -156,11 +152,7 @@ export class Lua {
       return 1
     })
     for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
-    const hook = this.#tableEntry(2, 0, () => {
-      this.#steps += STEPS_PER_COUNT
-      this.stepCount += STEPS_PER_COUNT
-      if (this.#steps > STEPS_MAX) throw new ScriptEnd(STEPS_ERROR)
-    })
+    const hook = this.#tableEntry(2, 0, () => void (this.stepCount += STEPS_PER_COUNT))
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
     if (this.#call('lua_pcall', this.#state, 0, 2, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
     this.#dump = this.#call('luaL_ref', this.#state, REGISTRY)
@@ -240,7 +232,6 @@ export class Lua {
     this.#bytes.set(data)
     this.#bytes.set(heap, this.#heapStart)
     this.#call('stackRestore', this.#heapStart)
-    this.#steps = 0
     this.#returnedBytes = 0
   }
 
@@ -417,7 +408,8 @@ export class Lua {
   /** A short script could return the same long text or list many times. */
   #countReturned(sizeBytes: number): void {
     this.#returnedBytes += sizeBytes
-    if (this.#returnedBytes > REPLY_BYTES_MAX) throw new ScriptEnd(REPLY_ERROR)
+    if (this.#returnedBytes > this.replyBytesMax)
+      throw new NoRoom(`ERR the reply of the script is too large. The limit is ${this.replyBytesMax / MIB} MiB`)
   }
 
   /** A text in the table on top of the stack. */

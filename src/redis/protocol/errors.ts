@@ -12,6 +12,9 @@ export class RedisError extends Error {
 /** A limit that Redis does not have. It undoes the whole script or transaction, and scripts cannot catch it. */
 export class Refusal extends RedisError {}
 
+/** A job needs more than is left of a batch. */
+export class NoRoom extends Refusal {}
+
 export const SYNTAX_ERROR = 'ERR syntax error'
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'
 export const NOT_A_FLOAT = 'ERR value is not a valid float'

@@ -20,8 +20,8 @@ import type { ReplyWriter } from '../protocol/reply-writer.ts'
 
 /** Characters that are compared again while the patterns of a connection are matched with an event. */
 const REDIS_EVENT_EFFORT_MAX = 100_000
-/** Channels and patterns per connection. */
-const REDIS_SUBSCRIPTIONS_MAX = 10_000
+/** Per connection. Each event is compared with all patterns. */
+const COUNTS_MAX = { subscribe: 100_000, psubscribe: 10_000 }
 
 /** Patterns do not end at dots like those of other subscribers, so a connection with patterns receives everything and selects by itself. */
 const EVERYTHING: TopicFilter = { topic: '>', pattern: ['>'] }
@@ -59,11 +59,11 @@ export class Subscriptions {
   async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
     const access = requireAccess(caller, { needs: ['subscribe'] })
     if (kind === 'subscribe') for (const topic of topics) requireTopic(access, topic)
-    if (this.count + topics.length > REDIS_SUBSCRIPTIONS_MAX) {
-      throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions`)
-    }
     const current = kind === 'subscribe' ? this.channels : this.patterns
-    const sizeBytes = [...new Set(topics)].reduce((sum, topic) => sum + (current.has(topic) ? 0 : memoryOf(topic)), 0)
+    const added = [...new Set(topics)].filter((topic) => !current.has(topic))
+    if (current.size + added.length > COUNTS_MAX[kind])
+      throw new RedisError(`ERR a connection can have at most ${COUNTS_MAX[kind]} subscriptions of this kind`)
+    const sizeBytes = added.reduce((sum, topic) => sum + memoryOf(topic), 0)
     this.#subscriber ??= await this.#begin(caller)
     if (!this.#options.held.add(sizeBytes)) {
       if (this.count === 0) this.end()
