@@ -145,7 +145,7 @@ export function createServices(given: ServicesDeps) {
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
   cacheGroup.setListener({
-    onArrived: (changes) => missingKeys.onApplied(changes),
+    onArrived: (changes) => missingKeys.onApplied('cache', changes),
     onApplied: (changes) => [cacheWatches, waiters].forEach((listener) => listener.onApplied(changes)),
     onMoved: () => {
       waiters.wakeAll()
@@ -220,7 +220,8 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        for (const listener of [events.hub, watches, waiters, missingKeys, blobs, audit]) listener.onApplied(changes)
+        missingKeys.onApplied('value', changes)
+        for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length === 0) return
         cacheWatches.onApplied(ends)

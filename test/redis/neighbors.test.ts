@@ -94,6 +94,23 @@ describe.each([0, 1])('in database %d', (number) => {
     },
   )
 
+  test('WATCH takes only a snapshot of its own space for a change', async () => {
+    const replies = []
+    for (const space of ['value', 'cache'] as const) {
+      await client.line('WATCH none')
+      node.http.services.missingKeys.onApplied(space, [{ type: 'installed', index: 1 }])
+      replies.push((await lines(client, 'MULTI', 'PING', 'EXEC')).at(-1))
+    }
+    expect([replies[number], replies[1 - number]]).toEqual([null, ['PONG']])
+  })
+
+  test('a transaction can append to more data than a job can write', async () => {
+    for (let at = 0; at < 6; at += 1) await client.send('SET', at, 'x'.repeat(1_000_000))
+    expect((await lines(client, 'MULTI', ...times(6, (at) => `APPEND ${at} x`), 'EXEC')).at(-1)).toEqual(
+      times(6, () => 1_000_001),
+    )
+  })
+
   test.each(['APPEND a x', 'SETRANGE a 1 x', 'INCRBYFLOAT a 1.5', 'SET a 1 KEEPTTL'])(
     '%s gives only a new key the standard TTL',
     async (line) => {
@@ -101,6 +118,10 @@ describe.each([0, 1])('in database %d', (number) => {
       expect([replies[1], replies[3]]).toEqual([number, -1])
     },
   )
+
+  test('a key that a transaction deletes and creates again is new', async () => {
+    expect((await lines(client, 'SET a 1', 'MULTI', 'DEL a', 'APPEND a x', 'EXEC', 'PERSIST a')).at(-1)).toBe(number)
+  })
 
   test('the messages of a script count as events, and its flush is in the audit log', async () => {
     const { admission } = node.http.services

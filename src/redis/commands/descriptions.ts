@@ -98,8 +98,9 @@ function document(out: ReplyWriter, entries: readonly TableEntry[]): void {
   out.map(entries.length)
   for (const one of entries) {
     out.bytes(one.fullName)
-    out.map(one.children === null ? 1 : 2)
-    for (const text of ['group', one.group]) out.bytes(text)
+    out.map(one.children === null ? 3 : 4)
+    for (const text of ['summary', 'As in Redis. See docs/REDIS.md.', 'group', one.group, 'arguments']) out.bytes(text)
+    out.array(0)
     if (one.children === null) continue
     out.bytes('subcommands')
     document(out, childrenOf(one))

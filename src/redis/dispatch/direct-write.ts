@@ -5,9 +5,9 @@ import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { isQuotaCode, isWorkerKey } from '../../services/fairness/quota-margin.ts'
 import type { Ran } from '../../services/transactions.ts'
 import type { CommandResult, Compare } from '../../state/commands/commands.ts'
-import { updateOf } from '../commands/plan.ts'
-import type { PlannedOperation } from '../commands/plan.ts'
-import { answerWith, operationsOf, routeFor } from './request.ts'
+import { isRead, mayCreateWithoutTtl, updateOf } from '../commands/plan.ts'
+import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
+import { answerWith, operationsOf } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
 const COMMIT_OPERATIONS_MAX = 16_384
@@ -15,7 +15,7 @@ const OPERATION_OVERHEAD_BYTES = 64
 /** They reject a commit as a whole, but perhaps only because of one of its commands. */
 const SIZE_CODES: ReadonlySet<string> = new Set(['BODY_TOO_LARGE', 'CACHE_FULL', 'DISK_FULL', 'TOO_MUCH_STORED_DATA'])
 
-export const isDirect = (request: Request): boolean => request.plan !== null && routeFor(request) !== 'job'
+export const isDirect = (request: Request): boolean => request.plan !== null
 
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
@@ -23,13 +23,14 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
   const [only] = operations
-  if (only !== undefined && operations.length === 1) {
+  const needsTtl = requests[0]?.context.standardTtlMs !== 0 && operations.some(mayCreateWithoutTtl)
+  if (!needsTtl && only !== undefined && operations.length === 1) {
     const shared = transactions.shared.submit(caller, only)
     const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
     // Only the executor can use the margin.
     if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkerKey(only.key)) return false
     answerWith(errand, requests, results)
-  } else if (requests.every(isIndependent)) await writeEach(errand, requests, operations)
+  } else if (!needsTtl && requests.every(isIndependent)) await writeEach(errand, requests, operations)
   else {
     const outcome = await writeTogether(errand, operations)
     if (outcome === null) return false
@@ -39,7 +40,7 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
 }
 
 /** Resolves with null, and has changed nothing, if any operation fails. Only the executor knows what Redis does with the others then. */
-export function writeTogether(
+export async function writeTogether(
   { caller, connection }: Errand,
   operations: readonly PlannedOperation[],
   compare: readonly Compare[] = [],
@@ -52,8 +53,15 @@ export function writeTogether(
     const update = { conditions: [{ type: 'missing' }], change: { type: 'set', value: one.value }, expiry } as const
     return updateOf(one.key, { space: one.space, valueBytesMax: one.value.length }, update)
   }
+  // Only a job can give these keys the standard TTL, so they have to exist, and no other operation may delete them.
+  const updates = config.cache.standardTtlMs === 0 ? [] : (operations.filter(mayCreateWithoutTtl) as UpdateOperation[])
+  const existing = updates.flatMap(({ key, space }): Compare[] =>
+    space === 'cache' ? [{ type: 'exists', space, key }] : [],
+  )
+  if (existing.length > 0 && !operations.every((one) => mayCreateWithoutTtl(one) || isRead(one))) return null
   return services.transactions
-    .run(caller, operations.map(withoutSetnx), { compare, isAtomic: true })
+    .run(caller, operations.map(withoutSetnx), { compare: [...compare, ...existing], isAtomic: true })
+    .then((ran) => (ran.succeeded || existing.length === 0 ? ran : null))
     .catch((error: unknown) => {
       if (error instanceof InsiError && (error.details['operation'] !== undefined || SIZE_CODES.has(error.code)))
         return null

@@ -6,7 +6,7 @@ import type { CommandResult } from '../../state/commands/commands.ts'
 import { authorize, needsDatabase, routeOf } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
-import { isRead, mayCreateWithoutTtl, planContextOf } from '../commands/plan.ts'
+import { isRead, planContextOf } from '../commands/plan.ts'
 import type { CommandPlan, PlanContext, PlannedOperation } from '../commands/plan.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome, Place } from '../executor/formats.ts'
@@ -86,10 +86,9 @@ export function requireDatabase({ hasDatabase, transaction }: RedisConnection, {
 }
 
 /** The route that a request takes when it is alone. */
-export function routeFor({ command, context, plan }: Request): 'read' | 'direct' | 'job' {
+export function routeFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
   if (plan === null) return command.run !== undefined && command.access === 'get' ? 'read' : 'job'
-  if (plan.operations.every(isRead)) return 'read'
-  return context.standardTtlMs > 0 && plan.operations.some(mayCreateWithoutTtl) ? 'job' : 'direct'
+  return plan.operations.every(isRead) ? 'read' : 'direct'
 }
 
 /** Not with flatMap(), which takes a twentieth of the time of a GET. */

@@ -17,7 +17,7 @@ import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
-import { SEED_COUNT, failedOutcome, outcomesFormat, workFormat } from './formats.ts'
+import { FIRST_READER_POOL, SEED_COUNT, failedOutcome, outcomesFormat, workFormat } from './formats.ts'
 import type { Work } from './formats.ts'
 
 export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
@@ -263,7 +263,8 @@ function answer(one: Waiting, outcomes: readonly Uint8Array[]): void {
 }
 
 /** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
-const poolOf = ({ isReader, request }: Waiting): number => Number(request.space === 'cache') + 2 * Number(isReader)
+const poolOf = ({ isReader, request }: Waiting): number =>
+  Number(request.space === 'cache') + FIRST_READER_POOL * Number(isReader)
 
 /** A commit is checked against one API key. */
 function sharesWith(first: Waiting): (other: Waiting) => boolean {

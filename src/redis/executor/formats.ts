@@ -291,6 +291,9 @@ export const answerFormat = payloadOf(
 )
 export type Answer = ReturnType<typeof answerFormat.decode>
 
+/** Pools from this one on are for callers that may not write. */
+export const FIRST_READER_POOL = 2
+
 /** Runs a batch. `answer` must not reject. Batches of different pools do not wait for each other. */
 export interface Engine {
   /** Whether it reads values from the store itself. */

@@ -6,11 +6,12 @@ import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
 import { RedisError } from '../protocol/errors.ts'
+import { FIRST_READER_POOL } from './formats.ts'
 import type { Engine } from './formats.ts'
 import { bufferOf, copyOf } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
-/** Running in each pool, and idle in all. */
+/** Running in each pool, and idle for writers and for readers. */
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
@@ -18,6 +19,8 @@ const PREPARE_MS = 1_000
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
+  /** Readers have their own, because a writer would have to wait for a new one. */
+  readonly isForReaders: boolean
   readonly store: SharedStore | undefined
 }
 
@@ -34,7 +37,7 @@ export class Threads implements Engine {
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
   readonly #preparing: Timer
-  /** Including those that are starting. */
+  /** For writers, including those that are starting. */
   #threadCount = 0
   #isClosed = false
 
@@ -52,7 +55,8 @@ export class Threads implements Engine {
   }
 
   #keep(thread: Thread): void {
-    if (this.#isClosed || this.#idle.length >= THREADS_MAX) void thread.worker.terminate()
+    const others = this.#idle.filter((one) => one.isForReaders === thread.isForReaders)
+    if (this.#isClosed || others.length >= THREADS_MAX) void thread.worker.terminate()
     else this.#idle.push(thread)
   }
 
@@ -62,7 +66,7 @@ export class Threads implements Engine {
 
   /** Rejects with a RedisError if the batch takes too long. */
   run(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
-    return this.#turns.run(pool, () => this.#runNow(batch, answer))
+    return this.#turns.run(pool, () => this.#runNow(batch, answer, pool))
   }
 
   close(): void {
@@ -71,11 +75,12 @@ export class Threads implements Engine {
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
-  async #runNow(...[batch, answer]: Parameters<Engine['run']>): Promise<Buffer> {
+  async #runNow(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
     const store = this.#reader?.sharedStore
+    const isForReaders = pool >= FIRST_READER_POOL
     // The others end with their store, which a snapshot has replaced.
-    const at = this.#idle.findLastIndex((one) => one.store === store)
-    const [thread = await this.#start(store)] = at === -1 ? [] : this.#idle.splice(at, 1)
+    const at = this.#idle.findLastIndex((one) => one.store === store && one.isForReaders === isForReaders)
+    const [thread = await this.#start(store, isForReaders)] = at === -1 ? [] : this.#idle.splice(at, 1)
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
     // The longest wait for an answer does not count, because the cluster may have had an outage.
@@ -118,7 +123,7 @@ export class Threads implements Engine {
   }
 
   /** Resolves when the thread can run scripts. */
-  async #start(store: SharedStore | undefined): Promise<Thread> {
+  async #start(store: SharedStore | undefined, isForReaders = false): Promise<Thread> {
     const { port1: answers, port2 } = new MessageChannel()
     const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
     const options = {
@@ -129,9 +134,9 @@ export class Threads implements Engine {
     // Bundles contain the program.
     const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
     worker.unref()
-    this.#threadCount += 1
+    this.#threadCount += Number(!isForReaders)
     const started = new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
-    const thread = { answers, signal, store, worker }
+    const thread = { answers, isForReaders, signal, store, worker }
     const end = async (): Promise<void> => {
       worker.ref()
       // It may be opening the store.
@@ -141,7 +146,7 @@ export class Threads implements Engine {
     store?.users.add(end)
     // It may run out of memory at any time.
     worker.once('exit', () => {
-      this.#threadCount -= 1
+      this.#threadCount -= Number(!isForReaders)
       store?.users.delete(end)
       const at = this.#idle.indexOf(thread)
       if (at !== -1) this.#idle.splice(at, 1)

@@ -27,11 +27,12 @@ export class MissingKeys {
     if (all?.delete(one) === true && all.size === 0) this.#watched.delete(idOf(one))
   }
 
-  onApplied(changes: readonly Change[]): void {
+  /** `space` is the one that a snapshot among the changes replaces. */
+  onApplied(space: Space, changes: readonly Change[]): void {
     if (this.#watched.size === 0) return
     for (const change of changes) {
       if (change.type === 'installed')
-        for (const all of this.#watched.values()) for (const one of all) one.isChanged = true
+        for (const all of this.#watched.values()) for (const one of all) one.isChanged ||= one.space === space
       if (change.type !== 'write') continue
       for (const one of this.#watched.get(idOf(change)) ?? []) one.isChanged ||= change.revision > one.asOf
     }
