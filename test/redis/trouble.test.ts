@@ -100,6 +100,16 @@ test('commands that wait for the rate limit do not run after their client has le
   expect(await (await node.connect(key)).line('LLEN list')).toBe(0)
 })
 
+test('the rest of a pipeline that has begun waits for a second of its rate limit at a time', async () => {
+  const body = { name: 'slow', permissions: ['read', 'write'], requests_per_second: 100 }
+  const created = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body })
+  client = await node.connect((created.json() as { key: string }).key)
+  const counts: number[] = []
+  using _ = replace(node.http.services.admission, { limitKey: (_caller, _class, count) => (counts.push(count), null) })
+  await lines('GET a', ...Array<string>(250).fill('RPUSH list 1'))
+  expect(counts).toEqual([1, 100, 100, 50])
+})
+
 describe('if the cluster cannot be reached', () => {
   const cutOff = () => replace(node.http.services.transactions, { read: () => Promise.reject(insiError('NO_LEADER')) })
 
@@ -139,8 +149,8 @@ describe('if the cluster cannot be reached', () => {
     let skippedMs = 0
     const slow = await RedisNode.start({
       engineOf: (clock) => {
-        const after: typeof clock.after = (_, callback) => clock.after(1, callback)
-        const threads = new Threads({ ...clock, after, monotonicMs: () => skippedMs })
+        const every: typeof clock.every = (_, callback) => clock.every(1, callback)
+        const threads = new Threads({ ...clock, every, monotonicMs: () => skippedMs })
         const late = (answer: Buffer) => ((skippedMs += 60_000), delay(clock, 2).then(() => answer))
         return {
           run: (batch, answer) => threads.run(batch, (one) => answer(one).then(late)),

@@ -17,7 +17,7 @@ import { groupAt, isGroupable } from './groups.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
-import { admit, charge } from './rate-limits.ts'
+import { admit, charge, ratePerSecondOf } from './rate-limits.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, routeFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 import { auditFlushes, storedListsOf } from './stored-lists.ts'
@@ -123,7 +123,9 @@ export class Dispatcher implements Dispatching {
     let [admittedCount, isAlone] = [0, requests.length === 1]
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
       const start = this.#answerCount
-      const group = isAlone ? requests.slice(start, start + 1) : groupAt(requests, start)
+      // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
+      const operationsMax = !isAlone && (start > 0 || connection.isInPipeline) ? ratePerSecondOf(connection) : Infinity
+      const group = isAlone ? requests.slice(start, start + 1) : groupAt(requests, start, operationsMax)
       const end = start + group.length
       meter.begin()
       try {

@@ -22,7 +22,7 @@ export function isGroupable([name]: readonly Buffer[]): boolean {
 }
 
 /** The group that begins with the request at `start`. */
-export function groupAt(requests: readonly Request[], start: number): readonly Request[] {
+export function groupAt(requests: readonly Request[], start: number, operationsMax: number): readonly Request[] {
   const isReading = routeFor(must(requests[start], 'it is in range')) === 'read'
   const countMax = isReading ? PROCESSED_OPERATIONS_PER_ENTITY_MAX : REDIS_COMMANDS_AT_ONCE_MAX
   let [end, count, sizeBytes] = [start + 1, 0, 0]
@@ -32,7 +32,7 @@ export function groupAt(requests: readonly Request[], start: number): readonly R
     count += request.plan?.operations.length ?? 1
     for (const { length } of request.args) sizeBytes += length
     const onlyReading = routeFor(request) === 'read'
-    if (count > countMax || sizeBytes > GROUP_BYTES_MAX || (isReading && !onlyReading)) break
+    if (count > Math.min(countMax, operationsMax) || sizeBytes > GROUP_BYTES_MAX || (isReading && !onlyReading)) break
     if (onlyReading === isReading) end = at + 1
   }
   return requests.slice(start, end)

@@ -35,6 +35,11 @@ export function charge(connection: RedisConnection, dataCount: number, eventCoun
   )
 }
 
+export function ratePerSecondOf({ caller, deps }: RedisConnection): number {
+  const own = caller.grants.map(({ requestsPerSecond }) => requestsPerSecond ?? Infinity)
+  return Math.min(...own, deps.reader.entity(caller.entityId)?.limits.dataRequestsPerSecond ?? Infinity)
+}
+
 async function admitAddress(connection: RedisConnection, requests: readonly Request[]): Promise<void> {
   const isRoot = (): boolean => connection.caller.kind === 'root'
   for (const { rules } of requests) {

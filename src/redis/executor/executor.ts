@@ -52,6 +52,8 @@ interface Waiting extends Work {
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
   /** Those in which no other batch of the entity may run meanwhile. Without any, it reads a snapshot. */
   ownSpaces: readonly Space[]
+  /** It shares no batch. With `isAlone`, its jobs do not either. */
+  isApart: boolean
   isAlone: boolean
   isAnswered: boolean
 }
@@ -130,7 +132,8 @@ export class Executor {
       seed: this.#deps.random.int(SEED_COUNT),
       done,
       ownSpaces: isLocal || work.isReader ? [] : [request.space],
-      isAlone: !mayWrite,
+      isApart: !mayWrite,
+      isAlone: false,
       isAnswered: false,
     }
     const id = `${request.entityId} ${poolOf(waiting)}`
@@ -166,14 +169,14 @@ export class Executor {
     }
   }
 
-  /** Only the job that is to blame fails, for example the one that exceeds a quota. To find it, each runs alone. */
+  /** Only the job that is to blame fails, for example the one that exceeds a quota. To find it, each request runs alone, then each job. */
   #fail(batch: readonly Waiting[], error: unknown): void {
     for (const one of batch) {
       if (isUnavailable(error)) {
         one.isAnswered = true
         one.done.reject(error)
       } else if (one.isAlone || (batch.length === 1 && one.jobCount === 1)) answer(one, [failedOutcome(error)])
-      else one.isAlone = true
+      else [one.isApart, one.isAlone] = [true, batch.length === 1]
     }
   }
 
@@ -269,7 +272,7 @@ const poolOf = ({ isReader, request }: Waiting): number =>
 /** A commit is checked against one API key. */
 function sharesWith(first: Waiting): (other: Waiting) => boolean {
   const kindOf = ({ isLocal, request }: Waiting): string => `${isLocal} ${request.term} ${request.keyUuid}`
-  return (other) => other === first || (!first.isAlone && !other.isAlone && kindOf(other) === kindOf(first))
+  return (other) => other === first || (!first.isApart && !other.isApart && kindOf(other) === kindOf(first))
 }
 
 /** The sender has checked the token. Each job has its own grants. */

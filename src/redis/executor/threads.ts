@@ -15,7 +15,7 @@ import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
-const PREPARE_MS = 1_000
+const CHECK_MS = 250
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
@@ -45,7 +45,7 @@ export class Threads implements Engine {
     this.#clock = clock
     this.#msMax = msMax
     this.#reader = reader
-    this.#preparing = clock.every(PREPARE_MS, () => void this.#prepare().catch(() => {}), { unref: true })
+    this.#preparing = clock.every(CHECK_MS, () => void this.#prepare().catch(() => {}), { unref: true })
   }
 
   /** Starting a thread takes longer than an election, so each node has one before it becomes the leader. */
@@ -83,16 +83,17 @@ export class Threads implements Engine {
     const [thread = await this.#start(store, isForReaders)] = at === -1 ? [] : this.#idle.splice(at, 1)
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
-    // The longest wait for an answer does not count, because the cluster may have had an outage.
+    // The longest wait for an answer or pause of the process does not count, because it may be an outage.
     const endMs = this.#clock.monotonicMs() + this.#msMax
     let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
-    const check = (): void => {
+    let dueMs = this.#clock.monotonicMs() + CHECK_MS
+    const late = this.#clock.every(CHECK_MS, () => {
       const nowMs = this.#clock.monotonicMs()
-      const leftMs = endMs + Math.max(longestWaitMs, nowMs - askedMs) - nowMs
-      if (leftMs > 0) late = this.#clock.after(Math.ceil(leftMs), check)
-      else reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`))
-    }
-    let late = this.#clock.after(this.#msMax, check)
+      longestWaitMs = Math.max(longestWaitMs, nowMs - askedMs, nowMs - dueMs)
+      dueMs = nowMs + CHECK_MS
+      if (nowMs >= endMs + longestWaitMs)
+        reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`))
+    })
     const reply = (data: Buffer): void => {
       longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
       askedMs = Number.POSITIVE_INFINITY

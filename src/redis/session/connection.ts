@@ -78,6 +78,8 @@ export class RedisConnection {
   blocked: { readonly waiter: Waiter; readonly space: Database['space'] } | null = null
   /** The client has closed its side. */
   hasHungUp = false
+  /** The current command has arrived before the previous one was answered. */
+  isInPipeline = false
   /** A part of the reply to EXEC has been written. */
   isInReply = false
   readonly #socket: Socket
@@ -352,6 +354,7 @@ export class RedisConnection {
       while (!this.#socket.destroyed && !this.#hasQuit) {
         const request = this.#take()
         if (request !== undefined) {
+          this.isInPipeline = answerCount > 0
           await this.#answer(request)
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
