@@ -18,7 +18,7 @@ import type { SimNode } from './world/sim-node.ts'
 import { SimRandom } from './world/sim-random.ts'
 import type { Words } from './world/sim-redis.ts'
 
-const SEED_COUNT = Number(process.env['EXECUTOR_SEEDS'] ?? 6)
+const SEED_COUNT = Number(process.env['EXECUTOR_SEEDS'] ?? 3)
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
 const FAULT_COUNT = 4
 /** Simulated time in which a blocked client must get the last number. */

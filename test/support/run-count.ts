@@ -1,6 +1,7 @@
-// How often to repeat a test with other input: `count` times in CI, and a tenth of that elsewhere.
-export const runCount = (count: number): number => (process.env['CI'] === undefined ? Math.ceil(count / 10) : count)
+// How often to repeat a test with other input: `count` times in `.ci/run --all`, and a tenth of that elsewhere.
+export const runCount = (count: number): number =>
+  process.env['ALL_CASES'] === undefined ? Math.ceil(count / 10) : count
 
-/** For tests with many similar or slow cases: all of them in CI, and a fifth elsewhere, spread over the list. */
+/** For tests with many similar or slow cases: all of them in `.ci/run --all`, and a fifth elsewhere, spread over the list. */
 export const sampled = <Case>(cases: readonly Case[]): readonly Case[] =>
-  process.env['CI'] === undefined ? cases.filter((_, at) => at % 5 === 0) : cases
+  process.env['ALL_CASES'] === undefined ? cases.filter((_, at) => at % 5 === 0) : cases

@@ -3,7 +3,7 @@ import { simulateChurn } from './cache-churn.ts'
 import { CACHE_BUGS } from './cache-planted-bugs.ts'
 import { simulateCache } from './cache-simulation.ts'
 
-const SEED_COUNT = Number(process.env['CACHE_SEEDS'] ?? (process.env['CI'] === 'true' ? 40 : 20))
+const SEED_COUNT = Number(process.env['CACHE_SEEDS'] ?? (process.env['ALL_CASES'] === undefined ? 20 : 40))
 const PLANTED_SEEDS_MAX = 50
 
 test(
