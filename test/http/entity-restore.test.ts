@@ -152,7 +152,9 @@ test('collections are restored without the pages of those that are gone, and a p
   const token = await node.createKey('shop')
   const client = await redis.connect(token)
   await storeCollections(client)
-  // Nothing removes pages until the upkeep starts.
+  // Nothing removes pages until the upkeep starts. The cache has its own timer, so it must not find them.
+  const { reader: cache } = node.servicesDeps.cacheState.machine
+  cache.expiredEntities = () => []
   for (const number of [0, 1]) {
     await client.send('SELECT', number)
     for (const name of ['deleted', 'expired']) await client.send('RPUSH', name, ...MEMBERS.slice(0, 20))
@@ -177,6 +179,7 @@ test('collections are restored without the pages of those that are gone, and a p
     return (await Promise.all(stores)).flat().filter(({ key }) => isPage(key) || key[0] === PREFIXES.expiry).length
   }
   expect(await leftCount()).toBeGreaterThan(MEMBERS.length)
+  Reflect.deleteProperty(cache, 'expiredEntities')
   node.services.upkeep.start()
   await eventually('nothing is left', async () => (await leftCount()) === 0 || undefined)
 })
