@@ -126,6 +126,21 @@ test('a node that has never been ready has not started', async () => {
   await fresh.stop()
 })
 
+test('a node that starts is not ready until it has applied what was committed a moment ago', async () => {
+  const statusAt = async (appliedIndex: number, clusterCommitIndex: number): Promise<number> => {
+    node.replicator.changeStatus({ appliedIndex, clusterCommitIndex })
+    return (await get('/readyz')).status
+  }
+  expect(await statusAt(10, 100)).toBe(503)
+  pass(4_000)
+  expect(await statusAt(99, 150)).toBe(503)
+  expect(await statusAt(100, 150)).toBe(503)
+  pass(500)
+  // While clients write, there is always something left.
+  expect(await statusAt(150, 160)).toBe(200)
+  expect(await statusAt(151, 900)).toBe(200)
+})
+
 test('a stopping node is not ready, and lists each check on request', async () => {
   expect((await get('/readyz?verbose')).text).toBe(
     '[+] serving\n[+] intact: not fully checked for damage yet\n[+] disk\n[+] clock\n[+] member\n[+] leader\n[+] caught-up\nok\n',

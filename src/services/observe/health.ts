@@ -12,6 +12,9 @@ const LIVENESS_DISK_STALL_MS = 30_000
 /** A ready node can have at most this many committed entries left to apply. */
 const READINESS_LAG_ENTRIES_MAX = 1_000
 
+/** A node that starts must also be at most this far behind, because a few large entries can take longer than reads wait. */
+const START_LAG_MS_MAX = 2_000
+
 /** How often the node checks whether there is a leader, for the grace period above. */
 const READINESS_SAMPLE_INTERVAL_MS = 500
 
@@ -51,6 +54,8 @@ export class HealthService {
   #wasLeaderless = false
   /** The index that this node had applied at the last sample, and when it last made progress or had nothing to apply. */
   #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** A commit index that this node has yet to apply while it starts, and when it learned of it. */
+  #goal = { index: 0, atMs: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
   /** When the current problem of each check began. */
   readonly #problemsSinceMs = new Map<string, number>()
@@ -163,12 +168,21 @@ export class HealthService {
     if (lag <= 0 || appliedIndex !== this.#applied.index) this.#applied = { index: appliedIndex, atMs: nowMs }
     // With a full disk, waiting does not help.
     const isStuck = nowMs - this.#applied.atMs > (diskRoom === 'full' ? 0 : READINESS_GRACE_MS)
-    if (lag <= READINESS_LAG_ENTRIES_MAX && !isStuck) {
-      const ok = this.#started || this.#deps.cacheGroup.isReady
-      return { name: 'caught-up', ok, text: ok ? '' : 'the cache is still being copied to this node' }
-    }
+    const name = 'caught-up'
     const text = `${lag} committed entries have not been applied yet`
-    return { name: 'caught-up', ok: false, text, runbook: 'InsiApplyLag' }
+    if (lag > READINESS_LAG_ENTRIES_MAX || isStuck) return { name, ok: false, text, runbook: 'InsiApplyLag' }
+    if (this.#started) return { name, ok: true, text: '' }
+    if (lag > 0 && !this.#keepsUp(appliedIndex, clusterCommitIndex, nowMs)) return { name, ok: false, text }
+    const ok = this.#deps.cacheGroup.isReady
+    return { name, ok, text: ok ? '' : 'the cache is still being copied to this node' }
+  }
+
+  /** Whether this node has applied what was committed a moment ago. While clients write, it may never have applied everything. */
+  #keepsUp(appliedIndex: number, commitIndex: number, nowMs: number): boolean {
+    const { atMs, index } = this.#goal
+    if (appliedIndex < index) return false
+    this.#goal = { index: commitIndex, atMs: nowMs }
+    return nowMs - atMs <= START_LAG_MS_MAX
   }
 
   /** An election only makes the node unready if it takes too long. */
