@@ -2,7 +2,7 @@
 import { delay } from '../../src/base/clock.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
-import type { RedisClient } from '../support/connections/redis-client.ts'
+import { RedisClient } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 
@@ -123,6 +123,17 @@ describe('if the cluster cannot be reached', () => {
     }
     expect(await (await node.connect(key)).line('DBSIZE')).toBe(0)
   })
+
+  test.each(['AUTH', 'HELLO 3 AUTH default'])(
+    'commands after %s are not told that a login is missing',
+    async (login) => {
+      const authenticate = () => Promise.reject(insiError('READ_TIMEOUT'))
+      using _ = replace(node.http.services.authenticator, { authenticate })
+      client = await RedisClient.open(node.port)
+      expect(await lines(`${login} ${key}`, 'SELECT 1', 'GET a')).toEqual([LOADING, LOADING, LOADING])
+      await client.ended()
+    },
+  )
 
   test('a FLUSHALL that has deleted something does not say that nothing was changed', async () => {
     await lines('SET a 1', 'SELECT 1', 'SET a 1')

@@ -86,7 +86,7 @@ export class Dispatcher implements Dispatching {
     const isQueued = transaction.isOpen && !hasFlag(named, 'not-queued')
     try {
       if (received instanceof Error) throw received
-      if (!isLoggedIn && !hasFlag(named, 'before-login')) throw new RedisError(NO_AUTH)
+      if (!isLoggedIn && !hasFlag(named, 'before-login')) throw this.#outage ?? new RedisError(NO_AUTH)
       if (isSubscriber && !hasFlag(named, 'while-subscribed')) {
         const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
         throw new RedisError(`ERR Can't execute '${name.toLowerCase()}': only ${allowed} are allowed in this context`)
