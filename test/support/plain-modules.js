@@ -2,6 +2,7 @@
 // longer than most tests. Jest creates the class twice for each file: as the environment, and as the runtime that loads modules.
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
+import { forgetEndedNodes, outputOfNodes } from './nodes/node-output.ts'
 
 const require = createRequire(import.meta.url)
 
@@ -28,6 +29,12 @@ export default class PlainModules {
   }
   teardown() {}
   getVmContext() {}
+
+  /** Adds the nodes' logs to the report of a failed test. */
+  handleTestEvent({ name, test }) {
+    if (name === 'test_start') forgetEndedNodes()
+    if (name === 'test_done' && test.errors.length > 0) test.errors.push(...outputOfNodes())
+  }
 
   /** The test framework remembers tests and event handlers. Each file gets it as it was after loading. */
   requireInternalModule(file) {

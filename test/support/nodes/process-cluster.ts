@@ -13,6 +13,7 @@ import type { Answer } from '../connections/http-call.ts'
 import { freePorts } from '../connections/ports.ts'
 import { RedisClient } from '../connections/redis-client.ts'
 import { INSID, PROGRAM_ENVIRONMENT } from '../programs.ts'
+import { rememberNode } from './node-output.ts'
 
 export type { Answer } from '../connections/http-call.ts'
 
@@ -145,6 +146,7 @@ export class ProcessCluster {
     child.stdout.on('data', keep)
     child.stderr.on('data', keep)
     this.#processes.set(nodeId, child)
+    rememberNode(this.dataOf(nodeId), child, () => this.output(nodeId))
     return child
   }
 
