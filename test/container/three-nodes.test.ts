@@ -2,6 +2,7 @@
 import { connect } from '../../src/client/node-client.ts'
 import { AcknowledgedWriter, type AcknowledgedReport } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
+import { sampled } from '../support/run-count.ts'
 import { ContainerCluster, docker, requireImage } from './insi-container.ts'
 import { Prometheus, buildPrometheus } from './prometheus.ts'
 
@@ -64,10 +65,12 @@ test('a value written through one node can be read through every node', async ()
   }
 })
 
-test.each([
-  ['kill', 'start'],
-  ['pause', 'unpause'],
-])(
+test.each(
+  sampled<[string, string]>([
+    ['kill', 'start'],
+    ['pause', 'unpause'],
+  ]),
+)(
   'docker %s of the leader under load loses no acknowledged write, and it recovers after docker %s',
   async (takeAway, giveBack) => {
     const report = await underLoad(async (writer) => {
@@ -83,7 +86,7 @@ test.each([
   TEST_TIMEOUT_MS,
 )
 
-test.each(['leader', 'follower'])(
+test.each(sampled(['leader', 'follower']))(
   'a %s that is disconnected from the network serves no stale reads, the others continue, and it catches up afterwards',
   async (which) => {
     const report = await underLoad(async (writer) => {

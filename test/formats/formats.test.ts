@@ -13,6 +13,7 @@ import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-lev
 import { NodeDisk } from '../../src/storage/node-disk.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { HAS_ALL_CASES } from '../support/run-count.ts'
 import { read } from './content.ts'
 import type { Reading } from './content.ts'
 
@@ -24,12 +25,17 @@ const COMMITS = (await readdir(import.meta.dirname, { withFileTypes: true }))
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name)
 
+const LATEST = await readFile(path.join(import.meta.dirname, '../../.ci/latest-release'), 'utf8')
+const latest = COMMITS.filter((commit) => LATEST.startsWith(commit))
+/** These releases get every test. Of the others, only the data and the backup of three nodes are opened. */
+const THOROUGH = HAS_ALL_CASES || latest.length === 0 ? COMMITS : latest
+
 const homeOf = (commit: string, name: string): string => path.join(import.meta.dirname, commit, name)
 
-const SAMPLES = COMMITS.flatMap((commit) => [
-  { commit, name: 'one-node', nodeCount: 1 },
-  { commit, name: 'three-nodes', nodeCount: 3 },
-])
+const SAMPLES = [
+  ...THOROUGH.map((commit) => ({ commit, name: 'one-node', nodeCount: 1 })),
+  ...COMMITS.map((commit) => ({ commit, name: 'three-nodes', nodeCount: 3 })),
+]
 
 /** Replaces the data of the cluster's nodes, or of one node. */
 async function unpack(cluster: ProcessCluster, home: string, state: string, node = '.'): Promise<void> {
@@ -88,7 +94,7 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
   )
 })
 
-test.each(COMMITS)(
+test.each(THOROUGH)(
   '%s: nodes that had applied different parts of their log have the same state afterwards',
   async (commit) => {
     cluster = await ProcessCluster.create({ nodeCount: 3, extraYaml: RETAIN })
@@ -105,7 +111,7 @@ test.each(COMMITS)(
   TEST_TIMEOUT_MS,
 )
 
-test.each(COMMITS)(
+test.each(THOROUGH)(
   '%s: a repair keeps everything that is intact',
   async (commit) => {
     cluster = await ProcessCluster.create({ nodeCount: 1, extraYaml: RETAIN })
@@ -122,7 +128,7 @@ test.each(COMMITS)(
   TEST_TIMEOUT_MS,
 )
 
-test.each(COMMITS)(
+test.each(THOROUGH)(
   '%s: a repair restores a lost identity',
   async (commit) => {
     cluster = await ProcessCluster.create({ nodeCount: 1, extraYaml: RETAIN })

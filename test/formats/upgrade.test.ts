@@ -13,6 +13,7 @@ import { expectCollections, storeCollections } from '../support/large-collection
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSID, ROOT } from '../support/programs.ts'
 import { dumpOf } from '../unit/state/state-fixtures.ts'
+import { sampled } from '../support/run-count.ts'
 
 const TEST_TIMEOUT_MS = 300_000
 /** So that the test still works while other programs use the processor. */
@@ -82,7 +83,7 @@ async function expectNoWayBack(cluster: ProcessCluster, nodeId: string): Promise
   expect(await dataOf(cluster, nodeId)).toEqual(before)
 }
 
-test.each(RELEASES)(
+test.each(sampled(RELEASES))(
   'from $commit, no acknowledged write is lost, and all nodes keep the same state. Collections rule out releases without them',
   async ({ commit, hasCollections }) => {
     await build(commit)

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { openSocket } from '../support/connections/event-client.ts'
 import { eventually } from '../support/eventually.ts'
-import { PortForward, helm, requireCluster, run } from './support/cluster-tools.ts'
+import { IS_WHOLE_SUITE, PortForward, helm, requireCluster, run } from './support/cluster-tools.ts'
 import { Release, pods, report } from './support/release.ts'
 
 requireCluster()
@@ -119,78 +119,80 @@ test('a NetworkPolicy selects the pods of the nodes', async () => {
   for (const pod of pods(3)) expect(selected.join('')).toContain(`pod/${pod}\n`)
 })
 
-test.each([
-  ['deleted', []],
-  ['force-deleted', ['--grace-period=0', '--force']],
-])(
-  'the leader is %s under load, and no acknowledged write is lost',
-  async (how, words) => {
-    await release.underLoad(`leader ${how}`, { through: pods(3) }, async () => {
-      const leading = await release.leader('insi-0')
-      const [before] = await release.uidsOf([leading])
-      await release.kubectl('delete', 'pod', leading, ...words)
-      await eventually(
-        `${leading} is replaced`,
-        async () => ((await release.uidsOf([leading]))[0] === before ? undefined : true),
-        { timeoutMs: 60_000 },
+if (IS_WHOLE_SUITE) {
+  test.each([
+    ['deleted', []],
+    ['force-deleted', ['--grace-period=0', '--force']],
+  ])(
+    'the leader is %s under load, and no acknowledged write is lost',
+    async (how, words) => {
+      await release.underLoad(`leader ${how}`, { through: pods(3) }, async () => {
+        const leading = await release.leader('insi-0')
+        const [before] = await release.uidsOf([leading])
+        await release.kubectl('delete', 'pod', leading, ...words)
+        await eventually(
+          `${leading} is replaced`,
+          async () => ((await release.uidsOf([leading]))[0] === before ? undefined : true),
+          { timeoutMs: 60_000 },
+        )
+        await release.rolledOut()
+      })
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test(
+    'a changed option restarts the pods one by one under load and loses no acknowledged write',
+    async () => {
+      const before = await release.uidsOf(pods(3))
+      await release.underLoad('rolling restart', { through: pods(3) }, async () => {
+        await release.upgrade(OPTION)
+        await release.rolledOut()
+      })
+      const after = await release.uidsOf(pods(3))
+      expect(after.filter((uid) => before.includes(uid))).toEqual([])
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test(
+    'after growing from 3 to 5 with helm upgrade, the new pods join automatically and the old ones are not restarted',
+    async () => {
+      const before = await release.uidsOf(pods(3))
+      await release.underLoad('scaled from 3 to 5 with helm', { through: pods(3) }, async () => {
+        await release.upgrade(OPTION, 'replicaCount=5')
+      })
+      expect(await release.uidsOf(pods(3))).toEqual(before)
+      await readsThroughEach(['insi-3', 'insi-4'])
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test(
+    'without the reconciler, a replicaCount below the current one is rejected with an explanation',
+    async () => {
+      await expect(release.upgrade('replicaCount=3', 'reconciler.enabled=false')).rejects.toThrow(
+        /lower than the 5 running nodes/,
       )
-      await release.rolledOut()
-    })
-  },
-  TEST_TIMEOUT_MS,
-)
+    },
+    TEST_TIMEOUT_MS,
+  )
 
-test(
-  'a changed option restarts the pods one by one under load and loses no acknowledged write',
-  async () => {
-    const before = await release.uidsOf(pods(3))
-    await release.underLoad('rolling restart', { through: pods(3) }, async () => {
-      await release.upgrade(OPTION)
-      await release.rolledOut()
-    })
-    const after = await release.uidsOf(pods(3))
-    expect(after.filter((uid) => before.includes(uid))).toEqual([])
-  },
-  TEST_TIMEOUT_MS,
-)
-
-test(
-  'after growing from 3 to 5 with helm upgrade, the new pods join automatically and the old ones are not restarted',
-  async () => {
-    const before = await release.uidsOf(pods(3))
-    await release.underLoad('scaled from 3 to 5 with helm', { through: pods(3) }, async () => {
-      await release.upgrade(OPTION, 'replicaCount=5')
-    })
-    expect(await release.uidsOf(pods(3))).toEqual(before)
-    await readsThroughEach(['insi-3', 'insi-4'])
-  },
-  TEST_TIMEOUT_MS,
-)
-
-test(
-  'without the reconciler, a replicaCount below the current one is rejected with an explanation',
-  async () => {
-    await expect(release.upgrade('replicaCount=3', 'reconciler.enabled=false')).rejects.toThrow(
-      /lower than the 5 running nodes/,
-    )
-  },
-  TEST_TIMEOUT_MS,
-)
-
-test(
-  'after it is uninstalled and reinstalled under load, the cluster still has its secret, its disks and its data',
-  async () => {
-    const secret = await release.field('secret/insi', '.data.instanceSecret')
-    const { clusterId } = await release.status()
-    await release.underLoad('uninstalled, then reinstalled with the old disks', { through: pods(5) }, async () => {
-      await helm('uninstall', 'insi', '--namespace', release.namespace, '--wait', '--timeout', '120s')
-      await release.serversGone()
-      await release.install('replicaCount=5')
-      await release.settled(5)
-    })
-    expect(await release.field('secret/insi', '.data.instanceSecret')).toBe(secret)
-    expect((await release.status())['clusterId']).toBe(clusterId)
-    await readsThroughEach(pods(5))
-  },
-  TEST_TIMEOUT_MS,
-)
+  test(
+    'after it is uninstalled and reinstalled under load, the cluster still has its secret, its disks and its data',
+    async () => {
+      const secret = await release.field('secret/insi', '.data.instanceSecret')
+      const { clusterId } = await release.status()
+      await release.underLoad('uninstalled, then reinstalled with the old disks', { through: pods(5) }, async () => {
+        await helm('uninstall', 'insi', '--namespace', release.namespace, '--wait', '--timeout', '120s')
+        await release.serversGone()
+        await release.install('replicaCount=5')
+        await release.settled(5)
+      })
+      expect(await release.field('secret/insi', '.data.instanceSecret')).toBe(secret)
+      expect((await release.status())['clusterId']).toBe(clusterId)
+      await readsThroughEach(pods(5))
+    },
+    TEST_TIMEOUT_MS,
+  )
+}

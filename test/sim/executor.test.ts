@@ -10,6 +10,7 @@ import type { Node } from '../../src/redis/trees/nodes.ts'
 import { KeyWaiters } from '../../src/services/streams/key-waiters.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
+import { HAS_ALL_CASES } from '../support/run-count.ts'
 import { BLOCKING_QUEUES, QUEUE_KEYS } from './checks/blocking-queues.ts'
 import { STEP, repliesOfStep } from './checks/queue-steps.ts'
 import { PlainCluster } from './plain-cluster.ts'
@@ -217,65 +218,67 @@ test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
   TRIAL_TIMEOUT_MS,
 )
 
-test(
-  'the trial finds an executor that does not recognize a repeated request',
-  async () => {
-    const { run } = Executor.prototype
-    let sequence = 2 ** 40
-    Executor.prototype.run = function (this: Executor, request: JobsRequest) {
-      return run.call(this, { ...request, sequence: (sequence += 1) })
-    }
-    try {
-      const faults: string[] = []
-      for (let seed = 1; seed <= 10 && faults.length === 0; seed += 1) {
-        const trial = new Trial(seed)
-        await trial.run()
-        faults.push(...trial.faults)
+if (HAS_ALL_CASES) {
+  test(
+    'the trial finds an executor that does not recognize a repeated request',
+    async () => {
+      const { run } = Executor.prototype
+      let sequence = 2 ** 40
+      Executor.prototype.run = function (this: Executor, request: JobsRequest) {
+        return run.call(this, { ...request, sequence: (sequence += 1) })
       }
-      expect(faults).toContain('a write that ran twice')
-    } finally {
-      Executor.prototype.run = run
-    }
-  },
-  3 * TRIAL_TIMEOUT_MS,
-)
+      try {
+        const faults: string[] = []
+        for (let seed = 1; seed <= 10 && faults.length === 0; seed += 1) {
+          const trial = new Trial(seed)
+          await trial.run()
+          faults.push(...trial.faults)
+        }
+        expect(faults).toContain('a write that ran twice')
+      } finally {
+        Executor.prototype.run = run
+      }
+    },
+    3 * TRIAL_TIMEOUT_MS,
+  )
 
-test(
-  'the trial finds an executor that keeps using a page after it has changed',
-  async () => {
-    const known = new Map<string, Node>()
-    const restore = replaceMethod(
-      OverlayPages.prototype,
-      'read',
-      (read) =>
-        function (this: OverlayPages, id, number, following) {
-          const name = `${id.toString('hex')} ${number}`
-          const current = read.call(this, id, number, following)
-          if (!known.has(name)) known.set(name, current)
-          return known.get(name) ?? current
-        },
-    )
-    const trial = new Trial(1)
-    await trial.run(1).finally(restore)
-    expect(trial.isQueueWrong).toBe(true)
-  },
-  TRIAL_TIMEOUT_MS,
-)
+  test(
+    'the trial finds an executor that keeps using a page after it has changed',
+    async () => {
+      const known = new Map<string, Node>()
+      const restore = replaceMethod(
+        OverlayPages.prototype,
+        'read',
+        (read) =>
+          function (this: OverlayPages, id, number, following) {
+            const name = `${id.toString('hex')} ${number}`
+            const current = read.call(this, id, number, following)
+            if (!known.has(name)) known.set(name, current)
+            return known.get(name) ?? current
+          },
+      )
+      const trial = new Trial(1)
+      await trial.run(1).finally(restore)
+      expect(trial.isQueueWrong).toBe(true)
+    },
+    TRIAL_TIMEOUT_MS,
+  )
 
-test(
-  'the trial finds a node that watches only the first key of a blocked client',
-  async () => {
-    const restore = replaceMethod(
-      KeyWaiters.prototype,
-      'add',
-      (add) =>
-        function (this: KeyWaiters, wanted) {
-          return add.call(this, { ...wanted, places: wanted.places.slice(0, 1) })
-        },
-    )
-    const trial = new Trial(1)
-    await trial.run(1).finally(restore)
-    expect(trial.unknown).toContain('a client that was not woken')
-  },
-  TRIAL_TIMEOUT_MS,
-)
+  test(
+    'the trial finds a node that watches only the first key of a blocked client',
+    async () => {
+      const restore = replaceMethod(
+        KeyWaiters.prototype,
+        'add',
+        (add) =>
+          function (this: KeyWaiters, wanted) {
+            return add.call(this, { ...wanted, places: wanted.places.slice(0, 1) })
+          },
+      )
+      const trial = new Trial(1)
+      await trial.run(1).finally(restore)
+      expect(trial.unknown).toContain('a client that was not woken')
+    },
+    TRIAL_TIMEOUT_MS,
+  )
+}

@@ -1,7 +1,9 @@
-// How often to repeat a test with other input: `count` times in `.ci/run --all`, and a tenth of that elsewhere.
-export const runCount = (count: number): number =>
-  process.env['ALL_CASES'] === undefined ? Math.ceil(count / 10) : count
+// Chooses how much to test. `.ci/run --all` sets ALL_CASES.
+export const HAS_ALL_CASES = process.env['ALL_CASES'] !== undefined
+
+/** How often to repeat a test with other input: `count` times in `.ci/run --all`, and a tenth of that elsewhere. */
+export const runCount = (count: number): number => (HAS_ALL_CASES ? count : Math.ceil(count / 10))
 
 /** For tests with many similar or slow cases: all of them in `.ci/run --all`, and a fifth elsewhere, spread over the list. */
 export const sampled = <Case>(cases: readonly Case[]): readonly Case[] =>
-  process.env['ALL_CASES'] === undefined ? cases.filter((_, at) => at % 5 === 0) : cases
+  HAS_ALL_CASES ? cases : cases.filter((_, at) => at % 5 === 0)

@@ -6,6 +6,7 @@ import type { Reply } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
+import { HAS_ALL_CASES } from '../support/run-count.ts'
 import { EXAMPLES, KEYS, SETUP } from './examples.ts'
 import { startValkey } from './valkey.ts'
 
@@ -95,12 +96,13 @@ test('every command has an example', () => {
   )
 })
 
-test.each([
-  [0, 'below'],
+const CASES: [number, string][] = [
   [0, 'at'],
   [1, 'below'],
-  [1, 'at'],
-])(
+]
+if (HAS_ALL_CASES) CASES.push([0, 'below'], [1, 'at'])
+
+test.each(CASES)(
   'in database %d, %s the quota, a command does the same on every route',
   async (number, place) => {
     const random = new SeededRandom(FIRST_SEED + number + (place === 'at' ? 2 : 0))

@@ -1,11 +1,12 @@
 // Acknowledged writes are durable: real processes, killed with SIGKILL at random moments.
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
+import { HAS_ALL_CASES } from '../../support/run-count.ts'
 
-const RESTARTS = 20
+const RESTARTS = HAS_ALL_CASES ? 20 : 6
 
 describe('one node', () => {
-  test('a counter is exact after 20 kills and restarts at random moments', async () => {
+  test('a counter is exact after kills and restarts at random moments', async () => {
     const cluster = await ProcessCluster.create({ nodeCount: 1 })
     try {
       let acknowledged = 0

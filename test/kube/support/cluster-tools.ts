@@ -8,6 +8,8 @@ const ROOT = path.resolve(import.meta.dirname, '../../..')
 export const CHART = path.join(ROOT, 'charts/insi')
 /** The image under test. It must be available in the cluster; see .ci/run. */
 export const IMAGE = process.env['INSI_IMAGE'] ?? 'insi:test'
+/** Otherwise, a plain install and one upgrade are enough. */
+export const IS_WHOLE_SUITE = process.env['INSI_KUBE_SUITE'] !== 'subset'
 
 /** The image of the previous release, for upgrades. It must be available in the cluster too. */
 export function previousImage(): string {
