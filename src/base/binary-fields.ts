@@ -92,7 +92,7 @@ export function nullable<Value>(field: Field<Value>): Field<Value | null> {
   }
 }
 
-export function list<Value>(item: Field<Value>): Field<readonly Value[]> {
+export function list<Value>(item: Field<Value>, countMax = ITEMS_MAX): Field<readonly Value[]> {
   assert(item.isOpenEnded !== true, 'the items of a list cannot have added fields')
   return {
     write: (writer, values) => {
@@ -101,16 +101,16 @@ export function list<Value>(item: Field<Value>): Field<readonly Value[]> {
     },
     read: (reader) => {
       const values: Value[] = []
-      for (let left = readCount(reader); left > 0; left -= 1) values.push(item.read(reader))
+      for (let left = readCount(reader, countMax); left > 0; left -= 1) values.push(item.read(reader))
       return values
     },
   }
 }
 
 /** Reads the number of items that follow. Each of them has at least one byte. */
-export function readCount(reader: ByteReader): number {
+export function readCount(reader: ByteReader, countMax = ITEMS_MAX): number {
   const count = reader.varint()
-  if (count > Math.min(ITEMS_MAX, reader.remaining)) throw new MalformedBytes('there are too many items')
+  if (count > Math.min(countMax, reader.remaining)) throw new MalformedBytes('there are too many items')
   return count
 }
 

@@ -130,7 +130,7 @@ export class ByteWriter {
     const at = this.#length
     this.#length += sizeBytes
     if (this.#length > this.#bytes.length) {
-      const grown = Buffer.allocUnsafe(Math.max(this.#length, this.#bytes.length * 2))
+      const grown = Buffer.allocUnsafe(Math.max(this.#length + (this.#length >>> 4), this.#bytes.length * 2))
       grown.set(this.#bytes.subarray(0, at))
       this.#bytes = grown
     }

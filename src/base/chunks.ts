@@ -9,3 +9,9 @@ export function addChunk(chunks: Buffer[], chunk: Buffer): void {
   if (last === undefined || last.length + chunk.length > SMALL_CHUNK_BYTES) chunks.push(chunk)
   else chunks[chunks.length - 1] = Buffer.concat([last, chunk])
 }
+
+/** They share memory with `bytes`. */
+export const piecesOf = (bytes: Buffer, sizeBytes: number): Buffer[] =>
+  Array.from({ length: Math.ceil(bytes.length / sizeBytes) }, (_, at) =>
+    bytes.subarray(at * sizeBytes, (at + 1) * sizeBytes),
+  )

@@ -5,8 +5,8 @@ import type { Timer } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
 import { CACHE_LEASE_MS } from '../contract/limits.ts'
-import type { ChangeListener, Change } from '../state/changes.ts'
-import { COMMAND_VERSION, TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
+import type { Change, ChangeListener } from '../state/changes.ts'
+import { TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
 import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
@@ -15,9 +15,9 @@ import { ForwardedWrites } from './forwarded-writes.ts'
 import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
 import { CacheBackup } from './replication/backup.ts'
+import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
 import type { CachePrimary } from './replication/primary.ts'
-import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
 import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
 import { loadCopy, saveCopy, sendCopy } from './replication/whole-copy.ts'
@@ -360,6 +360,11 @@ export class CacheGroup {
     await this.readBarrier({ entityId })
   }
 
+  /** Runs `work` while the entity has no mixed write on the primary on this node. */
+  withoutHolds<Result>(entityId: EntityId, work: () => Promise<Result>): Promise<Result> {
+    return this.#succession.mixed.without(entityId, work)
+  }
+
   /** Like propose(), but rejects with NO_LEADER unless this node is the primary. */
   async proposeHere(command: Uint8Array): Promise<CommandResult | null> {
     const route = this.#routeOf(command)
@@ -377,8 +382,7 @@ export class CacheGroup {
     // It was applied before the cache moved into memory.
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     const [version = 0] = command
-    // Copies only store records, so their members need not know the command. But they must know holds and collections.
-    if (version > COMMAND_VERSION || this.#deps.replicator.channel.commandVersion < LEASE_VERSION)
+    if (this.#deps.replicator.channel.commandVersion < Math.max(version, LEASE_VERSION))
       throw insiError('UPGRADE_PENDING')
     if (this.#succession.primary === null || !this.#succession.isWritable) throw noPrimary()
     return { primary: this.#succession.primary, mixed }

@@ -172,13 +172,16 @@ export class CacheMachine extends StateMachine {
       // Readers see the new content from here on.
       this.loaded.applied = decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a batch says how far it goes'))
       this.#note(ops)
-      await written
       const changed: WriteChange[] = []
       for (const op of ops) {
         const key = op.key as Buffer
+        const lock = key[0] === PREFIXES.lock ? tables.locks.get(entityIdOfKey(key)) : null
         if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
         else if (!isPage(key)) changed.push(this.#noteAbsorbed(op))
+        if (lock !== null && tables.locks.get(entityIdOfKey(key)).splitRevision > lock.splitRevision)
+          changes.add({ type: 'split', entityId: entityIdOfKey(key) })
       }
+      await written
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
       changes.tell()
     })

@@ -1,6 +1,7 @@
 // Creates this node's copy of the cache.
 import { insiError } from '../contract/errors.ts'
 import { UNLIMITED } from '../contract/limits.ts'
+import type { Space } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -49,14 +50,32 @@ export async function openWholeSnapshot(
   state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
   { machine, place }: Pick<CacheState, 'machine' | 'place'>,
   barrier: () => Promise<void>,
+  locks: { untilFree(entityId: EntityId, spaces: readonly Space[]): Promise<void> },
 ): Promise<StreamedSnapshot> {
-  if (!place.isInMemory) return state.openSnapshot()
+  const allLocks = () =>
+    [state, ...(place.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
+      tables.locks
+        .entityIds()
+        .map((entityId) => ({ ...tables.locks.get(entityId), entityId, phase: tables.locks.phaseOf(entityId) })),
+    )
+  /** Calls `take` at a moment when no large commit is half applied. */
+  async function betweenCommits<Result>(take: () => Result): Promise<Result> {
+    for (;;) {
+      const ended = new Set(allLocks().flatMap(({ id, phase }) => (phase === 'free' ? id : [])))
+      // The values then have the writes whose holds and locks have ended before.
+      await barrier()
+      const open = allLocks().find(({ id, isMixed, phase }) =>
+        isMixed ? phase !== 'free' || !ended.has(id) : phase === 'applying',
+      )
+      if (open === undefined) return take()
+      await locks.untilFree(open.entityId, ['value', 'cache'])
+    }
+  }
+  if (!place.isInMemory) return betweenCommits(() => state.openSnapshot())
   const snapshots: StoreSnapshot[] = []
   try {
     const held = await machine.heldDuring(async () => {
-      // The values then have the writes whose holds have ended before.
-      await barrier()
-      snapshots.push(state.loaded.store.snapshot(), machine.loaded.store.snapshot())
+      await betweenCommits(() => snapshots.push(state.loaded.store.snapshot(), machine.loaded.store.snapshot()))
       // The holds of all writes in the values have then arrived.
       await barrier()
     })

@@ -110,6 +110,7 @@ export class ForwardedReads {
     const keys = kind === 'get' ? query.keys : undefined
     const isCurrent = keys !== undefined && cacheGroup.isCurrent(entityId, keys)
     if (!isCurrent && !(await cacheGroup.readBarrier({ entityId, keys }))) return null
+    if (cacheGroup.reader.locksIn('cache').phaseOf(entityId) !== 'free') return null
     const writer = new ResultWriter()
     writer.add(0, await ANSWERS[kind](cacheGroup.reader, query, clock.nowMs()))
     return Buffer.concat(writer.take())

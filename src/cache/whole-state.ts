@@ -31,6 +31,8 @@ const SOURCES = byPrefix<'state' | 'memory' | 'both' | 'combined' | 'neither'>({
   usage: 'combined',
   eviction: 'neither',
   hold: 'neither',
+  lock: 'neither',
+  staged: 'neither',
   meta: 'state',
   entity: 'state',
   apiKey: 'state',
@@ -78,9 +80,10 @@ export async function wholeState(
   for await (const entry of cacheRecords(entries, omitted)) contentSum = addToSum(contentSum, checksumOf(entry))
   // Earlier releases must also refuse a restored state whose only collections are cache entries.
   const cachePoint = entries.get(APPLIED_KEY)
-  const hasCollections =
-    applied.hasCollections || (cachePoint !== undefined && decodeAppliedPoint(cachePoint).hasCollections)
-  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections })
+  const cached = cachePoint === undefined ? applied : decodeAppliedPoint(cachePoint)
+  const hasCollections = applied.hasCollections || cached.hasCollections
+  const hasLargeCommits = applied.hasLargeCommits || cached.hasLargeCommits
+  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections, hasLargeCommits })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
     for await (const entry of entriesOf(values, wholeRange())) {

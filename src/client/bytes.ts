@@ -12,7 +12,10 @@ export interface EncodedValue {
 /** The bytes of an entry's value. */
 export function bytesOf({ value, encoding }: EncodedValue): Uint8Array<ArrayBuffer> {
   if (encoding === undefined) return new TextEncoder().encode(value)
-  return Uint8Array.from(atob(value), (byte) => byte.charCodeAt(0))
+  const text = atob(value)
+  const bytes = new Uint8Array(text.length)
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at)
+  return bytes
 }
 
 /** Throws NOT_TEXT if the value is not text. The bytes are the cause of the error, because getdel() has already deleted them. */
@@ -37,7 +40,12 @@ export function valueFields<Name extends string>(values: {
 
 type EncodedFields<Name extends string> = { readonly [_ in Name]: string } & { readonly encoding?: 'base64' }
 
+const ARGUMENTS_MAX = 8192
+
 export function base64Of(value: Value): string {
   const bytes = typeof value === 'string' ? new TextEncoder().encode(value) : value
-  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
+  let text = ''
+  for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX)
+    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + ARGUMENTS_MAX))
+  return btoa(text)
 }

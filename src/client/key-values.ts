@@ -14,6 +14,7 @@ import { liveView } from './live.ts'
 import type { LiveView } from './live.ts'
 import { checked } from './options.ts'
 import type { CallOptions, PageOptions, ReadOptions } from './options.ts'
+import { wholeEntry } from './stored-entry.ts'
 import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
@@ -165,7 +166,7 @@ export class KeyValueStore extends Resource {
 
   /**
    * Lists keys with their values in byte order. In a `for await` loop, it yields all of them, or the first `limit`. With `await`, it returns
-   * one page. For the next one, set `after` to `next`.
+   * one page. For the next one, set `after` to `next`. In a page, a string of more than 3 MiB has the `type` `string` and no value.
    */
   entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
     const read = async (options: EntriesOptions): Promise<EntriesPage> => {
@@ -179,6 +180,8 @@ export class KeyValueStore extends Resource {
       return this.http.ask(this.#routes.entries, { ...this.scope, prefix, after, limit, previewBytes, reverse }, others)
     }
     const first = read(page)
+    const { after: _after, limit: _limit, reverse: _reverse, previewBytes: preview, ...reading } = page
+    const whole = (key: string) => wholeEntry(this, key, reading)
     async function* all(): AsyncGenerator<StoredEntry, void> {
       let { limit: rest = Infinity } = page
       let next: string | null
@@ -187,7 +190,10 @@ export class KeyValueStore extends Resource {
         ;
         list = await read({ ...page, after: next, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
       ) {
-        yield* list.entries
+        for (const listed of list.entries) {
+          const entry = listed.type === 'string' && preview === undefined ? await whole(listed.key) : listed
+          if (entry !== undefined) yield entry
+        }
         next = list.next
         rest -= list.entries.length
         if (next === null || rest <= 0) return

@@ -3,7 +3,8 @@ import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { checked } from './options.ts'
 import type { ReadOptions } from './options.ts'
-import type { EntriesPage, StoredEntry } from './stored-entry.ts'
+import { wholeEntry } from './stored-entry.ts'
+import type { EntriesPage, EntrySource, StoredEntry } from './stored-entry.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
 import type { KeyChange, Watch, WatchOptions } from './watch.ts'
 
@@ -11,7 +12,7 @@ import type { KeyChange, Watch, WatchOptions } from './watch.ts'
 const LIVE_ENTRIES_MAX = 100_000
 
 /** The part of a KeyValueStore that a live view needs. */
-interface WatchableStore {
+interface WatchableStore extends EntrySource {
   entries(prefix: string, page: ReadOptions & { readonly after?: string; readonly limit: number }): Promise<EntriesPage>
   watch(prefix: string, options: WatchOptions): Promise<Watch>
 }
@@ -40,6 +41,18 @@ export async function* liveView(
   }: ResumingOptions & ReadOptions = checked(options, 'reconnectForMs', 'onConnection')
   const { consistency: _consistency, timeoutMs: _timeoutMs, ...watching } = reading
   const entries = new Map<string, StoredEntry>()
+  const waitForReady = options.reconnectForMs === undefined
+  /** Reads the strings that are too long for lists and watches. */
+  const viewOf = async (changes: KeyChange[]): Promise<LiveView> => {
+    for (const [at, { key, keyEncoding, type }] of changes.entries()) {
+      if (type !== 'string' || keyEncoding !== undefined) continue
+      const entry = await wholeEntry(store, key, { ...reading, waitForReady })
+      if (entry === undefined) entries.delete(key)
+      else entries.set(key, entry)
+      changes[at] = entry ?? { key, value: null, expiresAt: null }
+    }
+    return { entries, changes }
+  }
   let watch: Watch | undefined
   try {
     let list = await listAll(store, prefix, reading)
@@ -52,14 +65,13 @@ export async function* liveView(
         list = await listAll(store, prefix, reading)
       }
     }
-    yield { entries, changes: replace(entries, list.entries) }
+    yield await viewOf(replace(entries, list.entries))
     for await (const { changes, gap, revision } of watch) {
-      const waitForReady = options.reconnectForMs === undefined
       // Another node could be behind the one that reported the gap.
       if (gap !== undefined)
         list = await listAll(store, prefix, { ...reading, waitForReady, consistency: 'linearizable' })
       const news = gap === undefined ? apply(entries, changes, revision, list) : replace(entries, list.entries)
-      if (news.length > 0) yield { entries, changes: news }
+      if (news.length > 0) yield await viewOf(news)
     }
   } catch (error) {
     if (options.signal?.aborted !== true) throw error

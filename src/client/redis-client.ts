@@ -3,6 +3,7 @@ import net from 'node:net'
 import { unescape } from 'node:querystring'
 import { addAbortSignal } from 'node:stream'
 import tls from 'node:tls'
+import { LONG_VALUE_BYTES_MAX, LONG_VALUE_BYTES_MAX_DEFAULT, redisRepliesBytesMax } from '../contract/limits.ts'
 import { ClientError } from './errors.ts'
 import { describeFailure } from './transport/transport.ts'
 
@@ -11,11 +12,11 @@ const PORT_DEFAULT = '6379'
 const SILENCE_MS_MAX = 15_000
 /** Longest line in a response. Lines contain errors, sizes and numbers. */
 const LINE_BYTES_MAX = 64 * 1024
-/** Longest string in a response, and most items in a list. */
-const SIZE_MAX = 4 * 1024 * 1024
+/** How much of a string is skipped at a time. */
+const STEP_BYTES = 4 * 1024 * 1024
 
 /** The most that the replies of `tryAsk` can have together, and the longest string that a server can send. */
-const REPLIES_BYTES_MAX = 32 * 1024 * 1024
+const REPLIES_BYTES_MAX = redisRepliesBytesMax(LONG_VALUE_BYTES_MAX_DEFAULT)
 const SKIPPED_BYTES_MAX = 512 * 1024 * 1024
 const TOO_LARGE = 'the response is too large'
 
@@ -143,11 +144,11 @@ export class RedisClient {
     const size = Number(rest)
     if (type === ':') return size
     if (size < 0) return null
-    if (size > (this.#leftBytes === undefined ? SIZE_MAX : SKIPPED_BYTES_MAX)) throw new Error(TOO_LARGE)
+    if (size > (this.#leftBytes === undefined ? LONG_VALUE_BYTES_MAX : SKIPPED_BYTES_MAX)) throw new Error(TOO_LARGE)
     if (type === '$') {
-      if (this.#leftBytes === undefined || (size <= SIZE_MAX && (this.#leftBytes -= size) >= 0))
+      if (this.#leftBytes === undefined || (size <= REPLIES_BYTES_MAX && (this.#leftBytes -= size) >= 0))
         return (await this.#take(size + 2)).subarray(0, size)
-      for (let left = size + 2; left > 0; left -= SIZE_MAX) await this.#take(Math.min(left, SIZE_MAX))
+      for (let left = size + 2; left > 0; left -= STEP_BYTES) await this.#take(Math.min(left, STEP_BYTES))
       return new RedisReplyError(TOO_LARGE)
     }
     const items: Reply[] = []

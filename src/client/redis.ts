@@ -6,6 +6,9 @@ import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { HttpClient } from './transport/http.ts'
 
+/** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
+const TEXT_CHARS_MAX = 256 * 1024
+
 /** The name of a command, and its arguments. */
 export type RedisCommand = readonly (string | number | Uint8Array)[]
 
@@ -31,7 +34,11 @@ export async function runRedis(
   if (commands.length === 0) return []
   const all = db === undefined ? commands : [['SELECT', db], ...commands]
   const words = all.map((args) =>
-    args.map((one) => (one instanceof Uint8Array ? { base64: base64Of(one) } : requireFinite('an argument', one))),
+    args.map((one) =>
+      one instanceof Uint8Array || (typeof one === 'string' && one.length > TEXT_CHARS_MAX && one.isWellFormed())
+        ? { base64: base64Of(one) }
+        : requireFinite('an argument', one),
+    ),
   )
   const route = atomic === true ? REDIS.transaction : REDIS.pipeline
   const replyOf = (json: unknown): RedisReply | ClientError => {

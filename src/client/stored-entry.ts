@@ -1,7 +1,8 @@
-// What the methods of a store take and return.
+// What the methods of a store take and return, and how a listed entry gets a value that is too long for lists.
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import type { Value } from './bytes.ts'
+import { ClientError } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 
 /**
@@ -36,4 +37,23 @@ export type EntriesOptions = ReadOptions & {
 export type WriteOptions = CallOptions & {
   /** TTL of the key. By default, values never expire, and cache entries have the server's default TTL. */
   readonly ttlMs?: number | undefined
+}
+
+export interface EntrySource {
+  getEntry(key: string, options?: ReadOptions): Promise<StoredValue | undefined>
+}
+
+/** Reads an entry of the type `string`, which may have changed since it was listed. Undefined if the key no longer has a string. */
+export async function wholeEntry(
+  store: EntrySource,
+  key: string,
+  options: ReadOptions,
+): Promise<StoredEntry | undefined> {
+  // Another node could be behind the one that listed it.
+  const found = await store.getEntry(key, { ...options, consistency: 'linearizable' }).catch((error: unknown) => {
+    if (!(error instanceof ClientError) || error.code !== 'WRONG_TYPE') throw error
+  })
+  if (found === undefined) return undefined
+  const { ttlMs: _ttlMs, ...entry } = found
+  return entry
 }

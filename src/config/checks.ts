@@ -1,6 +1,8 @@
 // Checks that the options are consistent with each other. Each check only sees options that are valid on their own.
 import { isIP } from 'node:net'
 import { addressesCollide, dialedAddress, formatAddress, isLoopbackHost, isWildcardHost } from '../base/address.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
 import { BINDINGS } from './chosen-key.ts'
 import type { Draft } from './draft.ts'
 import type { DeclaredKey } from './entities.ts'
@@ -115,7 +117,8 @@ function checkOrders(draft: Draft, faults: Fault[]): void {
     const place = draft.placeOf(name) ?? draft.placeOf(other)
     faults.push({ place, message: `${name} (${value}) must not be ${amount} (${bound})` })
   }
-  notMore('limits.valueSizeMax', limits?.valueSizeMax, 'limits.bodySizeMax', limits?.bodySizeMax)
+  const httpValueBytes = Math.min(limits?.valueSizeMax ?? VALUE_BYTES_MAX_DEFAULT, PEER_VALUE_SIZE_BYTES_MAX)
+  notMore('limits.valueSizeMax', httpValueBytes, 'limits.bodySizeMax', limits?.bodySizeMax)
   notMore('limits.headersTimeout', limits?.headersTimeout, 'limits.requestTimeout', limits?.requestTimeout)
   notMore('raft.heartbeat', raft?.heartbeat, 'raft.electionTimeout', raft?.electionTimeout, 2)
   notMore('raft.retryMin', raft?.retryMin, 'raft.retryMax', raft?.retryMax)

@@ -1,8 +1,9 @@
 // The configuration that the rest of the server uses: the validated file, frozen, with units in the names and with defaults that depend
 // on other options. schema.ts describes each option.
-import { must } from '../base/assert.ts'
-import { bodyBytesMax } from '../contract/limits.ts'
 import { dialedAddress } from '../base/address.ts'
+import { must } from '../base/assert.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { LONG_VALUE_BYTES_MAX_DEFAULT, VALUE_BYTES_MAX_DEFAULT, bodyBytesMax } from '../contract/limits.ts'
 import type { declaredEntitiesOf } from './entities.ts'
 import type { ClusterFile, NodeFile } from './schema.ts'
 
@@ -96,9 +97,14 @@ function entityDefaultsOf({ disk, memory, ...rates }: ClusterFile['entityDefault
 }
 
 function limitsOf(limits: ClusterFile['limits']) {
+  const valueSizeBytesMax = Math.min(limits.valueSizeMax ?? VALUE_BYTES_MAX_DEFAULT, PEER_VALUE_SIZE_BYTES_MAX)
   return {
-    valueSizeBytesMax: limits.valueSizeMax,
-    bodySizeBytesMax: limits.bodySizeMax ?? bodyBytesMax(VALUES_PER_REQUEST_MAX, limits.valueSizeMax),
+    valueSizeBytesMax,
+    redisValueSizeBytesMax: limits.valueSizeMax ?? LONG_VALUE_BYTES_MAX_DEFAULT,
+    commandMemoryBytes: limits.commandMemory ?? null,
+    commandTimeMs: limits.commandTime,
+    bodySizeBytesMax: limits.bodySizeMax ?? bodyBytesMax(VALUES_PER_REQUEST_MAX, valueSizeBytesMax),
+    hasBodySizeMax: limits.bodySizeMax !== undefined,
     requestTimeoutMs: limits.requestTimeout,
     headersTimeoutMs: limits.headersTimeout,
     keepAliveTimeoutMs: limits.keepAliveTimeout,

@@ -1,5 +1,5 @@
-// Finds out how much heap this process can fill before it ends.
-import { getHeapStatistics } from 'node:v8'
+// Finds out how much heap this process can fill before it ends, and lets it use some of that for garbage.
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { processEnvironment } from './environment.ts'
 
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g
@@ -17,4 +17,16 @@ export function heapBytesMax(): number {
     ? 0
     : Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1])
   return oldMib > 0 ? Math.min(limitBytes, oldMib * MIB) : limitBytes
+}
+
+const SMALL_HEAP_SHARE = 1 / 16
+const SMALL_HEAP_BYTES_MAX = 96 * MIB
+let isGenerous = false
+
+/** Call this regularly. V8 collects a small heap completely after every few MiB of buffers, which takes a third of the time of large writes. */
+export function allowGarbage(): void {
+  const isSmall = getHeapStatistics().used_heap_size < Math.min(SMALL_HEAP_BYTES_MAX, SMALL_HEAP_SHARE * heapBytesMax())
+  // 0 leaves it to V8.
+  if (isSmall !== isGenerous) setFlagsFromString(`--heap-growing-percent=${isSmall ? 300 : 0}`)
+  isGenerous = isSmall
 }

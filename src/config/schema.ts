@@ -2,17 +2,31 @@
 // docs/cluster.schema.json are based on this file.
 import * as z from 'zod'
 import { LOG_LEVELS } from '../base/log.ts'
-import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { PEER_BATCH_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { KEY_UUID } from '../contract/key-shapes.ts'
 import {
-  DATABASE_COUNT,
   ANSWER_TIMEOUT_MS,
   CONNECTIONS_MAX,
+  DATABASE_COUNT,
+  LONG_VALUE_BYTES_MAX,
   REQUEST_TIMEOUT_MS,
-  VALUE_BYTES_MAX_DEFAULT,
 } from '../contract/limits.ts'
-import { address, addressList, amount, boolean, choice, duration, integer, numberList, option } from './option.ts'
-import { rate, section, size, sizeOrUnlimited, string } from './option.ts'
+import {
+  address,
+  addressList,
+  amount,
+  boolean,
+  choice,
+  duration,
+  integer,
+  numberList,
+  option,
+  rate,
+  section,
+  size,
+  sizeOrUnlimited,
+  string,
+} from './option.ts'
 
 /** How long a client can take to send its headers. */
 const HEADERS_TIMEOUT_MS = 20_000
@@ -158,9 +172,18 @@ export const entitySchema = z
   })
   .meta({ description: 'One entity.' })
 
-const limitsSchema = section('HTTP limits and timeouts of each node.', {
-  valueSizeMax: option(size({ minBytes: 1, maxBytes: PEER_VALUE_SIZE_BYTES_MAX }).prefault(VALUE_BYTES_MAX_DEFAULT), {
-    description: 'Largest value.',
+const limitsSchema = section('Limits and timeouts of each node.', {
+  valueSizeMax: option(size({ minBytes: 1, maxBytes: LONG_VALUE_BYTES_MAX }).optional(), {
+    description:
+      'Largest value. Default: 32MiB for Redis clients, and 1MiB for writes over HTTP. Those, and published messages, never have more than 3MiB.',
+  }),
+  commandMemory: option(size({ minBytes: 64 * MIB, maxBytes: 1_024 * MIB }).optional(), {
+    description:
+      'Memory for one Redis command, script or transaction. Default: a fifth of the heap, from 64MiB to 256MiB.',
+  }),
+  commandTime: option(duration({ minMs: 100, maxMs: 20_000 }).prefault('5s'), {
+    description:
+      'How long a Redis command, script or transaction can run. One that uses many keys or much data gets up to 24 times as long.',
   }),
   bodySizeMax: option(size({ minBytes: 1, maxBytes: 1_024 * MIB }).optional(), {
     description:

@@ -1,5 +1,5 @@
 // The routes of the value store and the cache, included in the table in routes.ts. Most exist for both.
-import type { CollectionType } from './collection-types.ts'
+import type { HeadType } from './collection-types.ts'
 import type { ErrorCode } from './errors.ts'
 import type { Permission, GrantSpace } from './grant.ts'
 import { COUNT, OFFSET, REVISION_HEADER, STREAM_ANSWER, optionalField, requiredField, route } from './route.ts'
@@ -89,8 +89,8 @@ const ENTRY = {
 } as const
 /** Present if the value next to it is not UTF-8. The value is base64 in this case. */
 export const VALUE_ENCODING = optional(choice('base64'))
-/** Present if the key holds a collection. Its value is empty in this case. Not an enum, because generated clients would reject a new type. */
-const KEY_TYPE = optional(string('hash') as Shape<CollectionType>)
+/** Present if the key holds a collection, or a `string` that only `get` returns. Its value is empty in this case. Not an enum, because generated clients would reject a new type. */
+const KEY_TYPE = optional(string('hash') as Shape<HeadType>)
 const KEY_LIST = nullableList(string('<key>'))
 /** The value store returns its list of keys in `data`, and the cache returns a bare array. */
 const KEY_LISTS: Readonly<Record<Noun, typeof KEY_LIST>> = { value: memberOf('data', KEY_LIST), cache: KEY_LIST }
@@ -145,7 +145,7 @@ function reads(noun: Noun) {
             encoding: VALUE_ENCODING,
             type: KEY_TYPE,
             ...ENTRY,
-            /** Of the whole value or collection. Only in a preview. */
+            /** Of the whole value or collection. Only in a preview, or with the type `string`. */
             sizeBytes: optional(count(180)),
             /** How many members a collection has. Only in a preview. */
             members: optional(count(3)),
@@ -156,7 +156,7 @@ function reads(noun: Noun) {
       }),
       meaning:
         'Lists keys with their values in byte order. A page ends early at 4 MiB, and `next` is null on the last page. The page contains ' +
-        'every write up to revision `as_of`, so a watch can continue from there. A collection has its `type` and an empty value.',
+        'every write up to revision `as_of`, so a watch can continue from there. A collection, or a string of more than 3 MiB, has its `type` and an empty value.',
     }),
     count: route('read', of, {
       name: `${noun}.count`,
@@ -287,6 +287,8 @@ export const WATCH_FRAME = object({
       value: nullable(string('<value>')),
       encoding: VALUE_ENCODING,
       type: KEY_TYPE,
+      /** Only with the type `string`. */
+      sizeBytes: optional(count(180)),
       expiresAt: absentOrNull(time),
     }),
   ),

@@ -16,6 +16,16 @@ export const KEY_BYTES_MAX = 32 * 1024
 /** Default maximum length of values, in UTF-8 bytes. */
 export const VALUE_BYTES_MAX_DEFAULT = 1024 * 1024
 
+/** The same for Redis clients, and the most that an operator can allow. */
+export const LONG_VALUE_BYTES_MAX_DEFAULT = 32 * 1024 * 1024
+export const LONG_VALUE_BYTES_MAX = 256 * 1024 * 1024
+
+/** How long a request waits for large commands, including its own. */
+export const LARGE_COMMAND_WAIT_MS_MAX = 10 * 60_000
+
+/** A command with more arguments, or a transaction with more commands, is only planned in a thread. A job with more keys is large. */
+export const BRIEF_KEYS_MAX = 4_096
+
 /** The most bytes that one byte of text can take up in JSON (`\u0001`). */
 const JSON_ESCAPE_FACTOR = 6
 
@@ -97,8 +107,12 @@ export const OPERATIONS_BYTES_MAX = 4 * 1024 * 1024
 
 /** Largest JSON body of a batch or txn, unless a single value of maximum length needs more. */
 export const OPERATIONS_BODY_BYTES_MAX = 8 * 1024 * 1024
-/** The replies to the Redis commands of one HTTP request. */
-export const REDIS_REPLIES_BYTES_MAX = 32 * 1024 * 1024
+/** The replies to the Redis commands of one HTTP request. Some, such as that of XINFO STREAM, cannot have fewer than two members. */
+export const redisRepliesBytesMax = (valueBytesMax: number): number =>
+  Math.max(32 * 1024 * 1024, 2 * valueBytesMax + OPERATIONS_BODY_BYTES_MAX)
+/** Their body has room for one value in base64. */
+export const redisBodyBytesMax = (valueBytesMax: number): number =>
+  OPERATIONS_BODY_BYTES_MAX + 4 * Math.ceil(valueBytesMax / 3)
 
 /**
  * Limit for the stored data that one request's operations can read and write. A small request can name a thousand large records, and every
@@ -245,3 +259,4 @@ export const DATABASE_COUNT = 16
 /** What HTTP requests use unless they name a database. */
 export const STANDARD_DATABASE = { value: 0, cache: 1 } as const
 export type Space = keyof typeof STANDARD_DATABASE
+export const BOTH_SPACES: readonly Space[] = ['value', 'cache']

@@ -119,7 +119,7 @@ function send(ctx: RequestContext, status: number, body: string, headers: Header
 }
 
 /** Counts a response until it has been sent. Throws if too many are waiting for clients that do not read them. */
-function holdUntilRead(ctx: RequestContext, sizeBytes: number): void {
+export function holdUntilRead(ctx: RequestContext, sizeBytes: number): void {
   if (hold(ctx, sizeBytes)) return
   const reason = 'Too many responses are waiting to be read by their clients'
   // A write may already have been applied.

@@ -9,6 +9,7 @@ import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
 import type { Caller } from '../services/caller.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
+import type { OpenLongString } from '../services/key-values.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 
@@ -23,6 +24,7 @@ export interface HttpDeps extends Pick<
   /** If null, the public and private listeners do not use TLS. */
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string
+  readonly openLongString: OpenLongString
   readonly runRedis: (request: RedisRequest) => Promise<void>
 }
 

@@ -4,7 +4,7 @@ import { assert, must } from '../base/assert.ts'
 import type { Config } from '../config/config.ts'
 import { insiError } from '../contract/errors.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
-import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax } from '../contract/limits.ts'
+import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax, redisBodyBytesMax } from '../contract/limits.ts'
 import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
@@ -22,8 +22,12 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, limit
   const hot = new Map<string, Endpoint>()
   for (const route of routes) {
     const handle = must(handlers[route.name], `route ${route.name} has a handler`)
-    const bytesMax = Math.min(limits.bodySizeBytesMax, routeBodyBytesMax(route, limits.valueSizeBytesMax))
-    const endpoint = { route, handle, bodyBytesMax: bytesMax }
+    const bytesMax = Math.max(
+      routeBodyBytesMax(route, limits.valueSizeBytesMax),
+      route.commands === true ? redisBodyBytesMax(limits.redisValueSizeBytesMax) : 0,
+    )
+    const isCapped = route.commands !== true || limits.hasBodySizeMax
+    const endpoint = { route, handle, bodyBytesMax: isCapped ? Math.min(limits.bodySizeBytesMax, bytesMax) : bytesMax }
     // The cookie of the console is only sent to paths with the prefix.
     for (const path of route.commands === true
       ? [route.path, API_PREFIX + route.path.replace(/\/$/, '')]

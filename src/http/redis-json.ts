@@ -1,21 +1,80 @@
 // Converts between JSON and the commands and replies of the Redis protocol.
 import { isUtf8 } from 'node:buffer'
+import { setImmediate } from 'node:timers/promises'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { decodeBase64 } from '../contract/encoded-value.ts'
 import { insiError } from '../contract/errors.ts'
-import { REQUEST_WORDS, isObject, parseJson } from './request-fields.ts'
+import { LONG_TEXT } from './long-answers.ts'
+import type { LongText } from './long-answers.ts'
+import { JSON_VALUES_MAX, REQUEST_WORDS, isObject, parseJson } from './request-fields.ts'
 
 const EXAMPLE = '["SET","user","Alice"]'
 /** Items of replies that are converted before others get a turn. */
 const ITEMS_PER_TURN = 20_000
+const BYTES_PER_TURN = 1024 * 1024
+const BASE64_START = /^"base64"\s*:\s*"/
+const BASE64_START_BYTES_MAX = 32
 
-/** The commands in a body. Numbers keep their digits. */
-export function commandsIn(body: Buffer, isList: boolean): Buffer[][] {
-  const json = parseJson(body, REQUEST_WORDS, (_, value, { source } = {}) =>
-    typeof value === 'number' ? source : value,
-  )
+/** The commands in a body. Numbers keep their digits. Only long arguments in base64 can make it larger than `parsedBytesMax`. */
+export async function commandsIn(body: Buffer, isList: boolean, parsedBytesMax: number): Promise<Buffer[][]> {
+  const long = new Map<unknown, Buffer | undefined>()
+  const rest = body.length > parsedBytesMax ? await withoutLong(body, long, parsedBytesMax) : body
+  const json = parseJson(rest, REQUEST_WORDS, (name, value, { source } = {}) => {
+    if (typeof value !== 'number') return value
+    const bytes = long.get(value)
+    return name === 'base64' && long.delete(value) ? bytes : source
+  })
   if (!isList) return [commandOf(json, 'The body')]
   if (Array.isArray(json) && json.length > 0) return json.map((one, at) => commandOf(one, `Command ${at + 1}`))
   throw insiError('INVALID_FIELD', `The body must be an array of commands, such as [${EXAMPLE}]`)
+}
+
+/** Decodes long arguments into `long`, and replaces them with their numbers there. */
+async function withoutLong(body: Buffer, long: Map<unknown, Buffer | undefined>, bytesMax: number): Promise<Buffer> {
+  const kept: Buffer[] = []
+  let [keptEnd, at] = [0, 0]
+  for (let count = 0; count < JSON_VALUES_MAX && (at = body.indexOf('"base64"', at + 1)) !== -1; count += 1) {
+    const start = at + (BASE64_START.exec(body.toString('latin1', at, at + BASE64_START_BYTES_MAX))?.[0].length ?? 0)
+    const end = body.indexOf('"', start)
+    if (end - start < BYTES_PER_TURN) continue
+    kept.push(body.subarray(keptEnd, start - 1), Buffer.from(String(start)))
+    long.set(start, await decodedInSteps(body.subarray(start, end)))
+    keptEnd = end + 1
+  }
+  kept.push(body.subarray(keptEnd))
+  if (kept.reduce((sum, { length }) => sum + length, 0) <= bytesMax) return Buffer.concat(kept)
+  const advice = 'Send long values as {"base64":"…"}'
+  throw insiError('BODY_TOO_LARGE', `The request body is too large. The limit is ${bytesMax} bytes. ${advice}`)
+}
+
+/** Undefined if it is not base64. */
+async function decodedInSteps(base64: Buffer): Promise<Buffer | undefined> {
+  const bytes = Buffer.allocUnsafe(Math.ceil(base64.length / 4) * 3)
+  let length = 0
+  for (let at = 0; at < base64.length; at += BYTES_PER_TURN) {
+    await setImmediate()
+    const piece = decodeBase64(base64.toString('latin1', at, at + BYTES_PER_TURN))
+    if (piece === undefined || length % 3 !== 0) return undefined
+    length += piece.copy(bytes, length)
+  }
+  return bytes.subarray(0, length)
+}
+
+/** A bitmap can be valid UTF-8, but JSON needs six bytes for each of its zeros. */
+async function isMostlyText(bytes: Buffer): Promise<boolean> {
+  if (!isUtf8(bytes)) return false
+  let count = 0
+  for (let at = 0; at < bytes.length; at += BYTES_PER_TURN) {
+    await setImmediate()
+    count += controlCountOf(bytes.subarray(at, at + BYTES_PER_TURN))
+  }
+  return count <= bytes.length / 2
+}
+
+function controlCountOf(bytes: Buffer): number {
+  let count = 0
+  for (let at = 0; at < bytes.length; at += 1) if ((bytes[at] ?? 0) < 0x20) count += 1
+  return count
 }
 
 function commandOf(json: unknown, place: string): Buffer[] {
@@ -24,8 +83,9 @@ function commandOf(json: unknown, place: string): Buffer[] {
   }
   return json.map((one: unknown, at) => {
     if (typeof one === 'boolean' || (typeof one === 'string' && one.isWellFormed())) return Buffer.from(String(one))
-    const bytes = isObject(one) && typeof one['base64'] === 'string' ? decodeBase64(one['base64']) : undefined
-    if (bytes !== undefined) return bytes
+    const base64 = isObject(one) ? one['base64'] : undefined
+    const bytes = typeof base64 === 'string' ? decodeBase64(base64) : base64
+    if (Buffer.isBuffer(bytes)) return bytes
     throw insiError('INVALID_FIELD', `${place}: item ${at + 1} must be text, a number, a boolean, or {"base64":"…"}`)
   })
 }
@@ -36,16 +96,29 @@ export interface ReplyError {
   readonly error: string
 }
 
-/** The complete replies in `bytes`, which are RESP2. With `isBase64`, all strings are base64, except the reply OK. */
-export async function repliesIn(bytes: Buffer, isBase64: boolean): Promise<JsonReply[]> {
+/**
+ * The complete replies in `bytes`, which are RESP2. With `isBase64`, all strings are base64, except the reply OK. Long strings are added to
+ * `texts`, and `hold` receives the size of everything else.
+ */
+export async function repliesIn(
+  bytes: Buffer,
+  isBase64: boolean,
+  texts: LongText[],
+  hold: (sizeBytes: number) => void,
+): Promise<JsonReply[]> {
   const textOf = (value: Buffer): JsonReply => {
     if (isBase64) return value.toString('base64')
     return isUtf8(value) ? value.toString('utf8') : { base64: value.toString('base64') }
   }
   const replies: JsonReply[] = []
   const open: { readonly items: JsonReply[]; readonly length: number }[] = []
+  let heldEnd = 0
   for (let [at, count] = [0, 1]; at < bytes.length; count += 1) {
-    if (count % ITEMS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve))
+    if (count % ITEMS_PER_TURN === 0 || at - heldEnd > BYTES_PER_TURN) {
+      hold(at - heldEnd)
+      heldEnd = at
+      await setImmediate()
+    }
     const end = bytes.indexOf('\r\n', at)
     if (end === -1) break
     const [type, line] = [bytes.toString('latin1', at, at + 1), bytes.subarray(at + 1, end)]
@@ -59,7 +132,14 @@ export async function repliesIn(bytes: Buffer, isBase64: boolean): Promise<JsonR
     else if (number < 0) reply = null
     else if (type === '$') {
       if (at + number > bytes.length) break
-      reply = textOf(bytes.subarray(at, at + number))
+      const value = bytes.subarray(at, at + number)
+      if (number <= PEER_VALUE_SIZE_BYTES_MAX) reply = textOf(value)
+      else {
+        const isText = !isBase64 && (await isMostlyText(value))
+        texts.push({ bytes: value, isBase64: !isText })
+        reply = isText || isBase64 ? LONG_TEXT : { base64: LONG_TEXT }
+        heldEnd += number
+      }
       at += number + 2
     } else if (number > 0) {
       open.push({ items: [], length: number })
@@ -71,5 +151,6 @@ export async function repliesIn(bytes: Buffer, isBase64: boolean): Promise<JsonR
       open.pop()
     }
   }
+  hold(bytes.length - heldEnd)
   return replies
 }

@@ -22,7 +22,7 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { freeSpace, openData } from '../recovery/recovery.ts'
-import { runRequest } from '../redis/http-requests.ts'
+import { openLongString, runRequest } from '../redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
@@ -198,6 +198,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const redisDeps = connectionDepsOf({ ...shared, log: redisLog, metrics: metrics.redis }, redisService)
   const http = createHttp({
     ...shared,
+    openLongString,
     runRedis: (request) => runRequest(redisDeps, request),
     log: log.child({ part: 'http' }),
     logLevel: context.logLevel,

@@ -7,10 +7,12 @@ import type { PeerChannel } from './replicator.ts'
 
 const RETRY_MS = 20
 const POLL_MS = 50
-/** A request without a response is sent again after this time. */
+/** A request without a response is sent again after this time, or after half as long as it has taken so far. */
 const REPEAT_MS = 2_000
 /** How long a request waits for a leader, and at least for a response. */
 const WAIT_MS = 5_000
+/** How long a request whose outcome is open is repeated while the leader refuses it. */
+const REFUSED_MS_MAX = 60_000
 
 export interface Attempt {
   /** Null if this node is the leader. */
@@ -46,7 +48,7 @@ export class LeaderRequests {
   readonly #clock: Clock
   readonly #channel: PeerChannel
   /** The attempts that wait for a response. */
-  readonly #waiting = new Set<{ readonly epoch: number; readonly sinceMs: number; readonly giveUp: () => void }>()
+  readonly #waiting = new Set<{ readonly epoch: number; readonly untilMs: number; readonly giveUp: () => void }>()
   /** Only runs while attempts are waiting. */
   #timer: Timer | null = null
 
@@ -58,7 +60,8 @@ export class LeaderRequests {
   /** Rejects with OUTCOME_UNKNOWN unless the request has certainly had no effect. */
   async run<Result extends object | null>(request: LeaderRequest<Result>): Promise<Result> {
     const clock = this.#clock
-    const endMs = clock.monotonicMs() + (request.totalMs ?? WAIT_MS)
+    const startMs = clock.monotonicMs()
+    let endMs = startMs + (request.totalMs ?? WAIT_MS)
     let leaderEndMs = Infinity
     /** The attempts that may have taken effect. */
     let open: Promise<Result | 'forgotten'>[] = []
@@ -84,12 +87,13 @@ export class LeaderRequests {
       let outcome: Result | 'forgotten' | undefined
       let noLeader: InsiError | undefined
       try {
-        outcome = await (isHere || !canRepeat ? attempt : this.#briefly(attempt))
+        outcome = await (isHere || !canRepeat ? attempt : this.#briefly(attempt, startMs))
       } catch (error) {
         const code = codeOf(error)
         if (code === 'NO_LEADER') noLeader = error as InsiError
         else if (code === 'OUTCOME_UNKNOWN' && canRepeat) open.push(attempt)
         else if (!isRepeated) throw error
+        else endMs = Math.min(endMs, clock.monotonicMs() + REFUSED_MS_MAX)
       }
       if (outcome !== undefined && outcome !== 'forgotten' && (outcome !== null || !isRepeated)) return outcome
       if (outcome === 'forgotten' && !isRepeated) throw insiError('OUTCOME_UNKNOWN')
@@ -106,11 +110,12 @@ export class LeaderRequests {
   }
 
   /** Rejects with OUTCOME_UNKNOWN if it is time for another attempt. */
-  #briefly<Outcome>(attempt: Promise<Outcome>): Promise<Outcome> {
+  #briefly<Outcome>(attempt: Promise<Outcome>, startMs: number): Promise<Outcome> {
+    const nowMs = this.#clock.monotonicMs()
     const { promise, reject, resolve } = Promise.withResolvers<Outcome>()
     const waiting = {
       epoch: this.#channel.leadershipEpoch,
-      sinceMs: this.#clock.monotonicMs(),
+      untilMs: nowMs + Math.max(REPEAT_MS, (nowMs - startMs) / 2),
       giveUp: () => reject(insiError('OUTCOME_UNKNOWN')),
     }
     this.#waiting.add(waiting)
@@ -121,8 +126,8 @@ export class LeaderRequests {
 
   /** Ends the wait for attempts that have gone to an earlier leader, or have had no response for too long. */
   #poll(): void {
-    for (const { epoch, giveUp, sinceMs } of this.#waiting) {
-      if (epoch !== this.#channel.leadershipEpoch || this.#clock.monotonicMs() - sinceMs >= REPEAT_MS) giveUp()
+    for (const { epoch, giveUp, untilMs } of this.#waiting) {
+      if (epoch !== this.#channel.leadershipEpoch || this.#clock.monotonicMs() >= untilMs) giveUp()
     }
     if (this.#waiting.size > 0) return
     this.#timer?.cancel()

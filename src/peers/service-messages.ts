@@ -146,6 +146,8 @@ export const SERVICE_REQUESTS = {
     space: choice(['value', 'cache']),
     work: bytes,
   }),
+  /** Asks for a piece of what is too large for one message. Without a `number`, says that it has arrived. See parcels.ts. */
+  parcel: struct({ id: uint, number: nullable(uint) }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -195,6 +197,8 @@ export const SERVICE_RESPONSES = {
   }),
   /** `errorCode` is empty unless the request has failed, and `forgotten` if the outcome of an earlier attempt is no longer known. */
   jobs: struct({ outcomes: list(bytes), isAlone: boolean, errorCode: string }),
+  /** Null if the node no longer has the parcel. */
+  parcel: struct({ piece: nullable(bytes), sizeBytes: uint }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

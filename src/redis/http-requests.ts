@@ -1,17 +1,29 @@
 // Runs the commands of an HTTP request on a connection in memory, so that they have the permissions, limits and metrics of all others.
+// Also reads long strings for HTTP.
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import { asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
+import { OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
 import type { RedisRequest } from '../contract/redis-routes.ts'
+import type { OpenLongString } from '../services/key-values.ts'
 import { hasFlag, waitOf } from './commands/command.ts'
 import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
+import { OverlayPages } from './executor/overlay-pages.ts'
 import { word } from './protocol/arguments.ts'
 import { RedisError, WRONG_PASS } from './protocol/errors.ts'
 import { ReplyWriter } from './protocol/reply-writer.ts'
 import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
+import { decodeState } from './trees/collection.ts'
+import { readLong } from './trees/long-string.ts'
+
+export const openLongString: OpenLongString = (head, fetch) => {
+  const state = decodeState(head)
+  return (start, end) => readLong(state, new OverlayPages({ fetch, count: () => {}, visit: () => {} }), start, end)
+}
 
 /** Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. */
 export async function runRequest(deps: ConnectionDeps, request: RedisRequest): Promise<void> {
@@ -24,6 +36,9 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
     out.list(args)
   }
   if (isTransaction) out.list(['EXEC'])
+  const bytes = out.take()
+  // Running them copies them again.
+  if (bytes.length > OPERATIONS_BYTES_MAX) await setImmediate()
   const socket = new MemorySocket(address, receive, signal)
   const closed = new Promise((resolve) => socket.once('close', resolve))
   const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
@@ -39,7 +54,7 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
       ? insiError('AUTHENTICATION_FAILED')
       : insiError('OVERLOADED', error.message)
   }
-  socket.push(out.take())
+  socket.push(bytes)
   socket.push(null)
   await closed
   signal.throwIfAborted()

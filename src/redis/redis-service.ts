@@ -1,4 +1,5 @@
 // The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
+import { Parcels } from '../peers/parcels.ts'
 import type { RedisDeps } from './cluster/deps.ts'
 import { ClusterQuestions } from './cluster/questions.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
@@ -16,10 +17,14 @@ export interface RedisService {
 
 export function createRedisService(
   deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'>,
-  engine: Engine = new Threads(deps.clock, { reader: deps.reader }),
+  engine: Engine = new Threads(deps.clock, { reader: deps.reader, msMax: deps.config.limits.commandTimeMs }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
-  return { questions, jobs: new JobSender({ ...deps, engine, questions }), close: () => engine.close() }
+  return {
+    questions,
+    jobs: new JobSender({ ...deps, engine, questions, parcels: new Parcels(deps) }),
+    close: () => engine.close(),
+  }
 }
 
 /** For the connections of the listener, and for those of HTTP requests. */

@@ -5,7 +5,7 @@ import { ERRORS, insiError, isErrorCode } from '../contract/errors.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../contract/limits.ts'
 import type { Consistency, OutputOf } from '../contract/route.ts'
-import { shownKey } from '../state/apply/records.ts'
+import { shownKey, valueLost } from '../state/apply/records.ts'
 import type { RejectionCode, Space } from '../state/commands/commands.ts'
 import { DATABASE_COUNT, storedPrefixesOf } from '../state/database-keys.ts'
 import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../state/state-reader.ts'
@@ -35,7 +35,23 @@ export const GROUP_BOUNDS = {
   groupsBytesMax: GROUPS_BYTES_MAX,
 }
 
-type KeyValueDeps = Parts<'clock' | 'commandOf' | 'readGate' | 'proposer'>
+type KeyValueDeps = Parts<'clock' | 'commandOf' | 'readGate' | 'proposer' | 'replicator'>
+
+/** How much of a long string is read before others get a turn. */
+const LONG_STEP_BYTES = 256 * 1024
+
+/** Returns a function that reads a range of a long string. `fetch` returns null if a page is missing. */
+export type OpenLongString = (
+  head: Buffer,
+  fetch: (key: Buffer) => Buffer | null,
+) => (start: number, end: number) => Buffer
+
+export interface LongRequest extends Abortable {
+  readonly key: Buffer
+  readonly open: OpenLongString
+  /** Receives the length of the string, and returns how much of it to read. */
+  readonly admit: (sizeBytes: number) => number
+}
 
 /** Without a TTL, the space's default TTL applies. */
 type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'ttlMs'> & { readonly ttlMs?: number | null }
@@ -70,7 +86,7 @@ export interface FoundEntries extends ListPage {
 export type KeyValueService = ReturnType<typeof createKeyValues>
 
 /** Keys and values are UTF-8. The HTTP layer has already checked their length. Writes resolve with their result, including the new revision. */
-export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyValueDeps, space: Space) {
+export function createKeyValues({ clock, commandOf, proposer, readGate, replicator }: KeyValueDeps, space: Space) {
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
   const pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
@@ -108,7 +124,7 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
   }
 
   return {
-    /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. */
+    /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. A long string needs getLong(). */
     get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
       return readGate.read(
         caller,
@@ -117,14 +133,40 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
         (entries) => {
           const record = entries.get(space, caller.entityId, key, clock.nowMs())
           readGate.keyReads.count(caller.entityId, space, record !== undefined)
-          if (record === undefined) throw insiError('KEY_NOT_FOUND')
-          if (record.collection !== undefined)
-            throw insiError('WRONG_TYPE', `The key holds a ${record.collection.type}, not a value`)
+          requireString(record)
           readGate.count(caller, record.value.length)
           return record
         },
         [key],
       )
+    },
+
+    /** Like get(), but reads a long string from a snapshot, in steps. */
+    async getLong(
+      caller: Caller,
+      { admit, key, open, signal }: LongRequest,
+      consistency: Consistency,
+    ): Promise<StoredRecord> {
+      const frozen = await readGate.freeze(caller, consistency, space)
+      try {
+        const nowMs = clock.nowMs()
+        const record = frozen.get(space, caller.entityId, key, nowMs)
+        requireString(record)
+        if (record.collection === undefined) return record
+        const read = open(record.value, (page) => frozen.get(space, caller.entityId, page, nowMs)?.value ?? null)
+        const value = Buffer.allocUnsafe(admit(record.collection.memberCount))
+        for (let at = 0; at < value.length; at += LONG_STEP_BYTES) {
+          await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
+          signal?.throwIfAborted()
+          value.set(read(at, Math.min(value.length, at + LONG_STEP_BYTES)), at)
+        }
+        return { ...record, value }
+      } catch (error) {
+        // The error would name a page.
+        throw error instanceof InsiError && error.code === 'VALUE_LOST' ? valueLost(key) : error
+      } finally {
+        await frozen.close()
+      }
     },
 
     /** Keys in byte order, without the scope prefix. */
@@ -206,7 +248,8 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
       // Not a batch, which would delete the key even if its value cannot be read.
       const whole = { timeMs: clock.nowMs(), entityId: caller.entityId }
       const result = await proposer.submitFor(caller, { type: 'txn', ...whole, compare: [], then, else: [] })
-      if (!result.ok) throw rejectionError(result.code)
+      if (!result.ok)
+        throw result.code === 'VALUE_TOO_LARGE' ? insiError(result.code, ONLY_GET) : rejectionError(result.code)
       const read = result.results?.[0]
       readGate.keyReads.count(caller.entityId, space, read?.ok === true && read.value !== undefined)
       if (read?.ok !== true || read.value === undefined) throw insiError('KEY_NOT_FOUND')
@@ -250,8 +293,18 @@ export function createKeyValues({ clock, commandOf, proposer, readGate }: KeyVal
   }
 }
 
+function requireString(record: StoredRecord | undefined): asserts record is StoredRecord {
+  if (record === undefined) throw insiError('KEY_NOT_FOUND')
+  const type = record.collection?.type ?? 'string'
+  if (type !== 'string') throw insiError('WRONG_TYPE', `The key holds a ${type}, not a value`)
+}
+
+/** Over HTTP, values that are too large to write are rejected before they become operations. */
+const ONLY_GET = 'The stored value is too large for this operation. Read it with a separate get request'
+
 /** Says why an operation was rejected. */
 export function rejectionText(code: RejectionCode, operation?: ParsedOperation): string {
+  if (code === 'VALUE_TOO_LARGE') return ONLY_GET
   const isKeyNamed = code === 'KEY_EXISTS' && operation !== undefined && 'key' in operation
   return isKeyNamed ? `key '${shownKey(operation.key)}' already exists` : ERRORS[code].meaning
 }

@@ -1,6 +1,7 @@
 // Turns the operations that callers request into commands. Used by the services for single operations, and by batch and txn.
 import { must } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import type { ParsedVariant } from '../contract/parsed-input.ts'
 import type { OPERATIONS } from '../contract/transaction-routes.ts'
 import type { OperationCommand, ReceiptCommand, Space } from '../state/commands/commands.ts'
@@ -67,7 +68,8 @@ export function createCommandOf(
       case 'delete':
         return { type: `kv.${operation.op}`, ...target }
       case 'update': {
-        const { change, conditions, expiry, valueBytesMax, withValue } = operation
+        const { change, conditions, expiry, withValue } = operation
+        const valueBytesMax = Math.min(operation.valueBytesMax, PEER_VALUE_SIZE_BYTES_MAX)
         return { type: 'kv.update', ...writeTarget, change, conditions, expiry, valueBytesMax, withValue }
       }
       case 'copy': {

@@ -5,6 +5,7 @@ import type { Random } from '../base/random.ts'
 import type { Replicator } from '../peers/replicator.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { ClientMemory } from './fairness/client-memory.ts'
+import type { LockWaits } from './large-commits/lock-waits.ts'
 import type { TranslateOperation } from './operation-commands.ts'
 import type { Proposer } from './proposer.ts'
 import type { ReadGate } from './read-gate.ts'
@@ -19,10 +20,11 @@ interface AllParts {
   readonly proposer: Proposer
   readonly readGate: ReadGate
   readonly commandOf: TranslateOperation
+  readonly locks: LockWaits
   readonly memory: ClientMemory
 }
 
 export type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 /** What most services depend on. */
-export type CommonParts = Omit<AllParts, 'commandOf' | 'memory'>
+export type CommonParts = Omit<AllParts, 'commandOf' | 'locks' | 'memory'>

@@ -3,10 +3,11 @@ import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { insiError } from '../contract/errors.ts'
+import { LARGE_COMMAND_WAIT_MS_MAX } from '../contract/limits.ts'
 import type { Replicator } from '../peers/replicator.ts'
 import { encodeCommand } from '../state/commands/command-codec.ts'
 import { placesUsedBy } from '../state/commands/command-needs.ts'
-import { SEND_AGAIN, ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import { ROOT_ENTITY_ID, SEND_AGAIN, directOf } from '../state/commands/commands.ts'
 import type {
   AuditedCommand,
   Command,
@@ -14,8 +15,11 @@ import type {
   DirectCommand,
   RejectionCode,
 } from '../state/commands/commands.ts'
+import { HalfApplied } from '../state/tables/lock-table.ts'
 import type { Caller } from './caller.ts'
 import { once } from './idempotency.ts'
+import { LOCK_POLL_MS } from './large-commits/lock-waits.ts'
+import type { LockWaits } from './large-commits/lock-waits.ts'
 import { KEY_DELETED } from './read-gate.ts'
 
 export type AppliedResult = Extract<CommandResult, { readonly ok: true }>
@@ -39,6 +43,7 @@ function withoutAudit(command: Command): Command {
 interface ProposerDeps {
   readonly clock: Clock
   readonly replicator: Replicator
+  readonly locks: LockWaits
   /** Applies commands to the cache in memory. Resolves with null if they belong into the log. */
   readonly cacheGroup: Readonly<
     Record<'propose' | 'proposeHere', (command: Uint8Array) => Promise<CommandResult | null>>
@@ -57,13 +62,16 @@ export class Proposer {
     const trace = currentTrace()
     trace?.enter('write')
     let waitedMs = 0
+    let lockedSinceMs: number | undefined
     for (let attempt = 1; attempt <= ATTEMPTS_MAX;) {
       const result = await this.#replicate(command, isWanted)
       if (result.ok || result.code !== SEND_AGAIN) {
         trace?.enter('answer')
         return result
       }
-      if (result.details?.['claimed'] === undefined) attempt += 1
+      if (result.details?.['locked'] !== undefined)
+        await this.#waitForLock(command, (lockedSinceMs ??= this.#deps.clock.monotonicMs()))
+      else if (result.details?.['claimed'] === undefined) attempt += 1
       else if (waitedMs >= CLAIM_WAIT_MS_MAX) throw insiError('OVERLOADED', 'Scripts have kept these keys for too long')
       else {
         const pauseMs = Math.min(1 + waitedMs, CLAIM_PAUSE_MS_MAX)
@@ -72,6 +80,15 @@ export class Proposer {
       }
     }
     throw insiError('OVERLOADED', 'Old data is still being removed to make space for this write')
+  }
+
+  async #waitForLock(command: Command, sinceMs: number): Promise<void> {
+    const { clock, locks } = this.#deps
+    const [direct, { cache, state }] = [directOf(command), placesUsedBy(command)]
+    if (!('entityId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
+    // This node may not have the lock yet.
+    await delay(clock, LOCK_POLL_MS)
+    await locks.untilFree(direct.entityId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
   }
 
   async #replicate(command: Command, isWanted?: () => boolean): Promise<CommandResult> {

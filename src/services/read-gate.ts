@@ -7,10 +7,12 @@ import { insiError } from '../contract/errors.ts'
 import type { Consistency } from '../contract/route.ts'
 import type { Replicator } from '../peers/replicator.ts'
 import type { Space } from '../state/commands/commands.ts'
-import type { Entries, Lists, StateReader } from '../state/state-reader.ts'
+import type { Entries, Frozen, Lists, StateReader } from '../state/state-reader.ts'
+import { HalfApplied } from '../state/tables/lock-table.ts'
 import type { Caller } from './caller.ts'
 import { ReadPace } from './fairness/read-pace.ts'
 import { Turns } from './fairness/turns.ts'
+import type { LockWaits } from './large-commits/lock-waits.ts'
 import { KeyReads } from './observe/key-reads.ts'
 
 /** Message if the key was deleted while its request was in progress. */
@@ -29,6 +31,7 @@ interface ReadGateDeps {
   readonly replicator: Replicator
   readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'isCurrent' | 'isLeading' | 'readBarrier' | 'reader'>
   readonly clock: Clock
+  readonly locks: LockWaits
 }
 
 export class ReadGate {
@@ -58,7 +61,7 @@ export class ReadGate {
     work: (entries: Entries) => Result,
     keys?: readonly Uint8Array[],
   ): Promise<Result> {
-    const { cacheGroup, reader } = this.#deps
+    const { cacheGroup, locks, reader } = this.#deps
     const mayUseLease = keys !== undefined && consistency !== 'local' && spaces.length === 1 && spaces[0] === 'cache'
     if (mayUseLease && this.#directCount > 0) this.#directCount -= 1
     else if (mayUseLease) await this.#turnEnded()
@@ -73,7 +76,8 @@ export class ReadGate {
         if (entries !== null) return work(entries)
         await this.enter(caller, consistency, spaces, keys)
       }
-      const pause = this.#pace.pause(caller.entityId)
+      const isLocked = keys !== undefined && locks.isLocked(caller.entityId, spaces, consistency === 'local')
+      const pause = isLocked ? locks.untilFree(caller.entityId, spaces) : this.#pace.pause(caller.entityId)
       if (pause === undefined) return work(reader)
       await pause
     }
@@ -92,7 +96,23 @@ export class ReadGate {
       return this.#forward(caller, () => work(this.#forwarded.lists(enter)))
     }
     await enter()
-    return work(reader)
+    try {
+      if (!this.#deps.locks.isLocked(caller.entityId, [space], consistency === 'local')) return await work(reader)
+    } catch (error) {
+      if (!(error instanceof HalfApplied)) throw error
+    }
+    const frozen = await this.freeze(caller, consistency, space)
+    return work(frozen).finally(frozen.close)
+  }
+
+  /** Like enter(), and resolves with a snapshot of the caller's keys, which must be closed. */
+  async freeze(caller: Caller, consistency: Consistency, space: Space): Promise<Frozen> {
+    const { locks, reader } = this.#deps
+    for (;;) {
+      await this.enter(caller, consistency, [space])
+      if (!locks.isLocked(caller.entityId, [space], consistency === 'local')) return reader.freeze(space)
+      await locks.untilFree(caller.entityId, [space])
+    }
   }
 
   /** Taking turns also limits how many answers are in memory. */

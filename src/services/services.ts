@@ -28,9 +28,11 @@ import { PurgeDriver } from './entities/purge-driver.ts'
 import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
-import { createClientMemory } from './fairness/client-memory.ts'
+import { createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { QuotaMargin } from './fairness/quota-margin.ts'
 import { createKeyValues } from './key-values.ts'
+import { LargeCommits } from './large-commits/large-commits.ts'
+import { LockWaits } from './large-commits/lock-waits.ts'
 import { AuditService } from './observe/audit.ts'
 import type { ClusterHistory } from './observe/cluster-history.ts'
 import { HealthService } from './observe/health.ts'
@@ -105,10 +107,12 @@ export function createServices(given: ServicesDeps) {
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
   const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict })
-  const proposer = new Proposer({ cacheGroup, clock, replicator })
-  const readGate = new ReadGate({ ...given, cacheGroup, clock })
-  const memory = createClientMemory(given.heapBytes)
-  const shared = { ...given, clock, localClock, commandOf, memory, proposer, readGate }
+  const locks = new LockWaits({ clock, reader, replicator })
+  const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
+  const readGate = new ReadGate({ ...given, cacheGroup, clock, locks })
+  const commandBytesMax = config.limits.commandMemoryBytes ?? defaultCommandBytes(given.heapBytes)
+  const memory = createClientMemory(given.heapBytes, commandBytesMax)
+  const shared = { ...given, clock, localClock, commandOf, locks, memory, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
 
   const { instanceSecret, previousInstanceSecret, rootPrefix } = config
@@ -129,7 +133,7 @@ export function createServices(given: ServicesDeps) {
 
   const operations = new OperationsService({ clock, channel })
   const backedUp = {
-    openSnapshot: (barrier: () => Promise<void>) => openWholeSnapshot(snapshots, given.cacheState, barrier),
+    openSnapshot: (barrier: () => Promise<void>) => openWholeSnapshot(snapshots, given.cacheState, barrier, locks),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
@@ -153,6 +157,7 @@ export function createServices(given: ServicesDeps) {
     },
   })
   const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
+  const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
   const events = new EventService({ ...loggingAs('events'), ...eventLimits(config) })
   const rates = new RateLimiter({ clock, reader, channel, observer })
@@ -161,6 +166,8 @@ export function createServices(given: ServicesDeps) {
     /** Shows the cluster's time. */
     clock,
     heapBytes: given.heapBytes,
+    /** For one Redis command, script or transaction. */
+    commandBytesMax,
     memory,
     admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
     values: createKeyValues(shared, 'value'),
@@ -170,6 +177,8 @@ export function createServices(given: ServicesDeps) {
     keyReads: readGate.keyReads,
     claims: given.cacheState.gate.claims,
     proposer,
+    locks,
+    largeCommits,
     blobs,
     transactions: new TransactionService({ ...shared, cacheGroup }),
     authenticator,
@@ -196,7 +205,7 @@ export function createServices(given: ServicesDeps) {
     usage,
     purgeDriver,
     /** The node starts and stops it. */
-    upkeep: together([purgeDriver, apiKeyKeeper, declared, blobs]),
+    upkeep: together([purgeDriver, largeCommits, apiKeyKeeper, declared, blobs]),
     addresses,
     operations,
     watches: {

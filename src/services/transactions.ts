@@ -6,6 +6,7 @@ import type { CacheGroup } from '../cache/cache-group.ts'
 import { ERRORS, insiError } from '../contract/errors.ts'
 import {
   BATCH_COMMANDS_MAX,
+  BOTH_SPACES,
   GUARDED_COMMANDS_MAX,
   OPERATIONS_BYTES_MAX,
   PROCESSED_OPERATIONS_PER_ENTITY_MAX,
@@ -15,6 +16,7 @@ import {
 } from '../contract/limits.ts'
 import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { foundHead, refusalOfHead } from '../state/collection-records.ts'
 import { isRead, placesUsedBy } from '../state/commands/command-needs.ts'
 import { accepted, rejected } from '../state/commands/commands.ts'
 import type {
@@ -30,6 +32,7 @@ import { operationSizeBytes } from '../state/commands/operation-codec.ts'
 import type { Entries } from '../state/state-reader.ts'
 import type { Caller } from './caller.ts'
 import { Turns } from './fairness/turns.ts'
+import { rejectionText } from './key-values.ts'
 import type { ParsedOperation, StoreOperation } from './operation-commands.ts'
 import type { Parts } from './parts.ts'
 import { rejectionError } from './proposer.ts'
@@ -43,7 +46,7 @@ export interface TxnResult {
   readonly revision: number
 }
 
-type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'proposer' | 'readGate' | 'replicator'> & {
+type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'locks' | 'proposer' | 'readGate' | 'replicator'> & {
   readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readWithValues'>
 }
 interface Place {
@@ -60,7 +63,6 @@ export interface Ran {
 }
 type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
 
-const SPACES: readonly Space[] = ['value', 'cache']
 /** More reads than this wait for the entity's turn. */
 const BRIEF_READS_MAX = 64
 /** The first attempt may have no lease yet. */
@@ -84,7 +86,7 @@ export class TransactionService {
     const limits = {
       runningMax: PROCESSED_OPERATIONS_PER_ENTITY_MAX,
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
-      patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX },
+      patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX, excusedUntilMs: deps.locks.excusedUntilMs },
     }
     this.#turns = { value: new Turns(limits), cache: new Turns(limits) }
     this.#readTurns = { value: new Turns(limits), cache: new Turns(limits) }
@@ -233,8 +235,10 @@ export class TransactionService {
             if (record === undefined) return { ok: true, revision, succeeded: true }
             const { collection, expiresAtMs, value } = record
             if (collection !== undefined) {
-              const found = { sizeBytes: collection.sizeBytes, expiresAtMs, type: collection.type }
-              return withValue ? rejected('WRONG_TYPE') : accepted(revision, { succeeded: true, record: found })
+              const found = foundHead(collection, expiresAtMs)
+              return withValue
+                ? rejected(refusalOfHead(collection))
+                : accepted(revision, { succeeded: true, record: found })
             }
             readBytes += value.length
             const sizeBytes = value.length
@@ -274,7 +278,7 @@ export class TransactionService {
       compare.length + thenCommands.length + elseCommands.length,
       signal,
     )
-    if (!result.ok) throw rejectedTxn(result)
+    if (!result.ok) throw rejectedTxn(result, rejectionText(result.code))
     const results = must(result.results, 'a txn returns the results of its operations')
     return {
       succeeded: result.succeeded === true,
@@ -318,7 +322,7 @@ export class TransactionService {
 function spacesOf(places: readonly Place[]): readonly Space[] {
   const first = places[0]?.space
   if (first === undefined) return []
-  return places.every(({ space }) => space === first) ? [first] : SPACES
+  return places.every(({ space }) => space === first) ? [first] : BOTH_SPACES
 }
 
 const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
@@ -335,10 +339,13 @@ function readEach(gets: readonly Get[], read: ReadRecord): CommandResult[] {
   })
 }
 
-function rejectedTxn({ code, details }: Extract<CommandResult, { readonly ok: false }>): Error {
+function rejectedTxn(
+  { code, details }: Extract<CommandResult, { readonly ok: false }>,
+  reason: string = ERRORS[code].meaning,
+): Error {
   const operation = details?.['operation']
   if (operation === undefined) return rejectionError(code, details)
-  return insiError(code, `operation ${operation}: ${ERRORS[code].meaning}`, details)
+  return insiError(code, `operation ${operation}: ${reason}`, details)
 }
 
 function checkSize(commands: readonly OperationCommand[], compare: readonly Compare[] = []): void {

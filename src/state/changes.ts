@@ -41,6 +41,8 @@ export type Change =
       /** The content that was deleted or replaced. */
       readonly previousId: Uint8Array | null
     }
+  /** The writes of the entity in this batch include a part of a large command, whose other parts have other revisions. */
+  | { readonly type: 'split'; readonly entityId: EntityId }
   /** All subscription slots of the entity were revoked. */
   | { readonly type: 'shake'; readonly entityId: EntityId; readonly epoch: number }
   /** One key was deleted, or the whole entity with all of its keys. */

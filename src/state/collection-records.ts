@@ -6,8 +6,8 @@
 //
 // When a head is removed, an expired record under `0xfe | 0xff | id` takes its place. The pages are removed together with that record.
 import { must } from '../base/assert.ts'
-import { COLLECTION_TYPES } from '../contract/collection-types.ts'
-import type { CollectionType } from '../contract/collection-types.ts'
+import { HEAD_TYPES } from '../contract/collection-types.ts'
+import type { HeadType } from '../contract/collection-types.ts'
 import { DATA_KEY_OFFSET } from '../storage/keyspace.ts'
 import type { RecordContent } from '../storage/record.ts'
 import { MARK } from './database-keys.ts'
@@ -21,8 +21,12 @@ const HAS_PAGES_OFFSET = 1 + NUMBER_BYTES
 const ID_OFFSET = HAS_PAGES_OFFSET + 1
 const PAGES_BYTES_OFFSET = ID_OFFSET + COLLECTION_ID_BYTES
 
+/** The first byte of a page that only says which pages have the pieces of a node. */
+export const PIECES_MARK = 2
+
 export interface Head {
-  readonly type: CollectionType
+  readonly type: HeadType
+  /** For a string: its length. */
   readonly memberCount: number
   /** Null if the collection has never had pages. */
   readonly id: Buffer | null
@@ -33,14 +37,14 @@ export interface Head {
 
 /** What readers get instead of a value. `sizeBytes` includes the pages. */
 export interface CollectionSummary {
-  readonly type: CollectionType
+  readonly type: HeadType
   readonly memberCount: number
   readonly sizeBytes: number
 }
 
 export function encodeHead({ content, id, memberCount, pagesBytes, type }: Head): Buffer {
   const start = Buffer.allocUnsafe(id === null ? ID_OFFSET : PAGES_BYTES_OFFSET + NUMBER_BYTES)
-  start[0] = COLLECTION_TYPES.indexOf(type)
+  start[0] = HEAD_TYPES.indexOf(type)
   start.writeUIntBE(memberCount, 1, NUMBER_BYTES)
   start[HAS_PAGES_OFFSET] = Number(id !== null)
   if (id !== null) {
@@ -51,7 +55,7 @@ export function encodeHead({ content, id, memberCount, pagesBytes, type }: Head)
 }
 
 export function decodeHead(payload: Buffer): Head {
-  const type = must(COLLECTION_TYPES[payload[0] ?? 0], 'a head has a type')
+  const type = must(HEAD_TYPES[payload[0] ?? 0], 'a head has a type')
   const memberCount = payload.readUIntBE(1, NUMBER_BYTES)
   if (payload[HAS_PAGES_OFFSET] === 0)
     return { type, memberCount, id: null, pagesBytes: 0, content: payload.subarray(ID_OFFSET) }
@@ -65,7 +69,29 @@ export function summaryOf(payload: Buffer): CollectionSummary {
   return { type, memberCount, sizeBytes: payload.length + pagesBytes }
 }
 
-const QUEUE_TYPES = new Set((['list', 'zset', 'stream'] as const).map((type) => COLLECTION_TYPES.indexOf(type)))
+const STRING_CODE = HEAD_TYPES.indexOf('string')
+
+export const isLongString = (record: Pick<RecordContent, 'isCollection' | 'payload'> | undefined): boolean =>
+  record?.isCollection === true && record.payload[0] === STRING_CODE
+
+/** Whether only releases with long values can read the record. */
+export function isOfLongValue(record: {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  readonly isCollection?: boolean
+}): boolean {
+  const [first] = record.value
+  return record.isCollection === true ? first === STRING_CODE : isPageKey(record.key) && first === PIECES_MARK
+}
+
+/** What commands find instead of a value. */
+export const foundHead = ({ memberCount, sizeBytes, type }: CollectionSummary, expiresAtMs: number) =>
+  type === 'string' ? { sizeBytes: memberCount, expiresAtMs } : { sizeBytes, expiresAtMs, type }
+
+/** Why a command cannot get the value of a head. */
+export const refusalOfHead = ({ type }: CollectionSummary) => (type === 'string' ? 'VALUE_TOO_LARGE' : 'WRONG_TYPE')
+
+const QUEUE_TYPES = new Set((['list', 'zset', 'stream'] as const).map((type) => HEAD_TYPES.indexOf(type)))
 
 /** Applications keep jobs in such keys, and cannot compute those again. */
 export function mayBeQueue(record: {

@@ -30,6 +30,8 @@ export const INSTALLED_KEY = metaKey('installed')
 const APPLIED_VERSION = 2
 /** The same with collections. Earlier releases would take them for damaged records. */
 const COLLECTIONS_VERSION = 3
+/** The same with large commits and long values. */
+const LARGE_VERSION = 4
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -47,6 +49,8 @@ export interface AppliedPoint {
   readonly nextEventId: number
   /** Whether a collection has ever been stored. */
   readonly hasCollections: boolean
+  /** Whether there has ever been a large commit or a long value. Implies `hasCollections`. */
+  readonly hasLargeCommits: boolean
 }
 
 /** The state before the first entry. */
@@ -59,11 +63,12 @@ export const INITIAL_POINT: AppliedPoint = {
   nextEntityId: ROOT_ENTITY_ID + 1,
   nextEventId: 1,
   hasCollections: false,
+  hasLargeCommits: false,
 }
 
 export function encodeAppliedPoint(point: AppliedPoint): Buffer {
   const payload = new ByteWriter(APPLIED_SIZE_BYTES)
-    .uint8(point.hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION)
+    .uint8(point.hasLargeCommits ? LARGE_VERSION : point.hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION)
     .uint48(point.index)
     .uint48(point.term)
     .uint32(point.stateHash)
@@ -89,10 +94,8 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > COLLECTIONS_VERSION) {
-    throw unreadableState(
-      `format version ${version}, but this release only supports versions up to ${COLLECTIONS_VERSION}`,
-    )
+  if (version < 1 || version > LARGE_VERSION) {
+    throw unreadableState(`format version ${version}, but this release only supports versions up to ${LARGE_VERSION}`)
   }
   const index = reader.uint48()
   return {
@@ -103,7 +106,8 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     timeMs: reader.uint48(),
     nextEntityId: reader.uint32(),
     nextEventId: version === 1 ? nextEventIdInVersion1(index) : reader.safeInteger(),
-    hasCollections: version === COLLECTIONS_VERSION,
+    hasCollections: version >= COLLECTIONS_VERSION,
+    hasLargeCommits: version >= LARGE_VERSION,
   }
 }
 

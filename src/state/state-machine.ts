@@ -149,6 +149,8 @@ export class StateMachine {
   refuseForRoom(data: Uint8Array, refused: 'growth' | 'all'): CommandResult | undefined {
     if (this.gate?.isEssential(data) === true) return undefined
     const command = decodeCommand(data)
+    // Otherwise, the entity would stay locked.
+    if (command?.type === 'commit.end' || command?.type === 'commit.step') return undefined
     if (refused === 'growth' && (command === undefined || !addsData(command, this.reader))) return undefined
     return rejected('DISK_FULL')
   }
@@ -223,9 +225,9 @@ export class StateMachine {
   protected async applyBatch(entries: readonly Entry[], isCacheFull = false): Promise<(CommandResult | undefined)[]> {
     const { store, tables, applied, checkpoints } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
-    const { index, timeMs, nextEntityId, nextEventId, hasCollections } = applied
+    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, hasCollections }
+    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
@@ -268,6 +270,7 @@ export class StateMachine {
       nextEntityId: tx.nextEntityId,
       nextEventId: tx.nextEventId,
       hasCollections: tx.hasCollections,
+      hasLargeCommits: tx.hasLargeCommits,
     }
     const ops = writes.ops()
     ops.push({ type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) })

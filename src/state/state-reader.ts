@@ -1,6 +1,6 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
-import { PREFIXES, createdAtMsOfResult, dataKey, resultKey } from '../storage/keyspace.ts'
+import { PREFIXES, createdAtMsOfResult, dataKey, resultKey, stagedKey } from '../storage/keyspace.ts'
 import type { OrderedStore, SharedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
@@ -19,10 +19,13 @@ import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
 import { countLiveKeys, listLiveKeys, listRecords, readGroups } from './record-lists.ts'
 import type { GroupOptions, GroupsPage, IterateOptions, ListOptions, ListPage, StoredRecord } from './record-lists.ts'
+import { readAround } from './record-ranges.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { quotaCountAt } from './tables/entity-rows.ts'
 import type { SubscribersRow } from './tables/entity-rows.ts'
 import type { EntityRecord, KeyRecord } from './tables/entity-table.ts'
+import { HalfApplied } from './tables/lock-table.ts'
+import type { LockTable } from './tables/lock-table.ts'
 import { refusalOfNewKey, rememberedPayload } from './tables/result-table.ts'
 import type { RememberedResult } from './tables/result-table.ts'
 
@@ -56,7 +59,11 @@ export interface CachePlace {
 export type Entries = Pick<StateReader, 'get' | 'revisionIn'>
 export type Lists = Pick<StateReader, 'count' | 'groups' | 'list' | 'listKeys'>
 
-export type Frozen = Entries & Lists & { readonly close: () => Promise<void> }
+export type Frozen = Entries &
+  Lists & {
+    readonly around: (entityId: EntityId, key: Uint8Array) => Promise<Buffer>
+    readonly close: () => Promise<void>
+  }
 
 export class StateReader {
   /** Called for every read, because installing a snapshot replaces the state. */
@@ -91,7 +98,7 @@ export class StateReader {
     return this.#memory?.place.isInMemory === true ? this.#memory.reader : this
   }
 
-  /** The keys of a space as they are now. Close it within seconds. */
+  /** The keys of a space as they are now. Only valid for entities whose large commits are not half applied. Close it soon. */
   freeze(space: Space): Frozen {
     const source = this.#readerOf(space)
     const state = source.#current()
@@ -101,7 +108,26 @@ export class StateReader {
     const onFailure = (error: unknown): void => {
       if (source.#current() === state) source.#onFailure(error)
     }
-    return Object.assign(new StateReader(() => frozen, onFailure), { close: () => snapshot.close() })
+    return Object.assign(new StateReader(() => frozen, onFailure), {
+      around: (entityId: EntityId, key: Uint8Array) => readAround(frozen, space, entityId, key),
+      close: () => snapshot.close(),
+    })
+  }
+
+  /** How far the large commits in a space are. */
+  locksIn(space: Space): Pick<LockTable, 'committed' | 'entityIds' | 'phaseOf'> {
+    return this.#readerOf(space).#current().tables.locks
+  }
+
+  /** Undefined if it has been removed. */
+  staged(space: Space, entityId: EntityId, number: number): Buffer | undefined {
+    const key = stagedKey(entityId, number)
+    const record = this.#readerOf(space).#current().store.get(key)
+    return record && decodeRecord(key, record).payload
+  }
+
+  get hasLargeCommits(): boolean {
+    return this.#current().applied.hasLargeCommits
   }
 
   /** For threads that read values themselves. */
@@ -208,6 +234,7 @@ export class StateReader {
 
   #get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number): StoredRecord | undefined {
     const { store, applied } = this.#current()
+    if (isHalfApplied(this.#current(), entityId)) throw new HalfApplied()
     const storeKey = dataKey(prefixOf(space), entityId, key)
     const bytes = store.get(storeKey)
     if (bytes === undefined) return undefined
@@ -244,25 +271,30 @@ export class StateReader {
 
   /** Keys with the prefix that have not expired, in byte order, without the entity's prefix. */
   listKeys(options: IterateOptions, nowMs: number): Promise<Buffer[]> {
-    return this.#readerOf(options.space).#readWhole((state) => listLiveKeys(state, options, nowMs))
+    return this.#readerOf(options.space).#readWhole(options, (state) => listLiveKeys(state, options, nowMs))
   }
 
   /** Records with the prefix that have not expired, in byte order, with their values. The page has every write up to the revision `asOf`. */
   list(options: ListOptions, nowMs: number): Promise<ListPage & { readonly asOf: number }> {
     const reader = this.#readerOf(options.space)
     return reader
-      .#readWhole(async (state) => ({ asOf: state.applied.index, ...(await listRecords(state, options, nowMs)) }))
+      .#readWhole(options, async (state) => ({
+        asOf: state.applied.index,
+        ...(await listRecords(state, options, nowMs)),
+      }))
       .catch((error: unknown) => reader.#fail(error))
   }
 
   /** Number of keys with the prefix that have not expired. */
   count(space: Space, entityId: EntityId, prefix: Uint8Array, nowMs: number, signal?: AbortSignal): Promise<number> {
-    return this.#readerOf(space).#readWhole((state) => countLiveKeys(state, { space, entityId, prefix, signal }, nowMs))
+    return this.#readerOf(space).#readWhole({ space, entityId }, (state) =>
+      countLiveKeys(state, { space, entityId, prefix, signal }, nowMs),
+    )
   }
 
   /** What the keys with the prefix use, by group. */
   groups(options: GroupOptions, nowMs: number): Promise<GroupsPage> {
-    return this.#readerOf(options.space).#readWhole((state) => readGroups(state, options, nowMs))
+    return this.#readerOf(options.space).#readWhole(options, (state) => readGroups(state, options, nowMs))
   }
 
   #fail(error: unknown): never {
@@ -271,7 +303,19 @@ export class StateReader {
   }
 
   /** Restarts the read if a snapshot replaces the state in the meantime, because that closes the old store. */
-  async #readWhole<Result>(read: (state: LoadedState) => Promise<Result>): Promise<Result> {
+  async #readWhole<Result>(
+    { entityId, space }: Pick<IterateOptions, 'entityId' | 'space'>,
+    readAny: (state: LoadedState) => Promise<Result>,
+  ): Promise<Result> {
+    const read = async (state: LoadedState): Promise<Result> => {
+      if (space === 'blob' || state.isFrozen) return readAny(state)
+      if (isHalfApplied(state, entityId)) throw new HalfApplied()
+      const { splitRevision } = state.tables.locks.get(entityId)
+      const result = await readAny(state)
+      // A scan can take its snapshot later.
+      if (state.tables.locks.get(entityId).splitRevision !== splitRevision) throw new HalfApplied()
+      return result
+    }
     const state = this.#current()
     try {
       return await read(state)
@@ -400,3 +444,6 @@ export class StateReader {
     return count
   }
 }
+
+const isHalfApplied = ({ isFrozen, tables }: LoadedState, entityId: EntityId): boolean =>
+  !isFrozen && tables.locks.phaseOf(entityId) === 'applying'

@@ -27,6 +27,8 @@ export const PREFIXES = {
   resultMemory: 0x09,
   /** entityId u32: ended console sessions. */
   endedSessions: 0x0a,
+  /** entityId u32: how far the latest large commit is. */
+  lock: 0x0b,
   /** entityId u32 | key bytes */
   value: 0x10,
   /** entityId u32 | key bytes */
@@ -39,6 +41,8 @@ export const PREFIXES = {
   blob: 0x14,
   /** id 16: what a mixed write will do to cache entries. Only in the cache in memory. */
   hold: 0x15,
+  /** entityId u32 | number u32: a part of a large commit, or of its reply. */
+  staged: 0x17,
   /** entityId u32 | number u48 */
   event: 0x20,
   /** entityId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
@@ -90,6 +94,7 @@ export const subscribersKey = keyWithId(PREFIXES.subscribers)
 export const lostValuesKey = keyWithId(PREFIXES.lostValues)
 export const resultMemoryKey = keyWithId(PREFIXES.resultMemory)
 export const endedSessionsKey = keyWithId(PREFIXES.endedSessions)
+export const lockKey = keyWithId(PREFIXES.lock)
 
 // All remembered results of an entity, and its ranges in the indexes.
 export const resultRange = rangeWithId(PREFIXES.result)
@@ -106,6 +111,12 @@ export function authKey(keyUuid: string): Buffer {
 
 export function holdKey(id: Uint8Array): Buffer {
   return Buffer.concat([Buffer.of(PREFIXES.hold), id])
+}
+
+export function stagedKey(entityId: number, number: number): Buffer {
+  const bytes = Buffer.concat([idKey(PREFIXES.staged, entityId)], DATA_KEY_OFFSET + 4)
+  bytes.writeUInt32BE(number, DATA_KEY_OFFSET)
+  return bytes
 }
 
 /** The events of an entity are numbered consecutively. */

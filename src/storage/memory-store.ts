@@ -259,10 +259,10 @@ export class ReplaceableMemoryStore implements ReplaceableStore {
   }
 
   /** The entity whose cache entries need the most memory. Undefined if there are none. */
-  get largestEntityId(): number | undefined {
+  largestEntityId(isIncluded: (entityId: number) => boolean): number | undefined {
     let [largest, largestBytes]: [number | undefined, number] = [undefined, 0]
     for (const [entityId, sizeBytes] of this.#current.entityBytes) {
-      if (sizeBytes > largestBytes) [largest, largestBytes] = [entityId, sizeBytes]
+      if (sizeBytes > largestBytes && isIncluded(entityId)) [largest, largestBytes] = [entityId, sizeBytes]
     }
     return largest
   }

@@ -25,7 +25,14 @@ const JOBS: readonly current.Job[] = [
     commands: [{ args: buffers('RPUSH', 'list', 'a'), text: null }, SCRIPT],
   },
 ]
-const WORK = { spaces: ['value', 'cache'], hints: [PLACE], jobCount: JOBS.length, isReader: false } as const
+const WORK = {
+  spaces: ['value', 'cache'],
+  hints: [PLACE],
+  jobCount: JOBS.length,
+  isReader: false,
+  parcelId: 0,
+  parcelBytes: 0,
+} as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },
   { failure: null, replies: null, operationCount: 0 },
@@ -33,8 +40,10 @@ const OUTCOMES = [
 ]
 
 /** `formats` are those of the release. */
-export const executorMessages = (formats: typeof current): ExecutorMessages => ({
-  work: formats.workFormat.encode({ ...WORK, jobs: formats.encodeJobs(JOBS) }).toString('hex'),
+export const executorMessages = async (formats: typeof current): Promise<ExecutorMessages> => ({
+  work: formats.workFormat
+    .encode({ ...WORK, jobs: Buffer.concat([await formats.encodeJobs(JOBS, async () => {})].flat()) })
+    .toString('hex'),
   outcomes: OUTCOMES.map((outcome) =>
     formats.outcomeFormat.encode({ ...current.EMPTY_OUTCOME, ...outcome }).toString('hex'),
   ),

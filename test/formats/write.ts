@@ -32,7 +32,7 @@ await mkdir(home)
 const codec = (await import(path.resolve(checkout, 'src/replication/transport/peer-codec.ts'))) as PeerCodec
 const messages = sentMessages((message) => codec.encodePeerMessage(message))
 await writeFile(path.join(home, 'peer-messages.json'), `${JSON.stringify(messages, null, 2)}\n`)
-const jobs = executorMessages(
+const jobs = await executorMessages(
   (await import(path.resolve(checkout, 'src/redis/executor/formats.ts'))) as Parameters<typeof executorMessages>[0],
 )
 await writeFile(path.join(home, 'executor-messages.json'), `${JSON.stringify(jobs, null, 2)}\n`)

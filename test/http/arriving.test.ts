@@ -14,6 +14,8 @@ import { UNFINISHED_HEADERS_BYTES_MAX } from '../../src/http/connection-guard.ts
 import { JSON_VALUES_MAX } from '../../src/http/request-fields.ts'
 import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
 
+/** The limits grow with this option. */
+const SMALLEST = 'limits: { commandMemory: 128MiB }'
 const MIB = 1024 * 1024
 
 let node: HttpNode
@@ -39,7 +41,7 @@ const isServed = async (token = ROOT_KEY): Promise<boolean> =>
   (await node.call('public', '/db/api/v1/set', { token, body: { key: 'k', value: 'v' } })).status === 200
 
 test('connections whose headers never end are closed once they hold too much memory together', async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: SMALLEST })
   const headers = `GET /db/api/v1/ping HTTP/1.1\r\nHost: x\r\nX-Long: ${'x'.repeat(100_000)}`
   const count = Math.ceil((1.5 * UNFINISHED_HEADERS_BYTES_MAX) / headers.length)
   const parts = Array.from({ length: count }, () => sendPart(headers))
@@ -48,7 +50,7 @@ test('connections whose headers never end are closed once they hold too much mem
 })
 
 test('a key whose request bodies never end is refused at its limit, while another key is served', async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: SMALLEST })
   const [greedy, other] = [await node.createKey(), await node.createKey()]
   const head = `POST /db/api/v1/set HTTP/1.1\r\nHost: x\r\nAuthorization: ${greedy}\r\nContent-Length: ${6 * MIB}\r\n\r\n`
   const count = Math.ceil((1.25 * ARRIVING_BYTES_PER_ENTITY_MAX) / (6 * MIB))
@@ -73,7 +75,7 @@ test.each([
 ])(
   'the large requests of a key are processed one after the other, and do not delay others (%s)',
   async (route, body) => {
-    node = await HttpNode.start()
+    node = await HttpNode.start({ config: SMALLEST })
     const [greedy, other] = [await node.createKey(), await node.createKey()]
     const held: (() => void)[] = []
     const propose = node.replicator.propose.bind(node.replicator)
@@ -93,7 +95,7 @@ test.each([
 )
 
 test('a key that requests more than it reads is refused at its limit', async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: SMALLEST })
   const greedy = await node.createKey()
   const body = { key: 'k', value: 'x'.repeat(MIB) }
   expect((await node.call('public', '/db/api/v1/set', { token: greedy, body })).status).toBe(200)
@@ -118,7 +120,7 @@ test('a key that requests more than it reads is refused at its limit', async () 
 })
 
 test('a body with a huge number of small values is refused before it is parsed', async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: SMALLEST })
   const publish = (data: string) =>
     node.call('public', '/db/api/v1/events', { token: ROOT_KEY, body: `{"topic":"t","data":${data}}` })
   expect((await publish(`[${'[],'.repeat(JSON_VALUES_MAX)}0]`)).json()).toMatchObject({

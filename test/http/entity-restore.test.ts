@@ -9,7 +9,14 @@ import { isPage } from '../../src/state/collection-records.ts'
 import { PREFIXES } from '../../src/storage/keyspace.ts'
 import { eventually } from '../support/eventually.ts'
 import { openSocket } from '../support/connections/event-client.ts'
-import { MEMBERS, expectCollections, storeCollections, strayBytes } from '../support/large-collections.ts'
+import {
+  MEMBERS,
+  expectCollections,
+  expectLongValues,
+  storeCollections,
+  storeLongValues,
+  strayBytes,
+} from '../support/large-collections.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import type { Answer, HttpNode } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -146,6 +153,13 @@ test('in place of the live one, its keys lead to the restored data, and other en
     return entities.length === 2 ? true : undefined
   })
   expect(await fileOf(token, 'photo')).toBe('text/plain a picture')
+})
+
+test('long strings and members are restored', async () => {
+  await storeLongValues(await redis.connect(await node.createKey('shop')))
+  const restored = (await restore('shop', await backup(), 'copy')).json() as { readonly key: string }
+  expect(restored).toMatchObject({ values: 2, cache_entries: 2, lost_values: 0 })
+  await expectLongValues(await redis.connect(restored.key))
 })
 
 test('collections are restored without the pages of those that are gone, and a purge leaves no pages', async () => {

@@ -124,7 +124,7 @@ describe.each([0, 1])('in database %d', (number) => {
 
 test('a script that is ended leaves its collections as they were', async () => {
   await client.send('RPUSH', 'list', ...members(1_000))
-  const text = 'redis.call("LTRIM", "list", 400, 500) redis.call("SADD", "set", "x") string.rep("x", 4e7)'
+  const text = 'redis.call("LTRIM", "list", 400, 500) redis.call("SADD", "set", "x") string.rep("x", 1e9)'
   const replies = await client.sendAll([['MULTI'], ['RPOP', 'list'], ['EVAL', text, 0], ['EXEC']])
   expect(replies.at(-1)).toEqual(expect.any(Error))
   expect(await lines('LRANGE list 0 -1', 'EXISTS set')).toEqual([members(1_000), 0])
@@ -166,21 +166,13 @@ test('the cache evicts whole keys, and no more than it has to', async () => {
   expect(await lines('KEYS *', 'LRANGE b 0 -1')).toEqual([['b', 'c', 'd'], members(5_000)])
 })
 
-test('a command that writes too much is refused whole', async () => {
-  const value = 'x'.repeat(1_000_000)
-  expect(await client.send('RPUSH', 'list', value, value, value, value, value)).toEqual(
-    expect.objectContaining({ message: expect.stringContaining('too large') }),
-  )
-  expect(await client.line('EXISTS list')).toBe(0)
-})
-
 test('a reply can be larger than a message between nodes, but not endless', async () => {
   const value = 'x'.repeat(1_000_000)
   for (let count = 0; count < 6; count += 1) await client.send('RPUSH', 'list', value)
   expect(await client.line('LRANGE list 0 -1')).toHaveLength(6)
   await client.send('SADD', 'set', value)
   expect(await client.line('SRANDMEMBER set -100000')).toEqual(
-    expect.objectContaining({ message: expect.stringContaining('the reply is too large') }),
+    expect.objectContaining({ message: expect.stringContaining('too much memory') }),
   )
 })
 

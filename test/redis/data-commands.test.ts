@@ -253,11 +253,10 @@ test('keys and values are the same as over HTTP, including bytes that are not te
   ).toEqual(['OK', 'cached', 'OK', null])
 })
 
-test('DEL and MSET change tens of thousands of keys, and MSET says so if there are too many', async () => {
+test('DEL and MSET change tens of thousands of keys', async () => {
   const keys = Array.from({ length: 70_000 }, (_, at) => `many:${at}`)
   const mset = (count: number) => ['MSET', ...keys.slice(-count).flatMap((key) => [key, 1])]
-  const tooMany = new Error('ERR the command or transaction uses too many keys. The limit is 32768')
-  expect(await client.sendAll([mset(40_000), mset(20_000), ['DEL', ...keys]])).toEqual([tooMany, 'OK', 20_000])
+  expect(await client.sendAll([mset(40_000), ['DEL', ...keys]])).toEqual(['OK', 40_000])
 })
 
 test('counters reject numbers that Redis would not write', async () => {

@@ -241,15 +241,15 @@ test('ioredis runs its own commands in a transaction', async () => {
 })
 
 test('a script cannot multiply a long text by passing it many times', async () => {
-  const text = 'local s, t = ("x"):rep(1e6), {} for i = 1, 100 do t[i] = s end return redis.call("DEL", unpack(t))'
-  expect(await client.send('EVAL', text, 0)).toEqual(
-    new Error('ERR the script needs too much memory. The limit is 32 MiB'),
-  )
+  const text = 'local s, t = ("x"):rep(1e6), {} for i = 1, 300 do t[i] = s end return redis.call("DEL", unpack(t))'
+  expect(await client.send('EVAL', text, 0)).toMatchObject({
+    message: expect.stringContaining('too much memory') as string,
+  })
 })
 
 test('a script that is ended undoes its whole transaction', async () => {
   const script = (end: string) => ['EVAL', `redis.call("INCR", "n") redis.call("INCR", "n") ${end}`, '0']
-  expect(await exec('INCR n', script(''), script('string.rep("x", 4e7)'), 'GET n')).toBeInstanceOf(Error)
+  expect(await exec('INCR n', script(''), script('string.rep("x", 1e9)'), 'GET n')).toBeInstanceOf(Error)
   expect(await client.line('GET n')).toBeNull()
 })
 

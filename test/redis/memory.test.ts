@@ -74,7 +74,7 @@ test('HTTP requests count toward the same limit', async () => {
 })
 
 test('one transaction has a limit, however large the heap is', async () => {
-  const command = ['MGET', ...Array.from({ length: 65_000 }, () => 'k')]
+  const command = ['MGET', ...Array.from({ length: 450_000 }, () => 'k')]
   const replies = await client.sendAll([['MULTI'], command, command, command])
   expect(replies.map(String)).toEqual(['OK', 'QUEUED', 'QUEUED', expect.stringContaining('needs too much memory')])
 })

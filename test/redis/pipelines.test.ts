@@ -7,7 +7,7 @@ import { RedisNode } from '../support/nodes/redis-node.ts'
 let node: RedisNode
 let client: RedisClient
 beforeAll(async () => {
-  node = await RedisNode.start({ config: 'limits:\n  valueSizeMax: 3MiB\n' })
+  node = await RedisNode.start({ config: 'limits:\n  valueSizeMax: 3MiB\n  commandMemory: 128MiB\n' })
 })
 afterAll(() => node.stop())
 beforeEach(async () => {

@@ -7,7 +7,7 @@ let node: RedisNode
 let key: string
 let client: RedisClient
 beforeAll(async () => {
-  node = await RedisNode.start()
+  node = await RedisNode.start({ config: 'limits: { valueSizeMax: 1MiB, commandMemory: 64MiB }' })
 })
 afterAll(() => node.stop())
 
@@ -34,7 +34,9 @@ describe.each([0, 1])('in database %d', (number) => {
 
   test('a transaction does not delete what it cannot return', async () => {
     for (const name of 'abcdef') await client.send('SET', name, 'x'.repeat(1_000_000))
-    expect(await exec('MGET a b c d e f', 'DEL a b c d e f')).toMatchObject(error(/too large/))
+    expect(await exec(`MGET${' a b c d e f'.repeat(6)}`, 'DEL a b c d e f')).toMatchObject(
+      error(/too much memory: at least 69 MiB. The limit is 64 MiB.*limits.commandMemory/),
+    )
     expect(await client.line('DBSIZE')).toBe(7)
   })
 
@@ -66,7 +68,7 @@ describe.each([0, 1])('in database %d', (number) => {
   })
 
   test('a script cannot catch the limit of its memory', async () => {
-    expect(await client.send('EVAL', 'redis.call("DEL", "from") pcall(string.rep, "x", 4e7)', 0)).toMatchObject(
+    expect(await client.send('EVAL', 'redis.call("DEL", "from") pcall(string.rep, "x", 1e9)', 0)).toMatchObject(
       error(/too much memory/),
     )
     expect(await client.line('GET from')).toBe('job')

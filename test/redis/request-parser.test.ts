@@ -57,7 +57,7 @@ describe('commands', () => {
   test('that break the protocol are an error after those before them', () => {
     const errors = {
       '*x\r\n': 'invalid multibulk length',
-      '*262145\r\n': 'invalid multibulk length',
+      '*2147483648\r\n': 'invalid multibulk length',
       '*1\r\n+OK\r\n': "expected '$', got '+'",
       '*1\r\n$-1\r\n': 'invalid bulk length',
       '"a b': 'unbalanced quotes in request',

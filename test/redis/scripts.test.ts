@@ -12,7 +12,7 @@ let node: RedisNode
 let key: string
 let client: RedisClient
 beforeAll(async () => {
-  node = await RedisNode.start()
+  node = await RedisNode.start({ config: 'limits: { commandMemory: 64MiB }' })
   key = await node.http.createKey()
   client = await node.connect(key)
 })
@@ -222,49 +222,38 @@ test('read-only scripts cannot write', async () => {
 test('a script that exceeds a limit changes nothing, and others go on', async () => {
   const other = await node.connect(key)
   const [slow, quick] = await Promise.all([
-    other.send('EVAL', 'redis.call("SET", "lost", 1) return ("x"):rep(5e6)', 0),
+    other.send('EVAL', 'redis.call("SET", "lost", 1) return ("x"):rep(4e7)', 0),
     run('return 1'),
   ])
-  expect([slow, quick]).toEqual([new Error('ERR the reply of the script is too large. The limit is 4 MiB'), 1])
-  expect(await run('local s = "x" while true do s = s .. s end')).toEqual(
-    new Error('ERR the script needs too much memory. The limit is 32 MiB'),
-  )
-  expect(await run('for i = 1, 40000 do redis.call("SET", "lost" .. i, 1) end')).toEqual(
-    new Error('ERR the command or transaction uses too many keys. The limit is 32768'),
-  )
-  const tooLarge = new Error('ERR the reply of the script is too large. The limit is 16 MiB')
-  expect(await run('local s = ("x"):rep(7e6) return {s, s, s}')).toEqual(tooLarge)
-  expect(await run('local list = {} for at = 1, 3e5 do list[at] = 1 end return list')).toEqual(tooLarge)
+  const tooMuch = { message: expect.stringMatching(/too much memory: at least \d+ MiB. The limit is 64 MiB/) as string }
+  expect([slow, quick]).toMatchObject([tooMuch, 1])
+  for (const text of [
+    'local s = "x" while true do s = s .. s end',
+    'local s = ("x"):rep(1e4) for i = 1, 1e9 do redis.call("SET", "lost" .. i, s) end',
+    'local s = ("x"):rep(12e6) return {s, s, s}',
+    'local list = {} for at = 1, 6e5 do list[at] = 1 end return list',
+  ])
+    expect(await run(text)).toMatchObject(tooMuch)
   expect(await client.line('GET lost')).toBeNull()
 })
 
-test('long keys that a script uses count toward the size of its transaction', async () => {
+test('the keys that a script or transaction reads can be longer than a log entry', async () => {
   const text = 'for at = 1, 300 do redis.call("GET", ("x"):rep(2e4) .. at) end return redis.call("SET", "a", 1)'
-  expect(await run(text)).toMatchObject({ message: expect.stringContaining('The limit is 4194304 bytes') as string })
+  expect(await run(text)).toBe('OK')
   const names = Array.from({ length: 150 }, (_, at) => 'x'.repeat(30_000) + at)
   await client.send('WATCH', ...names)
   await client.line('MULTI')
   await client.line('SET a 1')
-  expect(await client.line('EXEC')).toMatchObject({ message: expect.stringContaining('too large') as string })
+  expect(await client.line('EXEC')).toEqual(['OK'])
 })
 
-test('a node reads no more data than a script can use', async () => {
-  const names = Array.from({ length: 150 }, (_, at) => `large${at}`)
+test('only the values that a command holds at once count toward its memory', async () => {
+  const names = Array.from({ length: 80 }, (_, at) => `large${at}`)
   for (const name of names) await client.send('SET', name, 'x'.repeat(1e6))
-  const { reader } = node.http.parts
-  const get = reader.get.bind(reader)
-  let readCount = 0
-  reader.get = (...args) => {
-    readCount += 1
-    return get(...args)
-  }
-  const tooMuch = new Error('ERR the command or transaction uses too much data. The limit is 128 MiB')
-  expect(await run('for _, key in ipairs(KEYS) do redis.call("STRLEN", key) end', names.length, ...names)).toEqual(
-    tooMuch,
-  )
-  reader.get = get
-  expect(readCount).toBeLessThan(names.length)
-  await client.send('DEL', ...names)
+  const keys = [names.length, ...names]
+  expect(String(await run('redis.call("MGET", unpack(KEYS))', ...keys))).toContain('too much memory')
+  expect(await run('for _, key in ipairs(KEYS) do redis.call("GET", key) end return 1', ...keys)).toBe(1)
+  expect(await client.send('DEL', ...names)).toBe(names.length)
 })
 
 test('reading several keys takes no commit', async () => {
@@ -281,7 +270,13 @@ test.each(['return ("a"):rep(100):find(("a*"):rep(30) .. "b")', 'while true do e
     const slow = `redis.call("INCR", "n") ${end}`
     const count = 'return redis.call("INCR", "n")'
     const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
-    expect(replies).toEqual([1, new Error('ERR the command or script takes too long. The limit is 1000 ms'), 2])
+    expect(replies).toEqual([
+      1,
+      new Error(
+        'ERR the command or script takes too long. The limit is 1000 ms. Nothing was changed. Split it, or raise limits.commandTime',
+      ),
+      2,
+    ])
     await hasty.stop()
   },
 )

@@ -109,7 +109,7 @@ test('everything that has arrived is answered in order before the connection end
   expect(await Promise.all(replies)).toEqual(['OK', new Error("ERR Protocol error: expected '$', got '+'")])
   await client.ended()
   client = await node.connect(token)
-  const large = 'x'.repeat(9 * 1024 * 1024)
+  const large = 'x'.repeat(129 * 1024 * 1024)
   const sent = client.sendAll([['GET', 'a'], ['SET', 'a', large], ['GET', 'a'], ['QUIT'], ['SET', 'a', 2]])
   expect(await sent).toEqual(['1', expect.any(Error), '1', 'OK', new Error('closed')])
   client = await node.connect(token)

@@ -17,6 +17,10 @@ class StoredTree implements PageStore {
     return decodeNode((this.pages.get(page) as Buffer).toString('latin1'))
   }
 
+  piecesOf(): number[] {
+    return []
+  }
+
   sizeBytesOf(_id: Buffer, page: number): number {
     return (this.pages.get(page) as Buffer).length
   }

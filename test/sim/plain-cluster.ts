@@ -29,7 +29,7 @@ export class PlainCluster {
   constructor(
     seed: number,
     nodeCount: number,
-    { faults = FAULTS, commandVersion = REPLICA_DEFAULTS.commandVersion, hasSkew = true } = {},
+    { faults = FAULTS, commandVersion = REPLICA_DEFAULTS.commandVersion, hasSkew = true, replica = {} } = {},
   ) {
     this.#random = new SimRandom(seed)
     const network = new SimNetwork({ clock: this.clock, random: this.#random.fork() })
@@ -41,7 +41,7 @@ export class PlainCluster {
     this.nodes = peers.map(({ nodeId, raftAddress }) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)
       const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100, commandVersion }
-      const options = { ...REPLICA_DEFAULTS, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
+      const options = { ...REPLICA_DEFAULTS, ...replica, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
       return new SimNode(world, nodeId, options, {
         diskLatencyMsMax: 10,
         diskSizeBytes: DISK_SIZE_BYTES,

@@ -30,6 +30,26 @@ export async function expectCollections(client: RedisClient, databases = [0, 1])
   }
 }
 
+/** Too long for one record. No two of its pieces are the same. */
+export const LONG_TEXT = Array.from({ length: 4200 }, (_, at) => `"é😀\n${at}`.padEnd(1000, '.')).join('')
+
+export async function storeLongValues(client: RedisClient): Promise<void> {
+  for (const number of [1, 0]) {
+    await client.send('SELECT', number)
+    expect(await client.send('SET', 'long', LONG_TEXT, 'EX', 5000)).toBe('OK')
+    expect(await client.send('HSET', 'member', 'field', LONG_TEXT)).toBe(1)
+  }
+}
+
+export async function expectLongValues(client: RedisClient): Promise<void> {
+  for (const number of [1, 0]) {
+    await client.send('SELECT', number)
+    for (const read of ['GET long', 'HGET member field'])
+      expect([number, read, (await client.line(read)) === LONG_TEXT]).toEqual([number, read, true])
+    expect(await client.line('TTL long')).toBeGreaterThan(4000)
+  }
+}
+
 /** What the usage of the selected database's space has beyond the size of the database's keys, such as pages without a head. */
 export async function strayBytes(client: RedisClient): Promise<number> {
   let sizeBytes = Number(/used_memory:(\d+)/.exec((await client.line('INFO memory')) as string)?.[1])

@@ -123,6 +123,8 @@ config:
       eventRequestsPerSecond?: integer or string
     limits?:
       valueSizeMax?: string or integer
+      commandMemory?: string or integer
+      commandTime?: string or integer
       bodySizeMax?: string or integer
       requestTimeout?: string or integer
       headersTimeout?: string or integer

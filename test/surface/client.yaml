@@ -636,6 +636,7 @@ insi-client:
       - set
       - stream
       - zset
+      - string
     sizeBytes?: number
     members?: number
   FileChange:
@@ -657,6 +658,8 @@ insi-client:
       - set
       - stream
       - zset
+      - string
+    sizeBytes?: number
   WatchFrame:
     revision: number
     changes:
@@ -1570,10 +1573,11 @@ insi-client:
       - set
       - stream
       - zset
+      - string
     sizeBytes?: number
     members?: number
   LiveView:
-    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; }>>'
+    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "string" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; }>>'
     changes:
       ReadonlyArray of: as KeyChange
   Lock:

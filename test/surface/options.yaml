@@ -313,12 +313,24 @@ cluster.yaml:
       - event_requests_per_second
     environment: INSI_ENTITY_DEFAULTS_EVENT_REQUESTS_PER_SECOND
   limits.valueSizeMax:
-    type: size, at least 1 bytes, at most 3145728 bytes
-    default: '1048576'
+    type: size, at least 1 bytes, at most 268435456 bytes
     spellings:
       - valueSizeMax
       - value_size_max
     environment: INSI_LIMITS_VALUE_SIZE_MAX
+  limits.commandMemory:
+    type: size, at least 67108864 bytes, at most 1073741824 bytes
+    spellings:
+      - commandMemory
+      - command_memory
+    environment: INSI_LIMITS_COMMAND_MEMORY
+  limits.commandTime:
+    type: duration, at least 100 ms, at most 20000 ms
+    default: 5s
+    spellings:
+      - commandTime
+      - command_time
+    environment: INSI_LIMITS_COMMAND_TIME
   limits.bodySizeMax:
     type: size, at least 1 bytes, at most 1073741824 bytes
     spellings:

@@ -6,6 +6,7 @@ import { freePorts } from '../support/connections/ports.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import type { Reply } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
+import { expectLongValues, storeLongValues } from '../support/large-collections.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { run } from '../unit/cli/run.ts'
 import type { Ran } from '../unit/cli/run.ts'
@@ -21,7 +22,7 @@ let server: ChildProcess
 let valkey: RedisClient
 let address: string
 beforeAll(async () => {
-  node = await RedisNode.start()
+  node = await RedisNode.start({ config: 'limits: { valueSizeMax: 5MiB }' })
   const port = (await freePorts(1))[0]!
   address = `redis://127.0.0.1:${port}`
   const options = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--databases', '32']
@@ -128,6 +129,13 @@ test('all types in three databases are the same after an import, an export and a
   expect(await contentOf(copy)).toEqual(original)
 })
 
+test('long strings and members are imported', async () => {
+  await storeLongValues(valkey)
+  const key = await node.http.createKey()
+  expect(await insic(key, `import ${address}`)).toMatchObject({ code: 0 })
+  await expectLongValues(await node.connect(key))
+})
+
 test('an address with a number copies that database, and names the others', async () => {
   for (const db of [0, 2, 20]) await fill(['SELECT', db], ['RPUSH', 'list', db])
   const key = await node.http.createKey()
@@ -142,8 +150,8 @@ test('an address with a number copies that database, and names the others', asyn
 
 test('whatever cannot be copied is listed, and leaves nothing behind', async () => {
   await fill(
-    ['RPUSH', 'large', ...times(300, String), 'x'.repeat(1_100_000)],
-    ['RPUSH', 'huge', ...times(600, String), 'x'.repeat(5_000_000)],
+    ['RPUSH', 'large', ...times(300, String), 'x'.repeat(5_300_000)],
+    ['RPUSH', 'huge', ...times(600, String), 'x'.repeat(30_000_000)],
     ['XADD', 'stream', '1-1', 'a', 'b'],
     ['XGROUP', 'CREATE', 'stream', 'group', 0],
     ['XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', 'stream', '>'],

@@ -6,6 +6,7 @@ import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import type { AdjustableLog, Log } from '../../base/log.ts'
 import type { Config } from '../../config/config.ts'
+import { allowGarbage } from '../../config/heap-size.ts'
 import type { LoadedConfig } from '../../config/load.ts'
 import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
@@ -21,6 +22,7 @@ import { insiVersion } from './version.ts'
 /** How long to wait for a previous process to release the data directory. */
 const LOCK_WAIT_MS = 5_000
 const LOCK_POLL_INTERVAL_MS = 50
+const HEAP_CHECK_MS = 1_000
 const FATAL_STOP_WAIT_MS = 5_000
 /** A node that will restart gets this long to stop and to store its cache, after the time for requests in progress. */
 const RESTART_STOP_WAIT_MS = 20_000
@@ -64,6 +66,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   })
   if (isSupervised) process.on('disconnect', () => process.exit(1))
   reloadLevelOnSignal(log, options.reload)
+  systemClock.every(HEAP_CHECK_MS, allowGarbage, { unref: true })
   const stop = stopRequested(() => {
     // A supervised node can receive the same signal from its parent and from the terminal.
     if (!isSupervised) process.exit(1)

@@ -7,16 +7,18 @@ import { InsiError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
+import { refusalOfHead } from '../../state/collection-records.ts'
 import { FINGERPRINT_BYTES, encodeCommand, onceKeyOf } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy, isRead } from '../../state/commands/command-needs.ts'
-import { SEND_AGAIN, accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
-import type { BatchCommand, Command, CommandResult, OnceCommand } from '../../state/commands/commands.ts'
+import { LOCKED, SEND_AGAIN, accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
+import type { BatchCommand, Command, CommandResult, EntityId, OnceCommand } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import type { TrackedWrite } from '../forwarded-writes.ts'
 import type { CacheParts } from '../parts.ts'
+import { LEASE_VERSION } from '../replication/leases.ts'
 import { noPrimary, unconfirmedWrite } from '../replication/primary.ts'
 import type { CachePrimary } from '../replication/primary.ts'
-import { LEASE_VERSION } from '../replication/leases.ts'
 import { StoredCache } from '../stored-cache.ts'
 import { earlierResultOf } from './earlier-attempts.ts'
 import { applyDecided, dropHold, finishHold, resumeHold } from './finish-hold.ts'
@@ -45,6 +47,9 @@ export class MixedCommands {
   readonly #deps: MixedDeps
   /** Of repeated writes, by their ID. A rejection can leave no receipt, and an earlier attempt can still arrive. */
   readonly #rejections = new RecentMap<string, CommandResult>(REJECTIONS_MAX)
+  /** Ends when a write no longer has a hold. */
+  readonly #running = new Map<Promise<void>, EntityId>()
+  readonly #paused = new Set<EntityId>()
 
   constructor(deps: MixedDeps) {
     this.#deps = deps
@@ -53,6 +58,21 @@ export class MixedCommands {
   /** Finishes the holds that a new primary has found in its copy. Call this before it serves. */
   async resumeAll(primary: CachePrimary, ids: readonly string[]): Promise<void> {
     await Promise.all(ids.map((id) => this.#resume(primary, Buffer.from(id, 'latin1'))))
+  }
+
+  /** Runs `work` while the entity has no holds. */
+  async without<Result>(entityId: EntityId, work: () => Promise<Result>): Promise<Result> {
+    this.#paused.add(entityId)
+    try {
+      await Promise.all([...this.#running].flatMap(([ended, owner]) => (owner === entityId ? [ended] : [])))
+      return await work()
+    } finally {
+      this.#paused.delete(entityId)
+    }
+  }
+
+  #isLocked({ entityId }: BatchCommand, space: Space): boolean {
+    return this.#paused.has(entityId) || this.#deps.reader.locksIn(space).phaseOf(entityId) !== 'free'
   }
 
   /** Runs a write that is never sent again. */
@@ -110,7 +130,9 @@ export class MixedCommands {
       const isEnded = isDecided && (id === null || (await this.#drop(primary, id)))
       if (!isEnded) await this.#resume(primary, id)
     }
-    primary.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
+    const ended = primary.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
+    this.#running.set(ended, (direct as BatchCommand).entityId)
+    void ended.then(() => this.#running.delete(ended))
     return answer.promise
   }
 
@@ -120,6 +142,7 @@ export class MixedCommands {
     // Another primary may already have changed the entries.
     const isWanted = (): boolean => !primary.isEnded && replicator.channel.leadershipEpoch === epoch
     const direct = directOf(command)
+    if (this.#isLocked(direct as BatchCommand, 'cache')) return LOCKED
     const isTxn = isAtomic(direct)
     // An earlier attempt may have ended while this one waited.
     const isRepeated = reader.remembers(encoded)
@@ -230,7 +253,9 @@ export class MixedCommands {
     })
   }
 
-  #readNow({ commands, entityId }: BatchCommand): CommandResult {
+  #readNow(batch: BatchCommand): CommandResult {
+    if (this.#isLocked(batch, 'value') || this.#isLocked(batch, 'cache')) return LOCKED
+    const { commands, entityId } = batch
     const { clock, reader } = this.#deps
     const nowMs = clock.nowMs()
     let readBytes = 0
@@ -238,7 +263,7 @@ export class MixedCommands {
       if (!('key' in one) || readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
       try {
         const { collection, value } = reader.get(one.space, entityId, one.key, nowMs) ?? {}
-        if (collection !== undefined) return rejected('WRONG_TYPE')
+        if (collection !== undefined) return rejected(refusalOfHead(collection))
         readBytes += value?.length ?? 0
         return accepted(reader.revisionIn(one.space), value && { value })
       } catch (error) {

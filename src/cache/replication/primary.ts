@@ -60,6 +60,7 @@ const OPEN_BYTES_MAX = 64 * 1024 * 1024
 const BATCH_BYTES_MAX = 1024 * 1024
 /** How much of its memory the cache frees at once when it is full. */
 const ROOM_SHARE = 0.01
+const LOCKED_OVERSHOOT_SHARE_MAX = 0.5
 const ANSWER_MS_MAX = 5_000
 const POLL_MS = 250
 /** What other members may still need, as a share of the memory for the cache. */
@@ -195,8 +196,12 @@ export class CachePrimary {
   #makeRoom(trimmed: CommandResult | undefined): void {
     const { clock, evicts, sizeBytesMax, stores } = this.#deps
     const isOver = this.#overshootBytes > 0 && evicts
-    const entityId = isOver ? stores.largestEntityId : undefined
-    if (entityId === undefined || (trimmed?.ok === true && trimmed.removedCount === 0)) return
+    const { locks } = this.#deps.machine.loaded.tables
+    // Others only pay for an entity with a large commit if the cache cannot wait for its end.
+    const canWait = this.#overshootBytes < sizeBytesMax * LOCKED_OVERSHOOT_SHARE_MAX
+    const entityId = isOver ? stores.largestEntityId((one) => canWait || !locks.isLocked(one)) : undefined
+    if (entityId === undefined || locks.isLocked(entityId) || (trimmed?.ok === true && trimmed.removedCount === 0))
+      return
     const sizeBytes = this.#overshootBytes + Math.ceil(sizeBytesMax * ROOM_SHARE)
     const target = { timeMs: clock.nowMs(), entityId, sizeBytes }
     const command = encodeCommand({ type: 'cache.trim', ...target })

@@ -22,7 +22,7 @@ export interface Part {
 }
 
 /** Matches the errors about commands or replies that exceed a limit. */
-export const TOO_LARGE = /too large|too much data|fewer members|replies are larger/i
+export const TOO_LARGE = /too large|too much (data|memory)|fewer members|replies are larger/i
 
 /** Each word counts this much more, which also limits the number of words in a request. */
 const WORD_OVERHEAD = 50

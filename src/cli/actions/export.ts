@@ -8,6 +8,7 @@ import { InsiClient } from '../../client/client.ts'
 import { ClientError } from '../../client/errors.ts'
 import type { KeyGroup, KeyValueStore } from '../../client/key-values.ts'
 import { Keys } from '../../client/keys.ts'
+import { wholeEntry } from '../../client/stored-entry.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
 import { decodeKey, encodeKey, isTextKey, keyFields } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
@@ -58,7 +59,9 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   const writePage = async (entries: readonly StoredEntry[], db: number | undefined, listedAs: KeyEncoding | null) => {
     const number = db ?? onlyDb ?? standard
     const bytesOfKey = (entry: StoredEntry): Buffer => must(keyOf(entry.key, listedAs), 'an entry has a key')
-    const keys = entries.flatMap((one) => (one.type === undefined ? [] : [{ key: bytesOfKey(one), type: one.type }]))
+    const keys = entries.flatMap((one) =>
+      one.type === undefined || one.type === 'string' ? [] : [{ key: bytesOfKey(one), type: one.type }],
+    )
     const obstacle = keys.length === 0 ? undefined : await databases.obstacle(number, space, signal)
     const collections = readCollections({ ask: (commands) => databases.ask(number, commands, signal), leftOut }, keys)
     let unwritten = { text: '', count: 0, last }
@@ -73,12 +76,18 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
     }
     for (const entry of entries) {
       const key = bytesOfKey(entry)
-      const add = (content: object, isLast: boolean): void => {
-        unwritten.text += lineOf(key, db, content, isLast ? entry.expiresAt : null)
+      const add = (content: object, isLast: boolean, { expiresAt } = entry): void => {
+        unwritten.text += lineOf(key, db, content, isLast ? expiresAt : null)
         unwritten.count += Number(isLast)
       }
       if (entry.type === undefined) add({ value: entry.value, encoding: entry.encoding }, true)
-      else if (obstacle === 'collection_in_a_durable_database') stale.add(number)
+      else if (entry.type === 'string') {
+        await flush()
+        const whole = await wholeEntry(store.in({ db: db ?? onlyDb, keyEncoding: listedAs ?? undefined }), entry.key, {
+          signal,
+        })
+        if (whole !== undefined) add({ value: whole.value, encoding: whole.encoding }, true, whole)
+      } else if (obstacle === 'collection_in_a_durable_database') stale.add(number)
       else if (obstacle !== undefined) leftOut.add(obstacle, key)
       else {
         const [, parts] = must((await collections.next()).value, 'each collection is read')

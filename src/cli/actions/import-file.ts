@@ -171,6 +171,7 @@ function parseObject(bytes: Buffer, line: number): readonly Members[] {
 /** Undefined for a string that has expired. A collection is still returned, because its earlier parts must be discarded. */
 function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' | 'linesBefore'> | undefined {
   try {
+    if (json['type'] === 'string') throw new Error('the list does not have this long value. Use "insic export"')
     const part = json['type'] === undefined ? undefined : parsePart(json)
     const others = (): Members => Object.fromEntries(Object.entries(json).filter(([name]) => !PART_MEMBERS.has(name)))
     const { key, keyEncoding, db, value, encoding, ttlMs, expiresAt } = parseMembers(

@@ -1,11 +1,16 @@
 // Reads the keys of a Redis or Valkey server for `import`, and counts those that Insi cannot store.
 import { isUtf8 } from 'node:buffer'
-import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RedisClient } from '../../client/redis-client.ts'
 import type { Reply } from '../../client/redis-client.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
-import { DATABASE_COUNT, KEY_BYTES_MAX, STANDARD_DATABASE, TTL_MS_MAX } from '../../contract/limits.ts'
+import {
+  DATABASE_COUNT,
+  KEY_BYTES_MAX,
+  LONG_VALUE_BYTES_MAX,
+  STANDARD_DATABASE,
+  TTL_MS_MAX,
+} from '../../contract/limits.ts'
 import type { CommandContext } from '../command.ts'
 import { COLLECTION_TYPES } from './collection-parts.ts'
 import { readCollections } from './collection-reader.ts'
@@ -155,7 +160,7 @@ async function sorted(
     const collectionType = COLLECTION_TYPES.find((one) => one === kind)
     if (collectionType !== undefined) collections.push({ key, type: collectionType })
     else if (kind !== 'string') leftOut.add(kind, key)
-    else if (size > PEER_VALUE_SIZE_BYTES_MAX) leftOut.add('value_too_large', key)
+    else if (size > LONG_VALUE_BYTES_MAX) leftOut.add('value_too_large', key)
     else {
       bytes += size
       if (bytes > VALUES_BYTES_MAX) {

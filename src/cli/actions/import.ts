@@ -1,8 +1,10 @@
 // import: stores entries from an export, another program or a Redis server, in batches. Only an import into the cache keeps something in memory for each key.
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { bytesOf } from '../../client/bytes.ts'
 import { InsiClient } from '../../client/client.ts'
 import { SettingsClient } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
+import { decodeKey } from '../../contract/encoded-key.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
@@ -11,7 +13,7 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
-import { sizeOf } from './collection-parts.ts'
+import { TOO_LARGE, sizeOf } from './collection-parts.ts'
 import { CollectionWriter } from './collection-writer.ts'
 import { Evictions } from './import-evictions.ts'
 import { RedisFile, entriesIn } from './import-file.ts'
@@ -67,7 +69,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
       const parts = placed.flatMap(({ part, ...entry }) =>
         part === undefined ? [] : [{ ...entry, part, db: entry.db ?? STANDARD_DATABASE[entry.space] }],
       )
-      const stored = await send(insi, strings, signal)
+      const stored = await send(insi, databases, strings, signal)
       if (!isAddress) for (const number of new Set(stored.map((entry) => entry.db))) await warnIfHidden(number)
       stored.push(...(await collections.write(parts, batch.skip === undefined, signal)))
       count += stored.length
@@ -125,9 +127,16 @@ function hiddenKeysWarner(context: CommandContext, space: Space): (db: number | 
 }
 
 /** Returns the entries that were stored. Storing one twice is harmless, so an interrupted import can repeat a whole batch. */
-async function send(insi: InsiClient, entries: readonly PlacedEntry[], signal: AbortSignal): Promise<PlacedEntry[]> {
+async function send(
+  insi: InsiClient,
+  databases: RedisDatabases,
+  entries: readonly PlacedEntry[],
+  signal: AbortSignal,
+): Promise<PlacedEntry[]> {
   const [first, ...others] = entries
   if (first === undefined) return []
+  if (others.length === 0 && Buffer.byteLength(first.value, first.encoding) > PEER_VALUE_SIZE_BYTES_MAX)
+    return sendLong(databases, first, signal)
   try {
     // A value can be too large for a batch. But older nodes would ignore the database and the encoding, which they reject in a batch.
     if (others.length > 0 || (isSmall(first) && (first.db ?? first.keyEncoding) !== undefined))
@@ -137,18 +146,34 @@ async function send(insi: InsiClient, entries: readonly PlacedEntry[], signal: A
   } catch (error) {
     if (!(error instanceof ClientError) || !ENTRY_ERRORS.has(error.facts.status ?? error.code)) throw error
     if (others.length === 0) {
-      if (first.leaveOut !== undefined && (error.code === 'VALUE_TOO_LARGE' || error.facts.status === 413)) {
-        first.leaveOut()
-        return []
-      }
+      if (error.code === 'VALUE_TOO_LARGE' || error.facts.status === 413) return sendLong(databases, first, signal)
       error.message = `${first.place}: ${error.message}`
       throw error
     }
     // The response does not always say which entry is invalid.
     const half = Math.ceil(entries.length / 2)
-    const stored = await send(insi, entries.slice(0, half), signal)
-    return [...stored, ...(await send(insi, entries.slice(half), signal))]
+    const stored = await send(insi, databases, entries.slice(0, half), signal)
+    return [...stored, ...(await send(insi, databases, entries.slice(half), signal))]
   }
+}
+
+/** Redis commands can store larger values than the other routes. */
+async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: AbortSignal): Promise<PlacedEntry[]> {
+  const { space, db = STANDARD_DATABASE[space], encoding, leaveOut, place, ttlMs, value } = entry
+  const key = decodeKey(entry.key, entry.keyEncoding ?? null)
+  if (key === undefined || !entry.key.isWellFormed() || !value.isWellFormed())
+    throw new ClientError('INVALID_ARGUMENT', `${place}: the key or the value is not encoded correctly`)
+  const command = ['SET', key, Buffer.from(value, encoding), ...(ttlMs === undefined ? [] : ['PX', String(ttlMs)])]
+  const [reply] =
+    (await databases.spaceOf(db, signal)) === space
+      ? await databases.ask(db, [command], signal)
+      : [new Error('Value is too large for a database that Redis commands cannot reach')]
+  if (!(reply instanceof Error)) return [entry]
+  const isTooLarge = TOO_LARGE.test(reply.message)
+  if (!isTooLarge || leaveOut === undefined)
+    throw new ClientError(isTooLarge ? 'VALUE_TOO_LARGE' : 'COMMAND_FAILED', `${place}: ${reply.message}`)
+  leaveOut()
+  return []
 }
 
 const isSmall = ({ key, value }: ImportedEntry): boolean => key.length + value.length <= BATCH_CHARS_MAX

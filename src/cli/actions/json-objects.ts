@@ -11,8 +11,8 @@ const OBJECT_END = 0x7d
 /** What can be between two objects. */
 const SEPARATORS: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n,[]'))
 
-/** Only one object at a time is in memory. The largest page of `iterate entries` is smaller. */
-const OBJECT_BYTES_MAX = 64 * 1024 * 1024
+/** Only one object at a time is in memory. The largest page of `iterate entries` is smaller, and so are 32 MiB of zeros as text. */
+const OBJECT_BYTES_MAX = 200 * 1024 * 1024
 
 /** The JSON of an object, or a line that is not JSON. */
 export interface ObjectText {

@@ -274,12 +274,23 @@ async function confirm(context: CommandContext, count: number): Promise<void> {
 
 /** An entry or a change with the field names of the API. */
 function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: string): Record<string, unknown> {
-  const { key, keyEncoding, value, encoding, type, revision, expiresAt } = entry
-  return { key, key_encoding: keyEncoding ?? ofAll, value, encoding, type, revision, expires_at: expiresAt }
+  const { key, keyEncoding, value, encoding, type, sizeBytes, revision, expiresAt } = entry
+  return {
+    key,
+    key_encoding: keyEncoding ?? ofAll,
+    value,
+    encoding,
+    type,
+    size_bytes: sizeBytes,
+    revision,
+    expires_at: expiresAt,
+  }
 }
 
-const valueText = (entry: Pick<StoredEntry, 'encoding' | 'type' | 'value'>): string =>
-  entry.type === undefined ? row(entry) : `(${entry.type})`
+const valueText = (entry: Pick<StoredEntry, 'encoding' | 'sizeBytes' | 'type' | 'value'>): string =>
+  entry.type === undefined
+    ? row(entry)
+    : `(${entry.type === 'string' ? `string of ${entry.sizeBytes} bytes` : entry.type})`
 
 export async function printGroups(context: CommandContext, store: Pick<KeyValueStore, 'groups'>): Promise<void> {
   let groups: readonly KeyGroup[] = []

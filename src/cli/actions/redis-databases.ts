@@ -4,11 +4,8 @@ import { runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import type { Space } from '../../contract/limits.ts'
 import { TOO_LARGE } from './collection-parts.ts'
-import type { Row, Word } from './collection-parts.ts'
+import type { Row } from './collection-parts.ts'
 import type { SourceReply } from './collection-reader.ts'
-
-/** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
-const TEXT_CHARS_MAX = 256 * 1024
 
 export class RedisDatabases {
   readonly #http: HttpClient
@@ -20,10 +17,8 @@ export class RedisDatabases {
 
   /** Returns a reply or an error for each command. If the request or its replies are too large, all commands fail. */
   async ask(db: number, commands: readonly Row[], signal: AbortSignal): Promise<readonly SourceReply[]> {
-    const fitting = (word: Word): Word => (word.length > TEXT_CHARS_MAX ? Buffer.from(word) : word)
-    const all = commands.map((command) => command.map(fitting))
     try {
-      return await runRedis(this.#http, all, { db, signal })
+      return await runRedis(this.#http, commands, { db, signal })
     } catch (error) {
       const isTooLarge = error instanceof ClientError && (error.facts.status === 413 || TOO_LARGE.test(error.message))
       if (!isTooLarge) throw error

@@ -236,7 +236,8 @@ function settle(calls: readonly QueuedCall[], { facts, results }: SharedResults)
     if (!isRead(batchRoute) && results[at]?.ok === true) newest.set(target, at)
   const refused = results.filter(({ ok }) => !ok)
   // A separate request gets the complete error, and can evict others to make room. The error alone is not worth many requests.
-  const canRepeat = refused.length <= PARTS || refused.some(({ errorType = '' }) => /^(TOO|MEM)/.test(errorType))
+  const canRepeat =
+    refused.length <= PARTS || refused.some(({ errorType = '' }) => /^(TOO|MEM|VALUE_TOO)/.test(errorType))
   const repeated = new Set<string | undefined>()
   return calls.filter((call, at) => {
     const { batchRoute, target } = call

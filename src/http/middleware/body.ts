@@ -6,10 +6,16 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
-import { BODY_DISCARD_BYTES_MAX, WAITING_MS_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import {
+  BODY_DISCARD_BYTES_MAX,
+  OPERATIONS_BODY_BYTES_MAX,
+  WAITING_MS_MAX,
+  WAITING_REQUESTS_PER_ENTITY_MAX,
+} from '../../contract/limits.ts'
 import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { Middleware, RequestContext } from '../context.ts'
+import { joined } from '../joined-bytes.ts'
 import { JSON_VALUES_MAX } from '../request-fields.ts'
 import { requireMemory } from './hold-memory.ts'
 
@@ -110,7 +116,11 @@ async function collectThen(
 function holdParsed(ctx: RequestContext): void {
   const { body } = ctx.state
   if (body.length <= TINY_BODY_BYTES_MAX) return
-  requireMemory(ctx, 2 * body.length + VALUE_BYTES * countValues(body, JSON_VALUES_MAX))
+  // Searching all of a longer body would block other requests.
+  requireMemory(
+    ctx,
+    2 * body.length + VALUE_BYTES * countValues(body.subarray(0, OPERATIONS_BODY_BYTES_MAX), JSON_VALUES_MAX),
+  )
 }
 
 function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promise<Buffer> {
@@ -148,6 +158,7 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
       if (done) return
       done = true
       if (sizeBytes > bytesMax) reject(bodyTooLarge(bytesMax))
+      else if (sizeBytes > OPERATIONS_BODY_BYTES_MAX) resolve(joined(chunks.splice(0), sizeBytes))
       else resolve(chunks.length === 1 && chunks[0] !== undefined ? chunks[0] : Buffer.concat(chunks, sizeBytes))
     }
     const onClose = (): void => {

@@ -4,7 +4,7 @@ import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
-import type { KeyValueService } from '../../services/key-values.ts'
+import type { KeyValueService, OpenLongString } from '../../services/key-values.ts'
 import { TEXT_END_BYTE, isMarked, nameOf, storedKeyOf } from '../../state/database-keys.ts'
 import type { GroupsPage } from '../../state/state-reader.ts'
 import type { Handlers } from '../context.ts'
@@ -13,7 +13,7 @@ import type { KeyScope } from '../key-scope.ts'
 import { PARAMETER_WORDS, invalidField } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 
-export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handlers {
+export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: OpenLongString): Handlers {
   return {
     ...keysHandler(routes.iterate, store),
     ...routeHandler(
@@ -25,8 +25,20 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
           pages.push(await store.entries(caller, { ...range, limit, reverse, signal }, consistency))
         }
         const { hasMore, records } = merged(pages, limit, reverse)
+        const beginnings = new Map<Buffer, Buffer>()
+        for (const { collection, key, revision } of records) {
+          if (previewBytes === null || collection?.type !== 'string') continue
+          const admit = (sizeBytes: number): number => Math.min(sizeBytes, previewBytes + 1)
+          // A key that has changed since it was listed has no preview.
+          const found = await store
+            .getLong(caller, { key, open, admit, signal }, 'local')
+            .catch(() => signal.throwIfAborted())
+          if (found?.revision === revision) beginnings.set(key, found.value)
+        }
         const entries = records.map(({ collection, expiresAtMs, key, revision, value }) => {
-          const { text, encoding } = encodeValue(previewBytes === null ? value : beginningOf(value, previewBytes))
+          const { text, encoding } = encodeValue(
+            previewBytes === null ? value : beginningOf(beginnings.get(key) ?? value, previewBytes),
+          )
           return {
             key: scope.shown(key),
             value: text,
@@ -34,10 +46,12 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService): Handl
             type: collection?.type,
             revision,
             expiresAt: timeOf(expiresAtMs),
-            ...(previewBytes !== null && {
-              sizeBytes: collection?.sizeBytes ?? value.length,
-              members: collection?.memberCount,
-            }),
+            ...(collection?.type === 'string'
+              ? { sizeBytes: collection.memberCount }
+              : previewBytes !== null && {
+                  sizeBytes: collection?.sizeBytes ?? value.length,
+                  members: collection?.memberCount,
+                }),
           }
         })
         const next = hasMore ? (entries.at(-1)?.key ?? null) : null

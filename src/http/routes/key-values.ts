@@ -1,18 +1,21 @@
 // The routes of the value store and the cache, and all watches.
+import { isUtf8 } from 'node:buffer'
 import { BLOBS } from '../../contract/blob-routes.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import type { Route } from '../../contract/route.ts'
-import type { KeyValueService } from '../../services/key-values.ts'
-import { sendJson } from '../answers.ts'
+import type { KeyValueService, OpenLongString } from '../../services/key-values.ts'
+import type { StoredRecord } from '../../state/state-reader.ts'
+import { holdUntilRead, sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, uint48Field } from '../field-types.ts'
 import { keyScopeOf } from '../key-scope.ts'
+import { LONG_TEXT, sendLongJson } from '../long-answers.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { eachValue, payloadWords, queryFields, readFields } from '../request-fields.ts'
-import { routeHandler } from '../route-handler.ts'
+import { abortSignalOf, routeHandler } from '../route-handler.ts'
 import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
 import { listHandlers, timeOf } from './key-lists.ts'
 
@@ -43,11 +46,11 @@ const PREFIX_BYTES = 128
 export function dataHandlers(deps: HttpDeps): Handlers {
   const { cache, values } = deps.services
   return {
-    ...listHandlers(VALUES, values),
-    [VALUES.get.name]: (ctx) => get(ctx, VALUES, values),
+    ...listHandlers(VALUES, values, deps.openLongString),
+    [VALUES.get.name]: (ctx) => get(ctx, VALUES, values, deps.openLongString),
     ...writeHandlers(VALUES, values, VALUE_WRITES),
-    ...listHandlers(CACHE, cache),
-    [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache),
+    ...listHandlers(CACHE, cache, deps.openLongString),
+    [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache, deps.openLongString),
     ...writeHandlers(CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),
     'value.watch': (ctx) => watch(ctx, deps, VALUES.watch),
@@ -57,19 +60,38 @@ export function dataHandlers(deps: HttpDeps): Handlers {
 }
 
 /** By far the most frequent request. It does not use `routeHandler`, which makes it 7% faster. */
-async function get(ctx: RequestContext, { get: route }: StoreRoutes, store: KeyValueService): Promise<void> {
+async function get(
+  ctx: RequestContext,
+  { get: route }: StoreRoutes,
+  store: KeyValueService,
+  open: OpenLongString,
+): Promise<void> {
   const fields = readFields(ctx)
   const key = keyScopeOf(fields, route).key(fields)
   const meta = booleanField(fields, 'meta')
-  const record = await store.get(callerOf(ctx), { key }, consistencyOf(ctx, fields))
+  const consistency = consistencyOf(ctx, fields)
+  const record = await store.get(callerOf(ctx), { key }, consistency)
+  if (record.collection !== undefined) {
+    const admit = (sizeBytes: number): number => (holdUntilRead(ctx, sizeBytes), sizeBytes)
+    const long = await store.getLong(callerOf(ctx), { key, open, admit, signal: abortSignalOf(ctx.res) }, consistency)
+    const isBase64 = !isUtf8(long.value)
+    const output = {
+      data: LONG_TEXT,
+      encoding: isBase64 ? 'base64' : undefined,
+      ...(meta && metaOf(store, long)),
+    } as const
+    return sendLongJson(ctx, route.output.toWire(output), [{ bytes: long.value, isBase64 }])
+  }
   const { text: data, encoding } = encodeValue(record.value)
   if (!meta && encoding === undefined) {
     sendJson(ctx, `{"data":${JSON.stringify(data)}}`)
     return
   }
-  const { expiresAtMs, revision } = record
-  const more = meta ? { revision, expiresAt: timeOf(expiresAtMs), ttlMs: store.ttlMsOf(record) } : {}
-  sendJson(ctx, JSON.stringify(route.output.toWire({ data, encoding, ...more })))
+  sendJson(ctx, JSON.stringify(route.output.toWire({ data, encoding, ...(meta && metaOf(store, record)) })))
+}
+
+function metaOf(store: KeyValueService, record: StoredRecord) {
+  return { revision: record.revision, expiresAt: timeOf(record.expiresAtMs), ttlMs: store.ttlMsOf(record) }
 }
 
 function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeof VALUE_WRITES): Handlers {

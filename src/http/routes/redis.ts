@@ -1,11 +1,14 @@
 // The routes that run Redis commands.
 import type { NetworkList } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
-import { REDIS_REPLIES_BYTES_MAX } from '../../contract/limits.ts'
+import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
-import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { routeBodyBytesMax } from '../endpoints.ts'
+import { joined } from '../joined-bytes.ts'
+import { sendLongJson } from '../long-answers.ts'
+import type { LongText } from '../long-answers.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
 import { commandsIn, repliesIn } from '../redis-json.ts'
@@ -13,47 +16,62 @@ import type { JsonReply, ReplyError } from '../redis-json.ts'
 import { isObject } from '../request-fields.ts'
 import { abortSignalOf, writerOf } from '../route-handler.ts'
 
-/** The bytes of replies are also kept as objects, and as JSON. */
-const MEMORY_PER_REPLY_BYTE = 6
+/** Except for long strings, the bytes of replies are also kept as objects, and as JSON. */
+const MEMORY_PER_CONVERTED_BYTE = 5
+/** They become JSON in one step. */
+const CONVERTED_BYTES_MAX = redisRepliesBytesMax(0)
 const UNKNOWN: ReplyError = { error: UNKNOWN_OUTCOME_REPLY }
 
-export function redisHandlers({ runRedis }: HttpDeps, trustedProxies: NetworkList): Handlers {
+export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, trustedProxies: NetworkList): Handlers {
+  const repliesBytesMax = redisRepliesBytesMax(limits.redisValueSizeBytesMax)
+  const parsedBytesMax = routeBodyBytesMax(REDIS.command, limits.valueSizeBytesMax)
   /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. */
-  const run = async (ctx: RequestContext, route: Route): Promise<JsonReply[]> => {
+  const run = async (ctx: RequestContext, route: Route, texts: LongText[]): Promise<JsonReply[]> => {
     writerOf(ctx, route)
-    const commands = commandsIn(ctx.state.body, route !== REDIS.command)
+    const commands = await commandsIn(ctx.state.body, route !== REDIS.command, parsedBytesMax)
     if (route === REDIS.command && /^select$/i.test(String(commands[0]?.[0])))
       throw insiError('COMMAND_FAILED', LONE_SELECT_REPLY)
     const isTransaction = route === REDIS.transaction
     const parts: Uint8Array[] = []
-    let sizeBytes = 0
+    let [sizeBytes, convertedBytes] = [0, 0]
+    const hold = (memoryBytes: number): void => {
+      if (ctx.state.held?.add(memoryBytes) === false) throw lost('too large for the free memory')
+    }
     const receive = (bytes: Uint8Array): void => {
       parts.push(bytes)
       sizeBytes += bytes.length
-      if (sizeBytes > REDIS_REPLIES_BYTES_MAX) throw lost(`larger than ${REDIS_REPLIES_BYTES_MAX} bytes`)
-      if (ctx.state.held?.add(MEMORY_PER_REPLY_BYTE * bytes.length) === false)
-        throw lost('too large for the free memory')
+      if (sizeBytes > repliesBytesMax) throw lost(`larger than ${repliesBytesMax} bytes`)
+      hold(bytes.length)
     }
     const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }
     await runRedis({ ...client, commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
-    const replies = await repliesIn(Buffer.concat(parts), ctx.req.headers['upstash-encoding'] === 'base64')
+    const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
+    const replies = await repliesIn(await joined(parts.splice(0), sizeBytes), isBase64, texts, (moreBytes) => {
+      convertedBytes += moreBytes
+      if (convertedBytes > CONVERTED_BYTES_MAX) throw lost(`larger than ${CONVERTED_BYTES_MAX} bytes`)
+      hold(MEMORY_PER_CONVERTED_BYTE * moreBytes)
+    })
     const length = commands.length + (isTransaction ? 2 : 0)
     return Array.from({ length }, (_, at) => (at < replies.length ? (replies[at] ?? null) : UNKNOWN))
   }
-  return {
-    [REDIS.command.name]: async (ctx) => {
-      const [reply = null] = await run(ctx, REDIS.command)
-      if (isError(reply)) throw insiError(codeOf(reply), reply.error)
-      sendJson(ctx, JSON.stringify(resultOf(reply)))
+  const handler = (route: Route, answerOf: (replies: JsonReply[]) => unknown): Handlers => ({
+    [route.name]: async (ctx) => {
+      const texts: LongText[] = []
+      await sendLongJson(ctx, answerOf(await run(ctx, route, texts)), texts)
     },
-    [REDIS.pipeline.name]: async (ctx) => sendJson(ctx, JSON.stringify((await run(ctx, REDIS.pipeline)).map(resultOf))),
-    [REDIS.transaction.name]: async (ctx) => {
-      const replies = await run(ctx, REDIS.transaction)
+  })
+  return {
+    ...handler(REDIS.command, ([reply = null]) => {
+      if (isError(reply)) throw insiError(codeOf(reply), reply.error)
+      return resultOf(reply)
+    }),
+    ...handler(REDIS.pipeline, (replies) => replies.map(resultOf)),
+    ...handler(REDIS.transaction, (replies) => {
       // The error of a command that could not be queued says more than that of EXEC.
       const failure = replies.find(isError)
       if (failure !== undefined) throw insiError(codeOf(failure), failure.error)
-      sendJson(ctx, JSON.stringify((replies.at(-1) as JsonReply[]).map(resultOf)))
-    },
+      return (replies.at(-1) as JsonReply[]).map(resultOf)
+    }),
   }
 }
 

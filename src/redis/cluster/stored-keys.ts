@@ -16,7 +16,7 @@ import type { RedisDeps } from './deps.ts'
 import type { ClusterQuestions } from './questions.ts'
 
 /** Keys that KEYS returns. */
-const REDIS_KEYS_MAX = 100_000
+const REDIS_KEYS_MAX = 1_000_000
 const NO_BYTES = Buffer.alloc(0)
 export const ALL_KEYS = Buffer.from('*')
 

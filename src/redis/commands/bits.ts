@@ -1,5 +1,5 @@
 // The commands for the bits of strings. Bit 0 is the highest one of the first byte.
-import { insiError } from '../../contract/errors.ts'
+import { checkValueSize } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
@@ -26,14 +26,24 @@ function offsetOf(text = '', width?: number): number {
   return offset < OFFSET_END ? offset : fail(BAD_OFFSET)
 }
 
-/** Lets `change` work on a copy of the string that has at least `bitCount` bits. */
-function changeBits(call: Call, key: string, bitCount: number, change: (bytes: Buffer) => void): void {
-  const before = call.string(key) ?? NO_BYTES
-  const sizeBytes = Math.max(before.length, Math.ceil(bitCount / BYTE_BITS))
-  if (sizeBytes > call.valueBytesMax) throw insiError('VALUE_TOO_LARGE')
-  const bytes = Buffer.concat([before], sizeBytes)
-  change(bytes)
-  if (!bytes.equals(before)) call.setString(key, bytes, 'keep')
+/** Runs the operations on a copy of the bytes that they need. */
+function runAll(call: Call, key: string, operations: readonly FieldOperation[]): (bigint | null)[] {
+  let [start, end, writtenEnd] = [OFFSET_END, 0, 0]
+  for (const { name, offset, width } of operations) {
+    const itsEnd = Math.ceil((offset + width) / BYTE_BITS)
+    ;[start, end] = [Math.min(start, Math.floor(offset / BYTE_BITS)), Math.max(end, itsEnd)]
+    if (name !== 'GET') writtenEnd = Math.max(writtenEnd, itsEnd)
+  }
+  const before = call.string(key, start, end) ?? NO_BYTES
+  checkValueSize(writtenEnd, call.valueBytesMax)
+  const bytes = Buffer.concat([before], Math.max(before.length, writtenEnd - start))
+  const results = operations.map((one) => runField(bytes, { ...one, offset: one.offset - start * BYTE_BITS }))
+  if (!bytes.equals(before)) call.setRange(key, start, bytes)
+  return results
+}
+
+function runBit(call: Call, key: string, name: 'GET' | 'SET', offset: number, value = 0n): void {
+  call.out.integer(runAll(call, key, [{ name, isSigned: false, width: 1, offset, value, overflow: 'WRAP' }])[0] ?? 0)
 }
 
 /** Reads `start end BYTE|BIT`, and returns what finds the bits of that range in a string. */
@@ -94,7 +104,7 @@ function combine(call: Call, [operationText, target = '', ...keys]: readonly str
   )
   for (const bytes of sources)
     for (let at = 0; at < result.length; at += 1) result[at] = OPERATIONS[name](result[at] ?? 0, bytes[at] ?? 0)
-  call.setString(target, result.length === 0 ? null : result, 'reset')
+  call.setString(target, result.length === 0 ? null : result)
   call.out.integer(result.length)
 }
 
@@ -147,38 +157,26 @@ function runField(bytes: Buffer, { isSigned, name, offset, overflow, value, widt
 
 function runFields(call: Call, [key = '', ...args]: readonly string[], isReadOnly: boolean): void {
   const operations = fieldOperationsOf(args)
-  const bitCount = operations.reduce(
-    (most, { name, offset, width }) => (name === 'GET' ? most : Math.max(most, offset + width)),
-    0,
-  )
-  if (bitCount > 0 && isReadOnly) fail('ERR BITFIELD_RO only supports the GET subcommand')
-  const run = (bytes: Buffer): void => {
-    call.out.array(operations.length)
-    for (const result of operations.map((one) => runField(bytes, one))) {
-      if (result === null) call.out.null()
-      else call.out.integer(result)
-    }
+  if (isReadOnly && operations.some(({ name }) => name !== 'GET'))
+    fail('ERR BITFIELD_RO only supports the GET subcommand')
+  const results = runAll(call, key, operations)
+  call.out.array(results.length)
+  for (const result of results) {
+    if (result === null) call.out.null()
+    else call.out.integer(result)
   }
-  if (bitCount === 0) run(call.string(key) ?? NO_BYTES)
-  else changeBits(call, key, bitCount, run)
 }
 
 export const BIT_COMMANDS: Commands = {
   SETBIT: command(4, 'cas', (call, [key = '', offsetText, bit]) => {
     const offset = offsetOf(offsetText)
     if (bit !== '0' && bit !== '1') fail('ERR bit is not an integer or out of range')
-    changeBits(call, key, offset + 1, (bytes) => {
-      call.out.integer(bitAt(bytes, offset))
-      setBit(bytes, offset, Number(bit))
-    })
+    runBit(call, key, 'SET', offset, BigInt(bit === '1'))
   }),
   BITOP: command(-4, 'cas', combine, { keys: [2, -1, 1] }),
   BITFIELD: command(-2, 'cas', (call, args) => runFields(call, args, false)),
   BITFIELD_RO: command(-2, 'get', (call, args) => runFields(call, args, true)),
-  GETBIT: command(3, 'get', (call, [key = '', offsetText]) => {
-    const offset = offsetOf(offsetText)
-    call.out.integer(bitAt(call.string(key) ?? NO_BYTES, offset))
-  }),
+  GETBIT: command(3, 'get', (call, [key = '', offsetText]) => runBit(call, key, 'GET', offsetOf(offsetText))),
   BITCOUNT: command(-2, 'get', count),
   BITPOS: command(-3, 'get', find),
 }

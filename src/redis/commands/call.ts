@@ -21,9 +21,11 @@ export interface Call {
   replace(name: string, type: CollectionType): Collection
   typeOf(name: string): CollectionType | 'string' | 'none'
   /** Throws WRONGTYPE. */
-  string(name: string): Buffer | undefined
+  string(name: string, start?: number, end?: number): Buffer | undefined
   /** Null deletes the key. */
-  setString(name: string, value: Buffer | null, expiry: 'keep' | 'reset'): void
+  setString(name: string, value: Buffer | null): void
+  /** Like SETRANGE. */
+  setRange(name: string, offset: number, value: Buffer): void
   /** Returns whether it has copied the key. `number` is that of the target's database. */
   copy(
     source: string,

@@ -10,6 +10,8 @@ import type { Entry, Tree } from '../trees/tree.ts'
 
 /** Redis returns a collection of up to this size in one page. */
 const SCAN_COUNT_MIN = 128
+/** Of a page with more than one member. */
+const SCAN_BYTES_MAX = 8 * 1024 * 1024
 const RANDOM_COUNT_MAX = 1_000_000
 
 export const keysIn = (entries: Iterable<Entry>): string[] => Array.from(entries, ([key]) => key)
@@ -34,11 +36,21 @@ export function scan(
     else count = integerOf(value) < 1 ? fail() : Math.min(Math.max(integerOf(value), SCAN_COUNT_MIN), ITERATE_LIMIT_MAX)
   }
   const prefix = literalStart(pattern)
-  const cursor = tree.count <= SCAN_COUNT_MIN ? 0 : Number(cursorText)
-  const start = Math.max(tree.rankOf(prefix), cursor === 0 ? 0 : tree.rankOf(call.keyAt(cursor)))
-  // One more, to find out where the next page begins.
-  const entries = [...tree.range(start, Math.min(start + count + 1, tree.rankAfter(prefix)))]
-  const next = entries.length > count ? entries.pop() : undefined
+  const pageAt = (start: number): [entries: Entry[], next?: Entry] => {
+    const entries: Entry[] = []
+    let sizeBytes = 0
+    // One more, to find out where the next page begins.
+    for (const entry of tree.range(start, Math.min(start + count + 1, tree.rankAfter(prefix)))) {
+      sizeBytes += entry[0].length + entry[1].length
+      if (entries.length === count || (entries.length > 0 && sizeBytes > SCAN_BYTES_MAX)) return [entries, entry]
+      entries.push(entry)
+    }
+    return [entries]
+  }
+  const [cursor, start] = [Number(cursorText), tree.rankOf(prefix)]
+  const first = cursor === 0 || tree.count <= SCAN_COUNT_MIN ? pageAt(start) : null
+  const isFirst = first !== null && (cursor === 0 || first[1] === undefined)
+  const [entries, next] = isFirst ? first : pageAt(Math.max(start, tree.rankOf(call.keyAt(cursor))))
   const [matches, effort] = [globOf(pattern), { left: REDIS_PATTERN_EFFORT_MAX }]
   call.out.array(2)
   call.text(String(next === undefined ? 0 : call.cursorAt(boundBetween(entries.at(-1)?.[0] ?? '', next[0]))))

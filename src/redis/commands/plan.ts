@@ -53,7 +53,10 @@ export interface CommandPlan {
   readonly reply: (out: Replies, results: readonly CommandResult[]) => void
 }
 
-export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }>
+export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }> & {
+  /** Of a long string, the result only has these bytes. */
+  readonly rangeIn?: (sizeBytes: number) => readonly [start: number, end: number]
+}
 
 // All operations share these, because one command can have thousands.
 const NO_CONDITIONS: Update['conditions'] = []

@@ -1,10 +1,12 @@
 // The commands for messages and subscriptions.
 import { InsiError } from '../../base/errors.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
 import { bytesOfTopic, latin1OfTopic, topicOfBytes } from '../../services/events/binary-topics.ts'
 import type { ChannelCounts } from '../cluster/questions.ts'
+import { checkValueSize } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
@@ -20,9 +22,13 @@ const BEGINNING: More = { ...ENDING, ...READING }
 export const PUBSUB_COMMANDS: Commands = {
   PUBLISH: planned(3, 'publish', ([, channel = Buffer.alloc(0), message = Buffer.alloc(0)], context) => {
     const topic = channelOf(channel)
-    // Parsing can need many times the memory of the message, and never makes it smaller.
-    const data = message.length > context.valueBytesMax ? message : toEventData(message)
-    if (data.length > context.valueBytesMax) throw insiError('VALUE_TOO_LARGE', 'The message is too large')
+    checkValueSize(message.length, context.valueBytesMax)
+    if (message.length > PEER_VALUE_SIZE_BYTES_MAX)
+      throw insiError(
+        'VALUE_TOO_LARGE',
+        `The message is too large: ${message.length} bytes. The limit is ${PEER_VALUE_SIZE_BYTES_MAX} bytes`,
+      )
+    const data = toEventData(message)
     return {
       operations: [{ op: 'publish', topic, data }],
       reply: (out, [result]) => {

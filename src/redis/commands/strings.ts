@@ -1,18 +1,16 @@
 // The commands for strings.
 import { addDecimals } from '../../base/decimals.ts'
-import { insiError } from '../../contract/errors.ts'
-import { checkedValue } from '../../services/names.ts'
 import type { Update, UpdateCondition } from '../../state/commands/update-codec.ts'
 import { int64Of, integerOf, isTimeOption, keyOf, requestedExpiry, word } from '../protocol/arguments.ts'
 import type { Expiry, TimeOption } from '../protocol/arguments.ts'
-import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, WRONG_TYPE } from '../protocol/errors.ts'
+import { NOT_A_FLOAT, RedisError, SYNTAX_ERROR, WRONG_TYPE, checkValueSize } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import type { Call } from './call.ts'
 import { command, planned } from './command.ts'
 import type { Commands } from './command.ts'
 import { pairsOf } from './options.ts'
 import { applied, foundRecord, updateOf } from './plan.ts'
-import type { CommandPlan, PlanContext } from './plan.ts'
+import type { CommandPlan, PlanContext, UpdateOperation } from './plan.ts'
 
 const [EXISTS, MISSING, TEMPORARY] = [{ type: 'exists' }, { type: 'missing' }, { type: 'temporary' }] as const
 const NEVER: Expiry = { type: 'at', ms: 0 }
@@ -63,7 +61,7 @@ export const STRING_COMMANDS: Commands = {
     const offset = integerOf(offsetText)
     if (offset < 0) throw new RedisError('ERR offset is out of range')
     const added = valueOf(value, context)
-    if (added.length > 0 && offset + added.length > context.valueBytesMax) throw insiError('VALUE_TOO_LARGE')
+    if (added.length > 0) checkValueSize(offset + added.length, context.valueBytesMax)
     const change = added.length === 0 ? { type: 'none' as const } : { type: 'splice' as const, offset, value: added }
     return {
       operations: [updateOf(keyOf(key, context), context, { change })],
@@ -102,7 +100,8 @@ export const STRING_COMMANDS: Commands = {
 
 function valueOf(value: Buffer | undefined, { valueBytesMax }: PlanContext): Buffer {
   if (value === undefined) throw new RedisError(SYNTAX_ERROR)
-  return checkedValue(value, valueBytesMax)
+  checkValueSize(value.length, valueBytesMax)
+  return value
 }
 
 type Argument = Buffer | undefined
@@ -185,7 +184,7 @@ function planSetAll([, ...args]: readonly Buffer[], context: PlanContext): Comma
 function setAllIfNew(call: Call, args: readonly string[]): void {
   const pairs = pairsOf('MSETNX', args)
   const areNew = pairs.every(([key]) => call.typeOf(key) === 'none')
-  if (areNew) for (const [key, value] of pairs) call.setString(key, Buffer.from(value, 'latin1'), 'reset')
+  if (areNew) for (const [key, value] of pairs) call.setString(key, Buffer.from(value, 'latin1'))
   call.out.integer(Number(areNew))
 }
 
@@ -229,14 +228,18 @@ const returning = (key: Argument, context: PlanContext, more?: Partial<Update>):
 
 function rangeOf([, key, startText, endText]: readonly Buffer[], context: PlanContext): CommandPlan {
   const [start, end] = [integerOf(startText), integerOf(endText)]
+  const rangeIn = (sizeBytes: number): [number, number] => {
+    const from = start < 0 ? Math.max(0, sizeBytes + start) : start
+    // Redis moves an end before the value to its first byte.
+    const last = end < 0 ? Math.max(start < 0 && start > end ? -1 : 0, sizeBytes + end) : end
+    return [from, Math.max(from, last + 1)]
+  }
+  const read: UpdateOperation = { ...updateOf(keyOf(key, context), context, { withValue: true }), rangeIn }
   return {
-    operations: [updateOf(keyOf(key, context), context, { withValue: true })],
+    operations: [read],
     reply: (out, [found]) => {
-      const value = foundRecord(found)?.value ?? Buffer.alloc(0)
-      const from = start < 0 ? Math.max(0, value.length + start) : start
-      // Redis moves an end before the value to its first byte.
-      const last = end < 0 ? Math.max(start < 0 && start > end ? -1 : 0, value.length + end) : end
-      out.bytes(value.subarray(from, Math.max(from, last + 1)))
+      const { sizeBytes = 0, value = Buffer.alloc(0) } = foundRecord(found) ?? {}
+      out.bytes(value.length < sizeBytes ? value : value.subarray(...rangeIn(sizeBytes)))
     },
   }
 }

@@ -9,6 +9,7 @@ import { CollectionCall } from '../executor/collection-call.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
 import type { Answer, Question } from '../executor/formats.ts'
 import { Overlay } from '../executor/overlay.ts'
+import { ENTRY_ROOM } from '../executor/room.ts'
 import { textsOf } from '../protocol/arguments.ts'
 import { NoRoom } from '../protocol/errors.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -68,7 +69,7 @@ export class BriefReads {
 
   #newOverlay(): Overlay {
     const nowMs = this.#connection.deps.services.clock.nowMs()
-    const batch = { nowMs, cacheTtlMs: 0, replyBytesMax: 0, idStart: Buffer.alloc(0), records: [] }
+    const batch = { nowMs, cacheTtlMs: 0, room: ENTRY_ROOM, idStart: Buffer.alloc(0), records: [] }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
     overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
     return overlay

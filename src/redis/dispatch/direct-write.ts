@@ -1,21 +1,23 @@
 // The route for writes that the state machine can apply without the executor.
 import { InsiError } from '../../base/errors.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { isQuotaCode, isWorkerKey } from '../../services/fairness/quota-margin.ts'
 import type { Ran } from '../../services/transactions.ts'
+import { needsString } from '../../state/apply/updated.ts'
 import type { CommandResult, Compare } from '../../state/commands/commands.ts'
 import { isRead, mayCreateWithoutTtl, updateOf } from '../commands/plan.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
 import { answerWith, operationsOf } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
-const COMMIT_OPERATIONS_MAX = 16_384
 const OPERATION_OVERHEAD_BYTES = 64
 /** They reject a commit as a whole, but perhaps only because of one of its commands. */
 const SIZE_CODES: ReadonlySet<string> = new Set(['BODY_TOO_LARGE', 'CACHE_FULL', 'DISK_FULL', 'TOO_MUCH_STORED_DATA'])
 
-export const isDirect = (request: Request): boolean => request.plan !== null
+export const isDirect = (request: Request): boolean =>
+  request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
@@ -29,6 +31,8 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
     const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
     // Only the executor can use the margin.
     if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkerKey(only.key)) return false
+    // The same goes for long strings.
+    if (results[0]?.ok === false && results[0].code === 'VALUE_TOO_LARGE') return false
     answerWith(errand, requests, results)
   } else if (!needsTtl && requests.every(isIndependent)) await writeEach(errand, requests, operations)
   else {
@@ -69,15 +73,14 @@ export async function writeTogether(
     })
 }
 
-/** Whether no limit can reject a part of the command, or let a later command overtake it. No quota stops a deletion. */
+/** Whether no limit can reject a part of the command, or let a later command overtake it. */
 function isIndependent({ context, plan }: Request, _at: number, all: readonly Request[]): boolean {
   const operations = plan?.operations ?? []
   return operations.every((one) => {
     // The cache and the log each have their own limit for a commit.
     if (context.space === 'cache' && (one.op === 'publish') !== (all[0]?.command.access === 'publish')) return false
     if (one.op !== 'publish' && operations.length === 1 && isWorkerKey(one.key)) return false
-    if (one.op !== 'update') return operations.length === 1
-    return !one.withValue && (operations.length === 1 || one.change.type === 'delete')
+    return operations.length === 1 && (one.op !== 'update' || !needsString(one))
   })
 }
 
@@ -101,10 +104,10 @@ async function writeEach(
   answerWith(errand, requests, results)
 }
 
-/** The operations from `start` on that share a commit. Only a DEL of many keys, or messages that grow as JSON, need more. */
+/** The operations from `start` on that share a commit. Only messages that grow as JSON need more. */
 function nextCommit(operations: readonly PlannedOperation[], start: number): readonly PlannedOperation[] {
   let sizeBytes = 0
-  return operations.slice(start, start + COMMIT_OPERATIONS_MAX).filter((one, at) => {
+  return operations.slice(start).filter((one, at) => {
     sizeBytes += OPERATION_OVERHEAD_BYTES + (one.op === 'publish' ? one.topic.length + one.data.length : one.key.length)
     if (one.op === 'replace' || one.op === 'setnx') sizeBytes += one.value.length
     return at === 0 || sizeBytes <= OPERATIONS_BYTES_MAX

@@ -12,7 +12,7 @@ import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
 import { isDirect, writeDirectly } from './direct-write.ts'
-import { prepareTransaction, runTransaction, usesData } from './exec.ts'
+import { prepareTransaction, runTransaction } from './exec.ts'
 import { groupAt, isGroupable } from './groups.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
 import { readLocally } from './local-read.ts'
@@ -61,7 +61,6 @@ export class Dispatcher implements Dispatching {
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
       await connection.authenticated()
       const requests = await prepareTransaction(connection)
-      await admit(connection, requests.filter(usesData))
       this.#meter.onAdmitted()
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
@@ -120,12 +119,13 @@ export class Dispatcher implements Dispatching {
     }
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
-    let [admittedCount, isAlone] = [0, requests.length === 1]
+    const isAlone = requests.length === 1
+    let admittedCount = 0
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
       const start = this.#answerCount
       // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
       const operationsMax = !isAlone && (start > 0 || connection.isInPipeline) ? ratePerSecondOf(connection) : Infinity
-      const group = isAlone ? requests.slice(start, start + 1) : groupAt(requests, start, operationsMax)
+      const group = isAlone ? requests : groupAt(requests, start, operationsMax)
       const end = start + group.length
       meter.begin()
       try {
@@ -136,7 +136,7 @@ export class Dispatcher implements Dispatching {
         const admitted = admit(connection, start < admittedCount ? requests.slice(admittedCount, end) : group)
         if (admitted !== undefined) await admitted.then(() => meter.onAdmitted())
         admittedCount = Math.max(admittedCount, end)
-        isAlone = (await this.#route(group)) === true
+        await this.#route(group)
       } catch (error) {
         for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
@@ -145,8 +145,8 @@ export class Dispatcher implements Dispatching {
     if (this.#owed !== null) await this.#settle()
   }
 
-  /** Answers the first requests of a group. Resolves with true if the next one has to run alone. */
-  #route(group: readonly Request[]): Promise<boolean | void> | void {
+  /** Answers the first requests of a group. */
+  #route(group: readonly Request[]): Promise<void> | void {
     const first = must(group[0], 'a group is not empty')
     const { args, command, context } = first
     if (command.serve ?? command.list) return this.#serve(first)
@@ -159,7 +159,9 @@ export class Dispatcher implements Dispatching {
     if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
     if (routeFor(first) === 'read') return this.#meter.traced(() => readLocally(errand, group))
     if (!group.every(isDirect)) return runJobs(errand, group)
-    return this.#meter.traced(() => writeDirectly(errand, group)).then((isDone) => !isDone && runJobs(errand, group))
+    return this.#meter
+      .traced(() => writeDirectly(errand, group))
+      .then((isDone) => (isDone ? undefined : runJobs(errand, group)))
   }
 
   /** For commands that write their own reply. */

@@ -2,44 +2,96 @@
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
+import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
+import { authorize } from '../commands/access.ts'
+import { keyNamesOf } from '../commands/command.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
-import type { JobPart } from '../executor/formats.ts'
-import { databaseNumberOf, word } from '../protocol/arguments.ts'
+import type { JobCommand, JobPart } from '../executor/formats.ts'
+import { databaseNumberOf, placesOf, word } from '../protocol/arguments.ts'
 import { RedisError, isRefusal } from '../protocol/errors.ts'
 import { channelOf } from '../protocol/messages.ts'
 import { ReplyWriter, asResp2, isError } from '../protocol/reply-writer.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { writeMessage } from '../session/subscriptions.ts'
+import { argsOf } from '../session/transaction.ts'
+import type { Queued } from '../session/transaction.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
 import { jobOf, partOrErrorOf, withReceivers } from './job.ts'
-import { readAll } from './local-read.ts'
-import { answerWith, contextOf, operationsOf, prepare } from './request.ts'
+import { readAll, readInThread } from './local-read.ts'
+import { admit } from './rate-limits.ts'
+import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
 /** For the commands that the connection runs. */
 const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
 /** Others get a turn after this many replies. */
 const STEPS_PER_TURN = 16
+const ARGUMENTS_PER_TURN = 4 * BRIEF_KEYS_MAX
+const NONE = [] as const
 
-export const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
+const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
 
-/** Throws if none of the commands may run. */
+/** A command of a long transaction without its plan, which would need much more memory. It is also its own part of the job. */
+class LeanRequest implements Request, JobCommand {
+  readonly command: Request['command']
+  readonly context: Request['context']
+  readonly rules: Request['rules']
+  readonly plan = null
+  readonly places = NONE
+  readonly error = null
+  text: Buffer | null = null
+  readonly #queued: Queued
+
+  constructor(queued: Queued, { command, context, rules }: Request) {
+    this.#queued = queued
+    this.command = command
+    this.context = context
+    this.rules = rules
+  }
+
+  get args(): readonly Buffer[] {
+    return argsOf(this.#queued)
+  }
+}
+
+/** Prepares and admits the commands. Throws if none of them may run. */
 export async function prepareTransaction(connection: RedisConnection): Promise<Request[]> {
   const { commands } = connection.transaction
   const requests: Request[] = []
   let context = contextOf(connection)
-  for (const args of commands) {
+  let [unadmitted, argumentCount, isLean]: [Request[], number, boolean] = [[], 0, false]
+  for (const queued of commands) {
+    const args = argsOf(queued)
     const request = prepare(connection, args, context)
     const { command, error } = request
     if (error !== null && usesData(request) && (error instanceof InsiError || isRefusal(error))) throw error
     if (command.name === 'SELECT') context = contextOf(connection, numberOr(args[1], context.number))
     // A commit belongs to one API key, so the commands after it would use the data of the previous one.
-    if (command.serve !== undefined && args !== commands.at(-1) && (await changesKey(connection, args)))
+    if (command.serve !== undefined && requests.length < commands.length - 1 && (await changesKey(connection, args)))
       throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
-    requests.push(request)
+    if (isLong(command, args)) await authorizeLong(connection, request)
+    const isPlain = error === null && usesData(request) && command.access !== 'publish'
+    requests.push(isLean && isPlain ? new LeanRequest(queued, request) : request)
+    if (usesData(request)) unadmitted.push(request)
+    argumentCount += args.length
+    if (argumentCount < ARGUMENTS_PER_TURN) continue
+    await admit(connection, unadmitted)
+    await connection.nextTurn()
+    ;[unadmitted, argumentCount, isLean] = [[], 0, true]
   }
+  await admit(connection, unadmitted)
   return requests
+}
+
+/** The thread would only fail this command, and run the others. */
+async function authorizeLong(connection: RedisConnection, { args, command, context, rules }: Request): Promise<void> {
+  if (rules === null || connection.caller.grants.length === 0) return
+  const names = keyNamesOf(command, args)
+  for (let at = 0; at < names.length; at += BRIEF_KEYS_MAX) {
+    authorize(connection.caller, rules, placesOf(names.slice(at, at + BRIEF_KEYS_MAX), context))
+    await connection.nextTurn()
+  }
 }
 
 /** Writes the reply to EXEC. `runOwn` runs a command that uses no data. */
@@ -54,6 +106,7 @@ export async function runTransaction(
   if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
   if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn)
   const operations = operationsOf(requests)
+  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(errand, requests, runOwn)
   const outcome =
     watched.length === 0 && operations.every(isRead)
       ? await deps.services.transactions.read(caller, operations, (read) => ({
@@ -61,8 +114,7 @@ export async function runTransaction(
           results: readAll(connection, operations, read),
         }))
       : await writeTogether(errand, operations, watched.map(compareOf))
-  if (outcome === null) return runAsJob(errand, requests, runOwn)
-  if (outcome.results instanceof Error) throw outcome.results
+  if (!outcome?.results) return runAsJob(errand, requests, runOwn)
   if (!outcome.succeeded) return out.nullArray()
   out.array(requests.length)
   answerWith(errand, requests, outcome.results)
@@ -73,6 +125,13 @@ async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTran
   const { deps, out, subscriptions, transaction } = connection
   const parts: (JobPart | Error | null)[] = []
   for (const request of requests) {
+    if ((parts.length + 1) % BRIEF_KEYS_MAX === 0) await connection.nextTurn()
+    if (request instanceof LeanRequest) {
+      const part = request.command.script ? await partOrErrorOf(errand, request) : null
+      if (part !== null && !(part instanceof Error)) request.text = part.command.text
+      parts.push(part instanceof Error ? part : { command: request, hints: NONE })
+      continue
+    }
     const { args, command } = request
     // A later command of this transaction may need it.
     if (command.fullName === 'script|load') deps.questions.addScript(caller.entityId, must(args[2], 'it has a text'))
@@ -82,9 +141,13 @@ async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTran
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
   const has = (name: string): boolean => requests.some(({ command }) => command.name === name)
   // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
-  const isUpgrading = requests.some(({ args, command }) => command.name === 'HELLO' && word(args[1]) === '3')
+  const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
   const version = isUpgrading ? 3 : out.version
-  const outcome = await jobs.run(jobOf(errand, sent, { version, watched: transaction.watched }))
+  const job = jobOf(errand, sent, { version, watched: transaction.watched })
+  const isLocal =
+    transaction.watched.length === 0 &&
+    requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
+  const outcome = await (isLocal ? readInThread(errand, job) : jobs.run(job))
   const { replies } = outcome
   if (replies === null) return out.nullArray()
   report(outcome)

@@ -1,6 +1,7 @@
 // The route through the executor, for scripts, changes of collections, and the commands between them.
 import { must } from '../../base/assert.ts'
-import { InsiError, asError } from '../../base/errors.ts'
+import { asError } from '../../base/errors.ts'
+import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { accepted } from '../../state/commands/commands.ts'
 import type { Later } from '../commands/call.ts'
 import { hashOf } from '../commands/scripts.ts'
@@ -9,13 +10,13 @@ import type { Job, JobPart, Outcome, Place, Submitted } from '../executor/format
 import { integerOf, placesOf } from '../protocol/arguments.ts'
 import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
-import { REPLY_BYTES_AT_ONCE, routeFor } from './request.ts'
+import { REPLY_BYTES_AT_ONCE } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 
-/** Answers the first requests. Resolves with true if the next one is too large for a job, and has to take its own route. */
-export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<boolean> {
+/** Answers the first requests. */
+export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<void> {
   const { answer, connection, jobs, report } = errand
   const parts: (JobPart | Error)[] = []
   for (const one of requests) parts.push(await partOrErrorOf(errand, one))
@@ -29,9 +30,7 @@ export async function runJobs(errand: Errand, requests: readonly Request[]): Pro
     const outcome = await must(running.shift(), 'each request has a job')
     if (outcome === UNWANTED) break
     if (outcome instanceof Error) {
-      const mayFitAlone = requests.length > 1 && isTooLarge(outcome) && routeFor(request) !== 'job'
-      isCut ||= mayFitAlone || isUnavailable(outcome)
-      if (mayFitAlone && (await (running.find((one) => one instanceof Promise) ?? UNWANTED)) === UNWANTED) return true
+      isCut ||= isUnavailable(outcome)
       answer(request, outcome)
     } else {
       report(outcome)
@@ -39,11 +38,7 @@ export async function runJobs(errand: Errand, requests: readonly Request[]): Pro
       isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
     }
   }
-  return false
 }
-
-const isTooLarge = (error: Error): boolean =>
-  !(error instanceof InsiError) || error.code === 'BODY_TOO_LARGE' || error.code === 'TOO_MUCH_STORED_DATA'
 
 /** Only this node knows its subscribers, so it makes the reply to PUBLISH. */
 export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
@@ -77,5 +72,8 @@ async function scriptPartOf({ caller, connection }: Errand, { args, command, con
   const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.entityId, source)
   const text = await questions.scriptOf(caller.entityId, hash)
   if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
-  return { command: { args: args.with(1, NO_BYTES), text }, hints: placesOf(args.slice(3, 3 + keyCount), context) }
+  return {
+    command: { args: args.with(1, NO_BYTES), text },
+    hints: placesOf(args.slice(3, 3 + Math.min(keyCount, BRIEF_KEYS_MAX)), context),
+  }
 }

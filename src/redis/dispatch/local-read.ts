@@ -2,21 +2,20 @@
 import { asError } from '../../base/errors.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
-import type { Place } from '../executor/formats.ts'
-import { Refusal } from '../protocol/errors.ts'
+import type { Outcome, Place, Submitted } from '../executor/formats.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
 import { REPLY_BYTES_AT_ONCE, operationsOf } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
-/** Values that one command or transaction can read. */
-const READ_BYTES_MAX = 64 * 1024 * 1024
+/** Of the values that a command or transaction reads without a thread. */
+const READ_BYTES_MAX = 8 * 1024 * 1024
 
 /** Answers at least the first request. */
 export async function readLocally(errand: Errand, requests: readonly Request[]): Promise<void> {
-  const { answer, caller, connection, jobs } = errand
-  const { cacheGroup, transactions } = connection.deps.services
+  const { answer, caller, connection } = errand
+  const { transactions } = connection.deps.services
   const places: Place[] = operationsOf(requests) as UpdateOperation[]
   for (const request of requests) for (const place of request.places) places.push(place)
   const long = await transactions.read(caller, places, (read, entries) => {
@@ -34,26 +33,31 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
     return null
   })
   if (long !== requests[0]) return
-  const job = jobOf(errand, [partOf(long)])
-  const hasNoCopy = long.context.space === 'cache' && cacheGroup.isBehind
-  answer(long, await (hasNoCopy ? jobs.run(job) : jobs.runHere(job)).then(replyOf, asError))
+  answer(long, await readInThread(errand, jobOf(errand, [partOf(long)])).then(replyOf, asError))
 }
 
+/** For a job that only reads the selected database. */
+export function readInThread({ connection, jobs }: Errand, job: Submitted): Promise<Outcome> {
+  const hasNoCopy = connection.database.space === 'cache' && connection.deps.services.cacheGroup.isBehind
+  return hasNoCopy ? jobs.run(job) : jobs.runHere(job)
+}
+
+/** Null if it needs a thread. */
 export function readAll(
   { tenant }: RedisConnection,
   operations: readonly PlannedOperation[],
   read: (operation: UpdateOperation) => CommandResult,
-): CommandResult[] | Error {
+): CommandResult[] | null {
   const results: CommandResult[] = []
   let sizeBytes = 0
   for (const operation of operations as readonly UpdateOperation[]) {
     const result = read(operation)
     const record = result.ok ? result.record : undefined
-    if (record === undefined) tenant.missCount += 1
+    const isLongString = !result.ok && result.code === 'VALUE_TOO_LARGE'
+    if (record === undefined && !isLongString) tenant.missCount += 1
     else tenant.hitCount += 1
     sizeBytes += record?.value?.length ?? 0
-    if (sizeBytes > READ_BYTES_MAX)
-      return new Refusal(`ERR the values are too large to read at once. The limit is ${READ_BYTES_MAX} bytes`)
+    if (sizeBytes > READ_BYTES_MAX || isLongString) return null
     results.push(result)
   }
   return results

@@ -5,8 +5,10 @@ import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
 import type { RateVerdict } from '../../services/rates/limiter.ts'
 import { hasLostAccess } from '../../services/streams/stream-access.ts'
+import { keyNamesOf } from '../commands/command.ts'
 import { RedisError } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
+import { isLong } from './request.ts'
 import type { Request } from './request.ts'
 
 type Verdict = RateVerdict | Promise<RateVerdict>
@@ -15,11 +17,12 @@ type Verdict = RateVerdict | Promise<RateVerdict>
 export function admit(connection: RedisConnection, requests: readonly Request[]): Promise<void> | undefined {
   const { addresses, admission } = connection.deps.services
   let [dataCount, eventCount] = [0, 0]
-  for (const { command, places, plan, rules } of requests) {
+  for (const { args, command, places, plan, rules } of requests) {
     if (rules === null) continue
     admission.countOperation(rules)
     admission.countTraffic(connection.caller)
-    const count = plan?.operations.length ?? Math.max(1, command.wait === undefined ? places.length : 1)
+    const keys = isLong(command, args) ? keyNamesOf(command, args) : places
+    const count = plan?.operations.length ?? Math.max(1, command.wait === undefined ? keys.length : 1)
     if (rules.keyLimiter === 'data') dataCount += count
     else if (rules.keyLimiter === 'events') eventCount += count
   }

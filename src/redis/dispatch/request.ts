@@ -1,5 +1,6 @@
 // Prepares a command for its route: finds it in the table, plans it, and checks the caller's permissions.
 import { asError } from '../../base/errors.ts'
+import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
@@ -22,6 +23,7 @@ export interface Request {
   readonly context: PlanContext
   /** The route of the HTTP API whose permissions and limits apply. */
   readonly rules: Route | null
+  /** Also null if the command is long. */
   readonly plan: CommandPlan | null
   /** The keys of a command without a plan. */
   readonly places: readonly Place[]
@@ -54,7 +56,7 @@ export function contextOf(connection: RedisConnection, number = connection.datab
   const context = planContextOf(number, {
     spaceOf: (one) => connection.databaseOf(one).space,
     nowMs: () => services.clock.nowMs(),
-    valueBytesMax: config.limits.valueSizeBytesMax,
+    valueBytesMax: config.limits.redisValueSizeBytesMax,
     cacheTtlMs: config.cache.standardTtlMs,
     receiverCount: (topic) => services.events.hub.countFor(connection.caller.entityId, topic, effort),
   })
@@ -71,6 +73,10 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
       requireDatabase(connection, (command = lookUp(args)))
     const access = command.accessWith?.(args) ?? command.access
     rules = access && routeOf(access, context.space)
+    if (isLong(command, args)) {
+      if (rules !== null) authorize(connection.caller, rules, NONE)
+      return { args, command, context, rules, plan: null, places: NONE, error: null }
+    }
     const plan = command.plan?.(args, context) ?? null
     const places = plan === null && access !== 'script' ? placesOf(keyNamesOf(command, args), context) : NONE
     if (rules !== null && access !== 'script') authorize(connection.caller, rules, plan?.operations ?? places)
@@ -80,6 +86,10 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
   }
 }
 
+/** Whether planning a command, or checking its keys, would hold up the node. A thread does that then. */
+export const isLong = ({ access, plan, run, wait }: TableEntry, args: readonly Buffer[]): boolean =>
+  args.length > BRIEF_KEYS_MAX && access !== null && (plan ?? run) !== undefined && wait === undefined
+
 /** In a transaction with a SELECT, the executor checks this. */
 export function requireDatabase({ hasDatabase, transaction }: RedisConnection, { access }: TableEntry): void {
   if (!hasDatabase && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(NO_DATABASE)
@@ -87,7 +97,7 @@ export function requireDatabase({ hasDatabase, transaction }: RedisConnection, {
 
 /** The route that a request takes when it is alone. */
 export function routeFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
-  if (plan === null) return command.run !== undefined && command.access === 'get' ? 'read' : 'job'
+  if (plan === null) return (command.run ?? command.plan) !== undefined && command.access === 'get' ? 'read' : 'job'
   return plan.operations.every(isRead) ? 'read' : 'direct'
 }
 

@@ -1,29 +1,32 @@
 // Runs a batch once against the state of this node, and finds out whether what it has read still holds. A batch that cannot claim keys reads
 // a snapshot instead.
+import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
+import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
+import { BOTH_SPACES } from '../../contract/limits.ts'
 import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import { isQuotaCode } from '../../services/fairness/quota-margin.ts'
+import type { LargeCommits, OpenCommit } from '../../services/large-commits/large-commits.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { Entries, Frozen } from '../../state/state-reader.ts'
+import { HalfApplied } from '../../state/tables/lock-table.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
 import { pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { compareOf, updateOf } from '../commands/plan.ts'
 import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
+import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
-import type { Answer, Effects, Engine, Found, Place, Question, Work } from './formats.ts'
+import type { Answer, Effects, Engine, Found, Place, Question, Room, Work } from './formats.ts'
 
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
 const READ_COUNT_MAX = 2_048
-/** The replies of a job on the leader have to fit into a message between nodes. */
-const REPLY_BYTES_MAX = 4 * 1024 * 1024
-const LOCAL_REPLY_BYTES_MAX = 64 * 1024 * 1024
 const ID_START_BYTES = 8
 
 export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'reader' | 'services'> {
@@ -40,41 +43,57 @@ export class Attempt {
   readonly #leading: BatchClaim | null
   /** Null if it can claim keys. */
   readonly #snapshots: Map<Space, Promise<Frozen>> | null
+  /** Null unless a large commit has locked the keys. */
+  readonly #lock: OpenCommit | null
   readonly #countEffort = { left: COUNT_EFFORT_MAX }
-  #hasListedSnapshot = false
   readonly #nowMs: number
   /** Why a question could not be answered. */
   #failure: { readonly error: unknown } | null = null
 
-  constructor(deps: AttemptDeps, caller: Caller, leading: BatchClaim | null) {
+  constructor(deps: AttemptDeps, caller: Caller, leading: BatchClaim | null, lock: OpenCommit | null = null) {
     this.#deps = deps
     this.#caller = caller
     this.#leading = leading
-    this.#snapshots = leading === null || leading.spaces.length === 0 ? new Map() : null
+    this.#snapshots = leading === null || leading.spaces.length === 0 || lock !== null ? new Map() : null
+    this.#lock = lock
+    // In a snapshot, no key expires while the job runs.
+    for (const space of lock?.spaces ?? []) this.#snapshots?.set(space, Promise.resolve(deps.reader.freeze(space)))
     this.#nowMs = deps.services.clock.nowMs()
   }
 
-  async run(requests: readonly SeededWork[], jobCountMax: number, pool: number): Promise<Effects> {
+  async run(requests: readonly SeededWork[], jobCountMax: number, pool: number, room: Room): Promise<Effects> {
+    const { reader } = this.#deps
+    const { entityId } = this.#caller
+    const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(entityId).splitRevision
+    const before = { value: splitRevisionIn('value'), cache: splitRevisionIn('cache') }
     try {
-      return await this.#run(requests, jobCountMax, pool)
+      const effects = await this.#run(requests, jobCountMax, pool, room)
+      // An earlier leader's commit can write a head before its pages, which its revision then does not guard.
+      for (const space of this.#snapshots === null ? BOTH_SPACES : []) {
+        const isTorn =
+          reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
+        if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
+      }
+      return effects
     } finally {
       for (const snapshot of this.#snapshots?.values() ?? []) snapshot.then((one) => one.close()).catch(() => {})
     }
   }
 
-  async #run(requests: readonly SeededWork[], jobCountMax: number, pool: number): Promise<Effects> {
+  async #run(requests: readonly SeededWork[], jobCountMax: number, pool: number, room: Room): Promise<Effects> {
     const { config, engine, random } = this.#deps
-    const isFrozen = this.#snapshots !== null
+    const isFrozen = this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true
     // A head from this thread could be newer than the pages that the other one finds.
     const isNeeded = ({ space }: Place): boolean => isFrozen || space === 'cache' || engine.readsValues !== true
     const records = await this.#fetch(requests.flatMap(({ hints }) => hints.filter(isNeeded)))
     const batch = batchFormat.encode({
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
-      valueBytesMax: config.limits.valueSizeBytesMax,
+      valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
       jobCountMax,
-      replyBytesMax: this.#leading === null ? LOCAL_REPLY_BYTES_MAX : REPLY_BYTES_MAX,
+      room,
+      events: config.events,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
       isFrozen,
       records,
@@ -101,14 +120,16 @@ export class Attempt {
     requests: readonly Work[],
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
-    const { addedBytes, changes, events, otherCount, reads, workerCount } = effects
+    const { changes, events, reads, staged } = effects
     const { services } = this.#deps
     const { entityId } = this.#caller
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
     const isWanted = this.#leading?.isWanted
     if (this.#snapshots === null) for (const space of spaces) this.#leading?.require(space)
-    if (this.#hasListedSnapshot && changes.length > 0)
-      throw new Refusal('ERR this script or transaction is too large to both list and change keys')
+    if (staged.some(({ parts }) => parts.length > 0) || (staged.length > 0 && this.#snapshots?.size === 2))
+      throw new Refusal(
+        'ERR a command of this size needs the permission to write if it publishes, or if it reads both values and the cache',
+      )
     // Only a commit shows that values and cache entries were not read in the middle of a write of both.
     if (changes.length + events.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
@@ -136,14 +157,42 @@ export class Attempt {
       })
       return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
     }
+    return this.#withinQuota(effects, requests, store)
+  }
+
+  /** The same for a large job. `reply` is what does not fit into the receipt. */
+  async commitInParts(
+    effects: Effects,
+    request: Work,
+    receipt: Parameters<LargeCommits['decide']>[2],
+    reply: Buffer,
+  ): Promise<boolean> {
+    const { largeCommits } = this.#deps.services
+    const lock = must(this.#lock, 'it has a lock')
+    const changed = effects.staged.filter(({ parts }) => parts.length > 0)
+    if (changed.length === 0) return true
+    if (changed.some(({ space }) => !lock.spaces.includes(space))) throw new NeedsBothSpaces()
+    const all = effects.staged.filter(({ space }) => lock.spaces.includes(space))
+    await this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, null, isFree))
+    await largeCommits.stage(lock, all, reply)
+    return this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, receipt, isFree))
+  }
+
+  /** Calls `store` again if workers may exceed the quota. */
+  #withinQuota(
+    { addedBytes, changes, otherCount, workerCount }: Effects,
+    requests: readonly Work[],
+    store: (isFree: (space: Space) => boolean) => Promise<boolean>,
+  ): Promise<boolean> {
+    const { services } = this.#deps
+    const { entityId } = this.#caller
     // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
     const isOneKind = otherCount === 0 || workerCount + otherCount === 1
     return store((space) => isOneKind && addedBytes[space] <= 0).catch((error: unknown) => {
       const [space, other] = (['value', 'cache'] as const).filter((one) => addedBytes[one] > 0)
       const isAtQuota = error instanceof InsiError && isQuotaCode(error.code)
-      if (!isAtQuota || !isOneKind || this.#snapshots !== null || space === undefined || other !== undefined)
-        throw error
-      const sent = Buffer.concat(requests.map(({ jobs }) => jobs))
+      if (!isAtQuota || !isOneKind || space === undefined || other !== undefined) throw error
+      const sent = Buffer.concat(requests.map(({ jobs }) => jobs.subarray(-PEER_MESSAGE_SIZE_BYTES_MAX)))
       const isWork = otherCount === 0 || services.margin.isForJob(entityId, sent, changes)
       if (isWork && services.margin.hasRoom(entityId, space, addedBytes[space])) return store(() => true)
       throw error
@@ -154,6 +203,10 @@ export class Attempt {
     if (question.type === 'records') return { type: 'records', records: await this.#fetch(question.places) }
     const { entityId } = this.#caller
     const { questions, services } = this.#deps
+    if (question.type === 'around') {
+      const snapshot = await must(this.#snapshotOf(question.space), 'it reads a snapshot')
+      return { type: 'around', range: await snapshot.around(entityId, question.key) }
+    }
     if (question.type === 'receivers')
       return { type: 'receivers', count: services.events.hub.countFor(entityId, question.topic, this.#countEffort) }
     if (question.type === 'cursor')
@@ -166,7 +219,6 @@ export class Attempt {
     const { database, grants } = question
     const snapshot = await this.#snapshotOf(database.space)
     if (snapshot === undefined) await this.#leading?.claimAll(database.space)
-    else this.#hasListedSnapshot = true
     const lists = storedKeysIn(this.#deps, this.#caller, database, accessOf({ grants }), snapshot)
     if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
     const { after, cursor } = question
@@ -175,12 +227,10 @@ export class Attempt {
   }
 
   #snapshotOf(space: Space): Promise<Frozen> | undefined {
-    const { reader, services } = this.#deps
-    if (this.#snapshots?.has(space) === false)
-      this.#snapshots.set(
-        space,
-        services.readGate.enter(this.#caller, 'linearizable', [space]).then(() => reader.freeze(space)),
-      )
+    if (this.#snapshots?.has(space) === false) {
+      if (this.#lock !== null) throw new NeedsBothSpaces()
+      this.#snapshots.set(space, this.#deps.services.readGate.freeze(this.#caller, 'linearizable', space))
+    }
     return this.#snapshots?.get(space)
   }
 

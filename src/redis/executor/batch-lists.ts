@@ -9,6 +9,7 @@ import { ALL_KEYS, checkKeyCount } from '../cluster/stored-keys.ts'
 import type { KeyLists } from '../commands/call.ts'
 import { updateOf } from '../commands/plan.ts'
 import { globOf } from '../protocol/glob.ts'
+import { runOperations } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -31,7 +32,11 @@ export function batchListsOf(
   const { space } = database
   return {
     scan: (options) => pageOf(lists, { ...options, after: NO_BYTES }),
-    read: (keys) => overlay.run(keys.map((key) => updateOf(key, { space, valueBytesMax: 0 }))),
+    read: (keys) =>
+      runOperations(
+        overlay,
+        keys.map((key) => updateOf(key, { space, valueBytesMax: 0 })),
+      ),
     matching: (pattern) => keysOf(lists, pattern),
     random() {
       const keys = keysOf(lists, ALL_KEYS, 1)
@@ -46,7 +51,10 @@ export function batchListsOf(
     flush(numbers = [database.number]) {
       for (const one of numbers.map((number) => open(number))) {
         const keys = keysOf(one, ALL_KEYS)
-        for (const key of keys) overlay.delete(one.database.space, key)
+        for (const key of keys) {
+          overlay.tidy()
+          overlay.delete(one.database.space, key)
+        }
         if (keys.length > 0) onFlush(one.database.number)
       }
     },

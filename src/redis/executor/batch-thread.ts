@@ -4,25 +4,40 @@ import { must } from '../../base/assert.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { Lua } from '../lua/lua.ts'
+import { ENTRY_ROOM } from './room.ts'
+import { Garbage } from './garbage.ts'
 import { runBatch } from './run-batch.ts'
-import { bufferOf, copyOf } from './thread-messages.ts'
+import { bufferOf, movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
-const { answers, signal, store } = workerData as ThreadData
-const lua = new Lua()
-const send = (message: ThreadMessage): void => parentPort?.postMessage(message)
+const { answers, kind, signal, store } = workerData as ThreadData
+let lua = new Lua()
+const garbage = kind === 'large' ? new Garbage() : null
+
+function onProgress(sizeBytes: number): void {
+  signal[1] = sizeBytes / 1024
+  garbage?.onProgress(sizeBytes)
+}
+
+function send(bytes: Buffer, about: Omit<ThreadMessage, 'data'>): void {
+  const [data, moved] = movable(bytes)
+  parentPort?.postMessage({ ...about, data } satisfies ThreadMessage, moved)
+}
 
 function ask(question: Buffer): Buffer {
   Atomics.store(signal, 0, 0)
-  send({ isDone: false, data: copyOf(question) })
+  send(question, { isDone: false })
   while (Atomics.load(signal, 0) === 0) Atomics.wait(signal, 0, 0)
   return bufferOf(must(receiveMessageOnPort(answers), 'the answer comes before the signal').message as Uint8Array)
 }
 
 function serve(readValue?: ReadValue): void {
-  parentPort?.on('message', (batch: Uint8Array) =>
-    send({ isDone: true, data: copyOf(runBatch(lua, bufferOf(batch), ask, readValue)) }),
-  )
+  parentPort?.on('message', (batch: Uint8Array) => {
+    send(runBatch(lua, bufferOf(batch), ask, readValue, onProgress), { isDone: true })
+    // Its memory never shrinks.
+    if (lua.sizeBytes > ENTRY_ROOM.memoryBytesMax) lua = new Lua()
+    if (garbage !== null) setImmediate(() => garbage.onIdle())
+  })
   parentPort?.postMessage('ready')
 }
 

@@ -11,13 +11,14 @@ import { routeOf } from '../commands/access.ts'
 import type { AccessName } from '../commands/access.ts'
 import type { Call } from '../commands/call.ts'
 import type { Run } from '../commands/command.ts'
-import { targetOf } from '../commands/plan.ts'
+import { applied, targetOf, updateOf } from '../commands/plan.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { keyOf } from '../protocol/arguments.ts'
-import { NoRoom, RedisError, SAME_KEYS, WRONG_TYPE } from '../protocol/errors.ts'
+import { RedisError, SAME_KEYS, WRONG_TYPE, checkValueSize, tooMuchToCopy } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import type { Content } from './effects.ts'
+import { runOperations, storeString, stringOf } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
 /** What a string adds to a reply besides its bytes, roughly. */
@@ -68,7 +69,7 @@ export class CollectionCall implements Call {
     const { context, overlay } = this.#parts
     this.require(access)
     if (access === 'get') this.#counted = new Set()
-    if (texts.some(({ length }) => length > this.valueBytesMax)) throw insiError('VALUE_TOO_LARGE')
+    for (const { length } of texts) checkValueSize(length, context.valueBytesMax)
     run(this, texts)
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection
@@ -109,18 +110,24 @@ export class CollectionCall implements Call {
     return content === undefined ? 'none' : (content.collection?.type ?? 'string')
   }
 
-  string(name: string): Buffer | undefined {
+  string(name: string, start?: number, end?: number): Buffer | undefined {
     const content = this.#contentOf(this.#keyOf(name))
-    if (content?.collection !== undefined) throw new RedisError(WRONG_TYPE)
-    return content?.payload
+    if ((content?.collection?.type ?? 'string') !== 'string') throw new RedisError(WRONG_TYPE)
+    return content && stringOf(this.#parts.overlay, this.#parts.context.space, content, start, end)
   }
 
-  setString(name: string, payload: Buffer | null, expiry: 'keep' | 'reset'): void {
+  setString(name: string, payload: Buffer | null): void {
     const { context, overlay } = this.#parts
-    const key = this.#keyOf(name)
-    const kept = expiry === 'keep' ? this.#contentOf(key)?.expiresAtMs : undefined
-    if (payload !== null) overlay.store(context.space, key, { payload, expiresAtMs: kept ?? this.#standardExpiry })
-    else if (overlay.exists(context.space, key)) overlay.delete(context.space, key)
+    const [key, { space }] = [this.#keyOf(name), context]
+    if (payload !== null) storeString(overlay, { key, space }, payload, this.#standardExpiry)
+    else if (overlay.exists(space, key)) overlay.delete(space, key)
+  }
+
+  setRange(name: string, offset: number, value: Buffer): void {
+    const { context, overlay } = this.#parts
+    applied(
+      runOperations(overlay, [updateOf(this.#keyOf(name), context, { change: { type: 'splice', offset, value } })])[0],
+    )
   }
 
   copy(...[source, target, { isReplaced, number }]: Parameters<Call['copy']>): boolean {
@@ -148,8 +155,7 @@ export class CollectionCall implements Call {
   text(text: string | undefined): void {
     const { replyBytesMax } = this.#parts
     this.#replyBytes += TEXT_OVERHEAD_BYTES + (text?.length ?? 0)
-    if (this.#replyBytes > replyBytesMax)
-      throw new NoRoom(`ERR the reply is too large. The limit is ${replyBytesMax} bytes`)
+    if (this.#replyBytes > replyBytesMax) throw tooMuchToCopy(this.#replyBytes, replyBytesMax)
     if (text === undefined) this.out.null()
     else this.out.text(text)
   }

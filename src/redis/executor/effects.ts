@@ -16,13 +16,34 @@ export interface Change extends Place {
   /** Undefined if the key is deleted. */
   readonly content: Content | undefined
   /** What is stored. Undefined if there is nothing, or if the batch has not read it. */
-  readonly before: Content | undefined
+  readonly before: Before | undefined
 }
 
-type Records = Pick<Effects, 'addedBytes' | 'changes'>
+/** What a change needs to know of the record that it replaces. */
+export interface Before {
+  readonly sizeBytes: number
+  readonly id: Buffer | null
+  readonly pagesBytes: number
+  /** Null for a large job, which does not keep it. */
+  readonly payload: Buffer | null
+}
 
-export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => PageStore, newId: () => Buffer): Records {
-  const changes: Effects['changes'][number][] = []
+export const beforeOf = ({ collection, payload }: Content, keepsPayload: boolean): Before => ({
+  sizeBytes: payload.length,
+  id: collection?.id ?? null,
+  pagesBytes: collection?.pagesBytes ?? 0,
+  payload: keepsPayload ? payload : null,
+})
+
+export type ChangedRecord = Effects['changes'][number]
+
+/** Passes each record to `add`, with the size of what it replaces. Returns how much more room they need. */
+export function recordsOf(
+  all: readonly Change[],
+  pagesOf: (space: Space) => PageStore,
+  newId: () => Buffer,
+  add: (record: ChangedRecord, beforeBytes: number) => void,
+): Effects['addedBytes'] {
   const addedBytes = { value: 0, cache: 0 }
   // A collection can move to another key.
   const liveIds = new Set(all.map(({ content }) => content?.collection?.id))
@@ -30,29 +51,35 @@ export function recordsOf(all: readonly Change[], pagesOf: (space: Space) => Pag
   for (const { before, content, key, space } of all) {
     const encoded = content?.collection && encodeState(content.collection, pagesOf(space), newId)
     const value = encoded?.head ?? content?.payload ?? null
-    const { id: oldId, pagesBytes = 0 } = before?.collection ?? {}
+    const { id: oldId, pagesBytes = 0, sizeBytes = 0 } = before ?? {}
     const keepsPages = Buffer.isBuffer(oldId) && liveIds.has(oldId)
-    changes.push({
-      space,
-      key,
-      isDeleted: content === undefined,
-      value: value === before?.payload ? null : value,
-      expiresAtMs: content?.expiresAtMs ?? 0,
-      isCollection: encoded !== undefined,
-      keepsPages,
-    })
+    add(
+      {
+        space,
+        key,
+        isDeleted: content === undefined,
+        value: value === before?.payload ? null : value,
+        expiresAtMs: content?.expiresAtMs ?? 0,
+        isCollection: encoded !== undefined,
+        keepsPages,
+      },
+      sizeBytes,
+    )
     addedBytes[space] += (value === null ? 0 : key.length + value.length) + (encoded?.addedBytes ?? 0)
-    if (before !== undefined) addedBytes[space] -= key.length + before.payload.length
+    if (before !== undefined) addedBytes[space] -= key.length + sizeBytes
     // The old pages are only removed later, so it has to be a clear gain, like that of a trim.
     if (!keepsPages) addedBytes[space] -= pagesBytes / 2
     for (const [number, page] of encoded?.pages ?? [])
-      changes.push({
-        space,
-        key: pageKeyOf(encoded?.id as Buffer, number),
-        isDeleted: page === null,
-        value: page,
-        ...plain,
-      })
+      add(
+        {
+          space,
+          key: pageKeyOf(encoded?.id as Buffer, number),
+          isDeleted: page === null,
+          value: page,
+          ...plain,
+        },
+        encoded?.removedBytes.get(number) ?? 0,
+      )
   }
-  return { changes, addedBytes }
+  return addedBytes
 }

@@ -2,25 +2,45 @@
 // these keys are unchanged, store these changes and these receipts". A receipt has the replies to a request, so that the next leader can
 // answer it again.
 import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
+import { BOTH_SPACES, IDEMPOTENCY_WINDOW_MS } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
+import type { Parcels } from '../../peers/parcels.ts'
 import type { ServiceRequestOf } from '../../peers/service-messages.ts'
 import type { Caller } from '../../services/caller.ts'
 import { Turns } from '../../services/fairness/turns.ts'
+import type { OpenCommit } from '../../services/large-commits/large-commits.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
-import { SINCE } from '../../state/commands/command-codec.ts'
+import { LARGE_COMMITS_VERSION, SINCE } from '../../state/commands/command-codec.ts'
+import { HalfApplied } from '../../state/tables/lock-table.ts'
+import type { Lock } from '../../state/tables/lock-table.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import { RedisError, isUnavailable } from '../protocol/errors.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
-import { FIRST_READER_POOL, SEED_COUNT, failedOutcome, outcomesFormat, workFormat } from './formats.ts'
-import type { Work } from './formats.ts'
+import {
+  EMPTY_OUTCOME,
+  FIRST_LARGE_POOL,
+  FIRST_READER_POOL,
+  SEED_COUNT,
+  failedOutcome,
+  outcomeFormat,
+  outcomesFormat,
+  workFormat,
+} from './formats.ts'
+import type { Room, Work } from './formats.ts'
+import { ENTRY_ROOM, THRESHOLDS, roomOf } from './room.ts'
+import type { JobSize } from './room.ts'
 
 export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
+
+/** The ID of a lane begins with its creation time, like an idempotency key. */
+export const LANE_TIME_BYTES = 6
 
 const JOBS_PER_BATCH_MAX = 512
 const REQUESTS_PER_BATCH_MAX = 8
@@ -32,6 +52,8 @@ const ENTITIES_MAX = 10_000
 /** The latest answers take up at most 16 MiB. */
 const ANSWER_PAGES_MAX = 4_096
 const PAGE_BYTES = 4_096
+/** Longer than a sender takes to repeat its request. */
+const PARCEL_IDLE_MS_MAX = 5_000
 const ONE_AT_A_TIME = { runningMax: 1, waitingMax: Number.POSITIVE_INFINITY }
 
 export type JobsRequest = Omit<ServiceRequestOf<'jobs'>, 'type'>
@@ -47,7 +69,8 @@ interface Waiting extends Work {
   readonly request: JobsRequest
   /** It has no receipt, and does not need the leader. */
   readonly isLocal: boolean
-  readonly mayWrite: boolean
+  /** Of its sender. Null for this node. */
+  readonly address: string | null
   readonly seed: number
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
   /** Those in which no other batch of the entity may run meanwhile. Without any, it reads a snapshot. */
@@ -55,6 +78,8 @@ interface Waiting extends Work {
   /** It shares no batch. With `isAlone`, its jobs do not either. */
   isApart: boolean
   isAlone: boolean
+  /** Of its first job. */
+  size: JobSize
   isAnswered: boolean
 }
 
@@ -67,13 +92,16 @@ interface LatestAnswer {
   readonly sizeBytes: number
 }
 
-export type ExecutorDeps = AttemptDeps & Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
+export type ExecutorDeps = AttemptDeps &
+  Pick<RedisDeps, 'clock' | 'random' | 'replicator'> & { readonly parcels: Parcels }
 
 export class Executor {
   readonly #deps: ExecutorDeps & { readonly freeUntilMs: RecentMap<string, number> }
   /** By entity and pool. Only contains those that have requests. */
   readonly #queues = new Map<string, Waiting[]>()
   readonly #owners = { value: new Turns(ONE_AT_A_TIME), cache: new Turns(ONE_AT_A_TIME) }
+  /** For all writers together, and the same for all readers. */
+  readonly #turns = { large: new Turns({ ...ONE_AT_A_TIME, runningMax: 2 }), huge: new Turns(ONE_AT_A_TIME) }
   /** By lane. Batches that only read leave no receipt, but must not run again, because they might write then. */
   readonly #answers = new RecentMap<string, LatestAnswer>(
     ANSWER_PAGES_MAX,
@@ -82,10 +110,10 @@ export class Executor {
 
   constructor(deps: ExecutorDeps) {
     this.#deps = { ...deps, freeUntilMs: new RecentMap(ENTITIES_MAX) }
-    deps.replicator.channel.respond('jobs', async (request) => {
+    deps.replicator.channel.respond('jobs', async (request, address) => {
       const failed = { type: 'jobs', outcomes: [], isAlone: false } as const
       try {
-        const answer = await this.run(request)
+        const answer = await this.run(request, address)
         return answer === 'forgotten' ? { ...failed, errorCode: answer } : { type: 'jobs', ...answer, errorCode: '' }
       } catch (error) {
         return { ...failed, errorCode: codeOf(error) }
@@ -94,7 +122,7 @@ export class Executor {
   }
 
   /** Runs a request on the leader, unless an earlier attempt has. `forgotten` if that is no longer known. */
-  async run(request: JobsRequest): Promise<JobsAnswer | 'forgotten'> {
+  async run(request: JobsRequest, address: string | null = null): Promise<JobsAnswer | 'forgotten'> {
     if (this.#deps.replicator.channel.commandVersion < EXECUTOR_VERSION) throw insiError('UPGRADE_PENDING')
     const { laneId, sequence, term } = request
     if (term !== this.#deps.replicator.term) throw insiError('NO_LEADER')
@@ -102,7 +130,7 @@ export class Executor {
     const latest = this.#answers.get(id)
     if (latest !== undefined && latest.sequence > sequence) return 'forgotten'
     if (latest?.sequence === sequence && latest.term === term && latest.answer !== null) return latest.answer
-    const answer = this.#enqueue(request, false)
+    const answer = this.#enqueue(request, false, address).then((result) => this.#withStagedReply(request, result))
     this.#answers.set(id, { sequence, term, answer, sizeBytes: 0 })
     const note = (settled: Pick<LatestAnswer, 'answer' | 'sizeBytes'>): void => {
       if (this.#answers.get(id)?.answer === answer) this.#answers.set(id, { sequence, term, ...settled })
@@ -116,26 +144,28 @@ export class Executor {
     return result
   }
 
-  /** Runs a request on this node, whether it leads or not. If it writes, it can lose against other writers, or has no outcome unless it may. */
-  async runHere(request: JobsRequest, mayWrite = true): Promise<JobsAnswer> {
-    return (await this.#enqueue(request, true, mayWrite)) as JobsAnswer
+  /** Runs a request that only reads on this node, whether it leads or not. */
+  async runHere(request: JobsRequest): Promise<JobsAnswer> {
+    return (await this.#enqueue(request, true, null)) as JobsAnswer
   }
 
-  #enqueue(request: JobsRequest, isLocal: boolean, mayWrite = true): Promise<JobsAnswer | 'forgotten'> {
+  #enqueue(request: JobsRequest, isLocal: boolean, address: string | null): Promise<JobsAnswer | 'forgotten'> {
     const work = workFormat.decode(Buffer.from(request.work.buffer, request.work.byteOffset, request.work.length))
     const done = Promise.withResolvers<JobsAnswer | 'forgotten'>()
-    const waiting = {
+    const waiting: Waiting = {
       ...work,
       request,
       isLocal,
-      mayWrite,
+      address,
       seed: this.#deps.random.int(SEED_COUNT),
       done,
       ownSpaces: isLocal || work.isReader ? [] : [request.space],
-      isApart: !mayWrite,
+      isApart: false,
+      size: 'ordinary',
       isAlone: false,
       isAnswered: false,
     }
+    if (work.parcelId !== 0) grow(waiting)
     const id = `${request.entityId} ${poolOf(waiting)}`
     const queue = this.#queues.get(id)
     if (queue === undefined) void this.#runQueue(id, [waiting])
@@ -162,6 +192,10 @@ export class Executor {
     } catch (error) {
       const open = batch.filter(({ isAnswered }) => !isAnswered)
       if (error instanceof NeedsBothSpaces) for (const one of open) one.ownSpaces = ['value', 'cache']
+      else if (error instanceof HalfApplied)
+        await this.#deps.services.locks
+          .untilFree(entityId, BOTH_SPACES)
+          .catch((reason: unknown) => this.#fail(open, reason))
       // A script that has run out of time may only have been paused with its node.
       else this.#fail(open, claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error)
     } finally {
@@ -175,8 +209,10 @@ export class Executor {
       if (isUnavailable(error)) {
         one.isAnswered = true
         one.done.reject(error)
-      } else if (one.isAlone || (batch.length === 1 && one.jobCount === 1)) answer(one, [failedOutcome(error)])
-      else [one.isApart, one.isAlone] = [true, batch.length === 1]
+      } else if (one.isAlone || one.size !== 'ordinary' || (batch.length === 1 && one.jobCount === 1)) {
+        if (one.size !== 'ordinary' || !isTooLargeForEntry(error)) answer(one, [failedOutcome(error)])
+        else grow(one)
+      } else [one.isApart, one.isAlone] = [true, batch.length === 1]
     }
   }
 
@@ -184,13 +220,18 @@ export class Executor {
     const { isAlone, request } = first
     if (claim?.isWanted() === false) throw insiError('NO_LEADER')
     if (all.some((one) => one.request.isRepeated)) await claim?.settle(request.space)
+    const { locks } = this.#deps.services
+    // A receipt only counts once its commit has been applied.
+    if (locks.isLocked(request.entityId, [request.space])) await locks.untilFree(request.entityId, [request.space])
     let jobCountMax = isAlone ? 1 : JOBS_PER_BATCH_MAX
     for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
       const batch = claim === null ? all : all.filter((one) => !one.isAnswered && !this.#recall(one))
       if (batch.length === 0) return
+      if (first.size !== 'ordinary')
+        return this.#turns[first.size].run(Number(first.isReader), () => this.#runLarge(first, claim))
       const attempt = new Attempt(this.#deps, callerOf(request), claim)
-      const effects = await attempt.run(batch, jobCountMax, poolOf(first))
-      if (!first.mayWrite && effects.changes.length + effects.events.length > 0) return answer(first, [])
+      const effects = await attempt.run(batch, jobCountMax, poolOf(first), this.#roomOf(first))
+      if (effects.hasNoRoom) return grow(must(batch[0], 'it has run'))
       const ran = effects.outcomes.flatMap((outcomes, at) =>
         outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
       )
@@ -206,6 +247,76 @@ export class Executor {
       if (count > 1) jobCountMax = Math.ceil(ran.reduce((sum, { outcomes }) => sum + outcomes.length, 0) / 2)
     }
     throw insiError('OVERLOADED', `The keys have changed or expired ${ATTEMPTS_MAX} times while the script ran`)
+  }
+
+  get #hasLargeCommits(): boolean {
+    return this.#deps.replicator.channel.commandVersion >= LARGE_COMMITS_VERSION
+  }
+
+  #roomOf({ size, isLocal, isReader }: Waiting): Room {
+    const { services } = this.#deps
+    return roomOf({ size, isLocal, canLock: !isReader && this.#hasLargeCommits }, services.commandBytesMax)
+  }
+
+  /** Runs the first job of a request. Leaves it unanswered if it is huge, or if there is a receipt after all. */
+  async #runLarge(one: Waiting, claim: BatchClaim | null): Promise<void> {
+    const { parcels, replicator, services } = this.#deps
+    const { address, parcelId, request } = one
+    if (claim?.isWanted() === false) throw insiError('NO_LEADER')
+    if (claim !== null && !this.#hasLargeCommits) return answer(one, [failedOutcome(insiError('UPGRADE_PENDING'))])
+    const jobs = parcelId === 0 ? one.jobs : await parcels.fetch(address, parcelId)
+    // The sender then tries again, if it still waits.
+    if (jobs === null) throw insiError('NO_LEADER')
+    const [caller, work] = [callerOf(request), { ...one, jobs }]
+    const run = async (lock: OpenCommit | null): Promise<Buffer | null> => {
+      const attempt = new Attempt(this.#deps, caller, claim, lock)
+      const effects = await attempt.run([work], 1, FIRST_LARGE_POOL + Number(one.size === 'huge'), this.#roomOf(one))
+      if (effects.hasNoRoom && one.size === 'large') return (grow(one), null)
+      const outcome = must(effects.outcomes[0]?.[0], 'it has run')
+      services.keyReads.add(request.entityId, effects.tally)
+      if (lock === null) return (await attempt.commit(effects, [work], () => [])) ? outcome : null
+      const kept = replicator.channel.memberCount > 1 ? outcome : NO_BYTES
+      // The receipt of a request that has waited for long is soon forgotten.
+      const ageMs = services.clock.nowMs() - Buffer.from(request.laneId).readUIntBE(0, LANE_TIME_BYTES)
+      const fits = kept.length <= THRESHOLDS.replyBytesMax && ageMs < IDEMPOTENCY_WINDOW_MS / 4
+      const receipt = {
+        key: request.laneId,
+        sequence: request.sequence,
+        value: outcomesFormat.encode([fits ? kept : NO_BYTES]),
+      }
+      return (await attempt.commitInParts(effects, work, receipt, fits ? NO_BYTES : kept)) ? outcome : null
+    }
+    const outcome = await (claim === null || one.isReader
+      ? run(null)
+      : services.largeCommits.locking(
+          { caller, name: nameOfRequest(request), spaces: claim.spaces, isWanted: claim.isWanted },
+          run,
+        ))
+    if (outcome === null) return
+    if (claim === null || outcome.length <= THRESHOLDS.replyBytesMax) return answer(one, [outcome])
+    const { ended, outcomes } = this.#offer(request, [outcome])
+    answer(one, outcomes)
+    await ended
+  }
+
+  /** The receipt of a large job may have had no room for its reply. */
+  async #withStagedReply(request: JobsRequest, result: JobsAnswer | 'forgotten'): Promise<JobsAnswer | 'forgotten'> {
+    if (result === 'forgotten' || result.outcomes[0] !== UNKNOWN) return result
+    const pieces = await this.#deps.services.largeCommits.replyOf(request.entityId, nameOfRequest(request))
+    return pieces.length === 0 ? result : { ...result, outcomes: this.#offer(request, pieces).outcomes }
+  }
+
+  /** Lets the sender fetch an outcome. If it does not, a repeated request looks for the receipt again. */
+  #offer(request: JobsRequest, pieces: readonly Buffer[]) {
+    const { ended, id: parcelId } = this.#deps.parcels.offer(pieces, PARCEL_IDLE_MS_MAX)
+    const id = latin1Of(request.laneId)
+    void ended.then((hasArrived) => {
+      const latest = this.#answers.get(id)
+      if (hasArrived) this.#deps.services.largeCommits.forgetReply(nameOfRequest(request))
+      else if (latest?.sequence === request.sequence && latest.term === request.term)
+        this.#answers.set(id, { ...latest, answer: null })
+    })
+    return { ended, outcomes: [outcomeFormat.encode({ ...EMPTY_OUTCOME, parcelId })] }
   }
 
   #receiptsOf(
@@ -249,6 +360,9 @@ export class Executor {
           outcomesFormat.decode(value).map((kept) => (kept.length > 0 ? kept : UNKNOWN)),
         )
     }
+    const isOwn = ({ isDecided, name }: Lock): boolean => isDecided && name === nameOfRequest(one.request)
+    if (isForgotten && isRepeated && !one.isAnswered && isOwn(reader.locksIn(space).committed(entityId)))
+      answer(one, [UNKNOWN])
     if (isForgotten && !one.isAnswered) {
       one.isAnswered = true
       one.done.resolve('forgotten')
@@ -264,6 +378,19 @@ function answer(one: Waiting, outcomes: readonly Uint8Array[]): void {
   one.isAnswered = true
   one.done.resolve({ outcomes, isAlone: one.isAlone })
 }
+
+/** Without a lock, a large job would have hardly more room than an ordinary one. */
+function grow(one: Waiting): void {
+  const isLarge = one.size === 'ordinary' && one.ownSpaces.length > 0 && one.parcelBytes < ENTRY_ROOM.memoryBytesMax / 2
+  one.size = isLarge ? 'large' : 'huge'
+  one.isApart = true
+}
+
+const nameOfRequest = ({ laneId, sequence }: JobsRequest): string =>
+  `${Buffer.from(laneId).toString('hex')} ${sequence}`
+
+const isTooLargeForEntry = (error: unknown): boolean =>
+  error instanceof InsiError && (error.code === 'BODY_TOO_LARGE' || error.code === 'TOO_MUCH_STORED_DATA')
 
 /** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
 const poolOf = ({ isReader, request }: Waiting): number =>

@@ -13,13 +13,14 @@ import {
   uint,
 } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
+import { ByteWriter } from '../../base/byte-codec.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { insiError, isErrorCode } from '../../contract/errors.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
-import { NoRoom, RedisError, errorReplyText } from '../protocol/errors.ts'
+import { RedisError, errorReplyText } from '../protocol/errors.ts'
 
 /** Byte strings are always read as buffers. */
 const buffer = bytes as unknown as Field<Buffer>
@@ -111,35 +112,54 @@ export const workFormat = payloadOf(
     jobs: buffer,
     /** The caller may not change any key. */
     isReader: added(boolean, false),
+    /** If not 0, `jobs` is empty, and has to be fetched from the sender. */
+    parcelId: added(uint, 0),
+    parcelBytes: added(uint, 0),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
 
+/** Their memory is counted before they are encoded. */
+const longList = <Item>(item: Field<Item>) => list(item, Infinity)
+const jobHead = struct({ grants, version: uint, number: uint, watched: list(seen) })
+const textAt = nullable(uint)
+const textList = payloadOf('jobs', list(buffer))
 const jobList = payloadOf(
   'jobs',
   struct({
     texts: list(buffer),
-    jobs: list(
-      struct({
-        grants,
-        version: uint,
-        number: uint,
-        watched: list(seen),
-        commands: list(struct({ args: list(buffer), textAt: nullable(uint) })),
-      }),
-    ),
+    jobs: list(struct({ ...jobHead.fields, commands: longList(struct({ args: longList(buffer), textAt })) })),
   }),
 )
+const ARGUMENTS_PER_TURN = 8_192
+const WRITER_BYTES = 1024
 
-/** Jobs that have the same buffer as their text share it. */
-export function encodeJobs(all: readonly Job[]): Buffer {
+/** Writes a `jobList` in pieces, with a `pause` between them. Jobs that have the same buffer as their text share it. */
+export async function encodeJobs(all: readonly Job[], pause: () => Promise<void>): Promise<Buffer[]> {
   const texts = new Map<Buffer, number>()
-  const commandOf = ({ args, text }: JobCommand) => {
-    if (text !== null && !texts.has(text)) texts.set(text, texts.size)
-    return { args, textAt: text === null ? null : (texts.get(text) ?? null) }
+  const pieces: Buffer[] = []
+  let writer = new ByteWriter(WRITER_BYTES).varint(all.length)
+  let workCount = 0
+  for (const job of all) {
+    jobHead.write(writer, job)
+    writer.varint(job.commands.length)
+    for (const { args, text } of job.commands) {
+      writer.varint(args.length)
+      for (const one of args) {
+        writer.varint(one.length)
+        workCount += 1 + (one.length >>> 7)
+        if (workCount < ARGUMENTS_PER_TURN) writer.raw(one)
+        else {
+          pieces.push(writer.finish(), one)
+          ;[writer, workCount] = [new ByteWriter(WRITER_BYTES), 0]
+          await pause()
+        }
+      }
+      if (text !== null && !texts.has(text)) texts.set(text, texts.size)
+      textAt.write(writer, text && (texts.get(text) ?? null))
+    }
   }
-  const jobs = all.map((job) => ({ ...job, commands: job.commands.map(commandOf) }))
-  return jobList.encode({ texts: [...texts.keys()], jobs })
+  return [textList.encode([...texts.keys()]), ...pieces, writer.finish()]
 }
 
 export function decodeJobs(data: Buffer): Job[] {
@@ -168,15 +188,15 @@ export const outcomeFormat = payloadOf(
   struct({
     failure: nullable(failure),
     /** One for each command, ready to be sent. Null if the job has failed, or if a watched key has changed. */
-    replies: nullable(list(buffer)),
+    replies: nullable(longList(buffer)),
     /** How many keys its scripts have read or changed, counted for each command. */
     operationCount: uint,
     /** How many messages they have published. */
     eventCount: added(uint, 0),
     /** A bit for each database that it has flushed. */
     flushedBits: added(uint, 0),
-    /** It has failed, but may fit on the client's node. */
-    hadNoRoom: added(boolean, false),
+    /** If not 0, the real outcome has to be fetched from the leader. */
+    parcelId: added(uint, 0),
   }),
 )
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
@@ -187,11 +207,11 @@ export const EMPTY_OUTCOME: Outcome = {
   operationCount: 0,
   eventCount: 0,
   flushedBits: 0,
-  hadNoRoom: false,
+  parcelId: 0,
 }
 
 export const failedOutcome = (error: unknown): Buffer =>
-  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error), hadNoRoom: error instanceof NoRoom })
+  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error) })
 
 export const outcomesFormat = payloadOf('outcomes', list(buffer))
 
@@ -207,6 +227,22 @@ export type Found = ValueOf<typeof found>
 
 export const SEED_COUNT = 2 ** 31
 
+const room = struct({
+  /** It has one job, whose keys are locked or in a snapshot. Its changes are cut into parts. */
+  isLarge: boolean,
+  /** That one log entry reads or changes. */
+  keyCountMax: uint,
+  changedBytesMax: uint,
+  /** All that it reads and changes, which bounds its time. */
+  usedBytesMax: double,
+  /** For what is read, together with the changes of a large job. A script has as much again. */
+  memoryBytesMax: uint,
+  /** Of one job. */
+  replyBytesMax: uint,
+  partRecordsMax: uint,
+})
+export type Room = ValueOf<typeof room>
+
 export const batchFormat = payloadOf(
   'a batch',
   struct({
@@ -215,8 +251,8 @@ export const batchFormat = payloadOf(
     valueBytesMax: uint,
     cacheTtlMs: uint,
     jobCountMax: uint,
-    /** Of one job. */
-    replyBytesMax: uint,
+    room,
+    events: struct({ retainMs: uint, retainSizeBytes: uint }),
     /** The IDs of new collections begin with these random bytes. */
     idStart: buffer,
     /** It reads a snapshot, which only the node has. */
@@ -235,7 +271,21 @@ export const effectsFormat = payloadOf(
   struct({
     /** For the first requests: those of their first jobs. The others have not run. */
     outcomes: list(list(buffer)),
+    /** The first job has failed, because it needs more room. */
+    hasNoRoom: boolean,
     reads: list(seen),
+    /** For each space of a large job. `changes` then only names its first keys, and there are no `reads` or `events`. */
+    staged: list(
+      struct({
+        space,
+        parts: list(buffer),
+        recordCount: uint,
+        eventCount: uint,
+        addedBytes: uint,
+        keptBytes: uint,
+        isSplit: boolean,
+      }),
+    ),
     /** Without a value, only the expiration changes. */
     changes: list(
       struct({
@@ -263,6 +313,8 @@ export const questionFormat = payloadOf(
   'a question',
   tagged({
     records: struct({ places: list(place) }),
+    /** Only in a snapshot. See state/record-ranges.ts. */
+    around: place,
     page: struct({ database, grants, pattern: buffer, limit: uint, after: buffer, cursor: nullable(uint) }),
     count: struct({ database, grants }),
     receivers: struct({ topic: string }),
@@ -278,6 +330,7 @@ export const answerFormat = payloadOf(
   tagged({
     /** At least the first one. */
     records: struct({ records: list(found) }),
+    around: struct({ range: buffer }),
     page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint }),
     count: struct({ count: uint }),
     receivers: struct({ count: uint }),
@@ -293,6 +346,8 @@ export type Answer = ReturnType<typeof answerFormat.decode>
 
 /** Pools from this one on are for callers that may not write. */
 export const FIRST_READER_POOL = 2
+/** From this one on, they are for large jobs. */
+export const FIRST_LARGE_POOL = 4
 
 /** Runs a batch. `answer` must not reject. Batches of different pools do not wait for each other. */
 export interface Engine {

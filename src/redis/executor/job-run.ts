@@ -9,19 +9,19 @@ import { fail, upper } from '../commands/options.ts'
 import { isRead, planContextOf } from '../commands/plan.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
-import { MIB } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { ReplyValue, writeValue } from '../lua/script-values.ts'
 import type { ScriptValue } from '../lua/script-values.ts'
 import { withoutShebang } from '../lua/shebang.ts'
 import { databaseNumberOf, integerOf, isArityMet, placesOf, word } from '../protocol/arguments.ts'
-import { NO_DATABASE, NoRoom, RedisError, errorReplyText, isRefusal } from '../protocol/errors.ts'
+import { NO_DATABASE, RedisError, errorReplyText, isRefusal, tooMuchToCopy } from '../protocol/errors.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { batchListsOf } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
 import { EMPTY_OUTCOME, SEED_COUNT, outcomeFormat } from './formats.ts'
 import type { Batch, Job, JobCommand } from './formats.ts'
+import { runOperations } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
@@ -67,7 +67,7 @@ export class JobRun {
     const scope: Scope = { number, isScript: false, isReadOnly: false }
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
-    const { replyBytesMax } = this.#parts.batch
+    const { replyBytesMax } = this.#parts.batch.room
     let sizeBytes = 0
     return commands.map(({ args, text }) => {
       try {
@@ -79,7 +79,7 @@ export class JobRun {
       }
       sizeBytes += out.sizeBytes
       if (sizeBytes <= replyBytesMax) return out.take()
-      throw new NoRoom(`ERR the replies of the transaction are too large. The limit is ${replyBytesMax / MIB} MiB`)
+      throw tooMuchToCopy(sizeBytes, replyBytesMax)
     })
   }
 
@@ -124,6 +124,7 @@ export class JobRun {
   #command(out: Replies, entry: TableEntry, args: readonly (Buffer | string)[], scope: Scope): number {
     const { batch, job, overlay } = this.#parts
     const { access, list, plan, run } = entry
+    overlay.tidy()
     if (entry.name === 'SELECT') {
       scope.number = null
       scope.number = databaseNumberOf(args.map(bytesOf)[1])
@@ -137,12 +138,12 @@ export class JobRun {
       const { operations, reply } = plan(bytes, context)
       if (access !== null) authorize(job, routeOf(entry.accessWith?.(bytes) ?? access, context.space), operations)
       if (scope.isReadOnly && !operations.every(isRead)) throw new RedisError(READ_ONLY)
-      reply(out, overlay.run(operations))
+      reply(out, runOperations(overlay, operations))
       return operations.length
     }
     if (access === null || (list ?? run) === undefined) throw new RedisError(cannotCall(entry.name))
     if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
-    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch]
+    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch.room]
     if (run === undefined) {
       const open = (number = context.number) => {
         const space = context.spaceOf(number)

@@ -2,38 +2,36 @@
 // Jobs that arrive in the meantime share the next one.
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
-import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
+import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
-import { Turns } from '../../services/fairness/turns.ts'
-import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
+import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
-import { NoRoom } from '../protocol/errors.ts'
-import { EXECUTOR_VERSION, Executor } from './executor.ts'
+import { EXECUTOR_VERSION, Executor, LANE_TIME_BYTES } from './executor.ts'
 import type { ExecutorDeps, JobsAnswer, JobsRequest } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
-import type { Outcome, Place, Submitted } from './formats.ts'
+import type { Outcome, Place, Submitted, Work } from './formats.ts'
+import { THRESHOLDS } from './room.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
 /** Each connection can add a whole pipeline, whose memory it counts itself. */
 const JOBS_PER_LANE_MAX = 250_000
 /** Larger requests would delay everything else that the nodes send to each other. */
 const FULL_BYTES = 1024 * 1024
-/** A larger job runs on this node. */
-const WORK_BYTES_MAX = (PEER_MESSAGE_SIZE_BYTES_MAX * 3) / 4
 const ARGUMENT_OVERHEAD_BYTES = 16
 const HINTS_MAX = 2_048
-/** Enough to wait for a few slow scripts. */
-const TOTAL_MS = 60_000
+const HINT_BYTES_MAX = 512
+const ANSWER_MS_MAX = 60_000
+/** How often the leader is asked for a reply that has not arrived completely. */
+const FETCHES_MAX = 5
 /** Receipts are forgotten by the age of their lane's ID, so a lane soon gets a new one. */
 const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
-const TIME_BYTES = 6
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
@@ -42,6 +40,8 @@ interface Waiting extends Submitted {
   isAlone: boolean
 }
 
+type LeaderAnswer = JobsAnswer & Pick<Attempt, 'address'>
+
 export class JobSender {
   readonly #deps: ExecutorDeps
   readonly #executor: Executor
@@ -49,8 +49,6 @@ export class JobSender {
   /** Only contains the lanes that have jobs. */
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
-  /** They need much memory, so the node runs one for all writers and one for all readers. */
-  readonly #largeReads = new Turns({ runningMax: 1, waitingMax: Number.POSITIVE_INFINITY })
   #sequence = 0
 
   constructor(deps: ExecutorDeps) {
@@ -76,7 +74,7 @@ export class JobSender {
   /** Runs a job that changes nothing on this node. */
   async runHere(submitted: Submitted): Promise<Outcome> {
     const { space } = this.#deps.reader.databaseOf(submitted.caller.entityId, submitted.job.number)
-    const { outcomes } = await this.#executor.runHere(this.#requestOf('', space, [submitted]))
+    const { outcomes } = await this.#withRequest('', space, [submitted], (request) => this.#executor.runHere(request))
     const outcome = outcomeOf(must(outcomes[0], 'the first job has run'))
     if (outcome instanceof Error) throw outcome
     return outcome
@@ -112,18 +110,29 @@ export class JobSender {
 
   /** Those of the first jobs. */
   async #outcomesOf(lane: string, space: Space, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
-    const request = this.#requestOf(lane, space, taken)
-    const fits = request.work.length <= WORK_BYTES_MAX
-    const { isAlone, outcomes } = await (fits ? this.#askLeader(request) : this.#executor.runHere(request))
+    const { isAlone, outcomes } = await this.#withRequest(lane, space, taken, (request) => this.#fetchAnswer(request))
     for (const one of taken) one.isAlone ||= isAlone
-    const decoded = outcomes.map(outcomeOf)
-    const hasCopy = space === 'value' || !this.#deps.services.cacheGroup.isBehind
-    if (!fits || !hasCopy || decoded.length > 1 || !(decoded[0] instanceof NoRoom)) return decoded
-    // Here, its reply does not have to fit into a message between nodes.
-    const first = must(taken[0], 'it has run')
-    const runHere = () => this.#executor.runHere(this.#requestOf(lane, space, [first]), false)
-    const local = await this.#largeReads.run(Number(mayWriteKeys(first.caller)), runHere)
-    return local.outcomes.length === 0 ? decoded : local.outcomes.map(outcomeOf)
+    return outcomes
+  }
+
+  async #fetchAnswer(
+    request: JobsRequest,
+  ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[] }> {
+    const { parcels } = this.#deps
+    for (let count = 1; count <= FETCHES_MAX; count += 1) {
+      const answer = await (count === 1
+        ? this.#askLeader(request)
+        : this.#askLeader({ ...request, isRepeated: true }).catch(() => null))
+      if (answer === null) break
+      const outcomes = answer.outcomes.map(outcomeOf)
+      const [first] = outcomes
+      if (first === undefined || first instanceof Error || first.parcelId === 0) return { ...answer, outcomes }
+      const fetched = await parcels.fetch(answer.address, first.parcelId)
+      if (fetched === null) continue
+      parcels.confirm(answer.address, first.parcelId)
+      return { ...answer, outcomes: [outcomeOf(fetched)] }
+    }
+    throw insiError('OUTCOME_UNKNOWN')
   }
 
   /** The leader may be a member that this node has never heard from. */
@@ -132,15 +141,19 @@ export class JobSender {
     return Math.min(commandVersion, leaderCommandVersion ?? EXECUTOR_VERSION) >= EXECUTOR_VERSION
   }
 
-  #askLeader(first: JobsRequest): Promise<JobsAnswer> {
+  #askLeader(first: JobsRequest): Promise<LeaderAnswer> {
     let attemptCount = 0
-    const attempt = async (one: Attempt): Promise<JobsAnswer | 'forgotten'> => {
+    const attempt = async (one: Attempt): Promise<LeaderAnswer | 'forgotten'> => {
       const count = (attemptCount += 1)
       const answer = await this.#attempt(first, one)
       // If it has only read, a later attempt may have written since.
-      return count === attemptCount ? answer : 'forgotten'
+      return count === attemptCount && answer !== 'forgotten' ? { ...answer, address: one.address } : 'forgotten'
     }
-    return this.#requests.run<JobsAnswer>({ totalMs: TOTAL_MS, canRepeat: () => this.#isSupported, attempt })
+    return this.#requests.run<LeaderAnswer>({
+      totalMs: LARGE_COMMAND_WAIT_MS_MAX,
+      canRepeat: () => this.#isSupported,
+      attempt,
+    })
   }
 
   async #attempt(
@@ -149,39 +162,74 @@ export class JobSender {
   ): Promise<JobsAnswer | 'forgotten'> {
     const { replicator } = this.#deps
     if (!canRepeat) throw insiError('UPGRADE_PENDING')
-    const request = { ...first, term: replicator.term, isRepeated }
+    const request = { ...first, term: replicator.term, isRepeated: isRepeated || first.isRepeated }
     if (address === null) return this.#executor.run(request)
-    const answer = await replicator.channel.ask(address, { type: 'jobs', ...request }, timeoutMs)
+    const answer = await replicator.channel.ask(
+      address,
+      { type: 'jobs', ...request },
+      Math.min(timeoutMs, ANSWER_MS_MAX),
+    )
     if (answer?.errorCode === 'forgotten') return 'forgotten'
     if (answer?.errorCode === '') return answer
     throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
   }
 
-  #requestOf(lane: string, space: Space, all: readonly Submitted[]): JobsRequest {
+  /** `lane` is empty for a request that runs on this node. */
+  async #withRequest<Result>(
+    lane: string,
+    space: Space,
+    all: readonly Submitted[],
+    send: (request: JobsRequest) => Promise<Result>,
+  ): Promise<Result> {
+    const { parcels, replicator, services } = this.#deps
+    const { channel } = replicator
+    const pieces = await encodeJobs(
+      all.map(({ job }) => job),
+      () => new Promise((resolve) => channel.schedule(resolve)),
+    )
+    const parcelBytes = pieces.reduce((sum, { length }) => sum + length, 0)
+    if (parcelBytes <= THRESHOLDS.workBytesMax)
+      return send(this.#requestOf(lane, space, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
+    if (
+      lane !== '' &&
+      Math.min(channel.commandVersion, channel.leaderCommandVersion ?? Infinity) < LARGE_COMMITS_VERSION
+    )
+      throw insiError('UPGRADE_PENDING')
+    const { id } = parcels.offer(pieces, LARGE_COMMAND_WAIT_MS_MAX)
+    const request = this.#requestOf(lane, space, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
+    return services.locks.excusing(request.entityId, send(request)).finally(() => parcels.confirm(null, id))
+  }
+
+  #requestOf(
+    lane: string,
+    space: Space,
+    all: readonly Submitted[],
+    content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
+  ): JobsRequest {
     const { caller } = must(all[0], 'a request has a job')
     const { entityId, kind, presentedKeyUuid } = caller
     const hints = new Map<string, Place>()
     for (const one of all)
-      for (const hint of one.hints) if (hints.size < HINTS_MAX) hints.set(placeId(hint.space, hint.key), hint)
+      for (const hint of one.hints)
+        if (hints.size < HINTS_MAX && hint.key.length <= HINT_BYTES_MAX) hints.set(placeId(hint.space, hint.key), hint)
     const work = workFormat.encode({
       spaces: databasesOf(this.#deps, caller).map((one) => one.space),
       hints: [...hints.values()],
       jobCount: all.length,
       isReader: !mayWriteKeys(caller),
-      jobs: encodeJobs(all.map(({ job }) => job)),
+      ...content,
     })
     this.#sequence += 1
     const name = { laneId: this.#idOf(lane), sequence: this.#sequence, term: 0, isRepeated: false }
     return { ...name, entityId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space, work }
   }
 
-  /** Begins with its creation time, like an idempotency key. */
   #idOf(lane: string): Buffer {
     const { clock, random, services } = this.#deps
     const known = this.#laneIds.get(lane)
     if (known !== undefined && clock.monotonicMs() - known.sinceMs < LANE_ID_MS) return known.id
     const id = Buffer.alloc(IDEMPOTENCY_KEY_BYTES, random.bytes(IDEMPOTENCY_KEY_BYTES))
-    id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, TIME_BYTES)
+    id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, LANE_TIME_BYTES)
     this.#laneIds.set(lane, { id, sinceMs: clock.monotonicMs() })
     return id
   }
@@ -189,8 +237,7 @@ export class JobSender {
 
 function outcomeOf(encoded: Uint8Array): Outcome | Error {
   const outcome = outcomeFormat.decode(Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length))
-  if (outcome.failure === null) return outcome
-  return outcome.hadNoRoom ? new NoRoom(outcome.failure.text) : errorOfFailure(outcome.failure)
+  return outcome.failure === null ? outcome : errorOfFailure(outcome.failure)
 }
 
 /** How many of the jobs, from the first, share a request. */
@@ -204,6 +251,7 @@ function countWithRoom(queue: readonly Waiting[]): number {
       for (const { length } of args) sizeBytes += length + ARGUMENT_OVERHEAD_BYTES
       if (!texts.has(text)) sizeBytes += text?.length ?? 0
       texts.add(text)
+      if (sizeBytes > FULL_BYTES) break
     }
     return at > 0 && (sizeBytes > FULL_BYTES || at >= JOBS_PER_REQUEST_MAX)
   })

@@ -1,33 +1,31 @@
 // The records that a batch sees: the stored ones, which it asks for when it needs them, and its own changes.
 import { must } from '../../base/assert.ts'
-import { expiryOf } from '../../base/expiry.ts'
 import { placeId } from '../../cache/claims.ts'
-import { GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/observe/key-reads.ts'
-import type { StoreOperation } from '../../services/operation-commands.ts'
-import { bumped, needsString, updated } from '../../state/apply/updated.ts'
-import { COLLECTION_ID_BYTES } from '../../state/collection-records.ts'
-import { accepted, rejected } from '../../state/commands/commands.ts'
-import type { CommandResult, Space } from '../../state/commands/commands.ts'
-import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
-import type { PlannedOperation } from '../commands/plan.ts'
+import { COLLECTION_ID_BYTES, isPageKey } from '../../state/collection-records.ts'
+import type { Space } from '../../state/commands/commands.ts'
 import { MIB } from '../lua/lua-stack.ts'
-import { NoRoom, Refusal } from '../protocol/errors.ts'
+import { NoRoom, Refusal, tooMuchMemory } from '../protocol/errors.ts'
 import { decodeState } from '../trees/collection.ts'
 import type { PageStore } from '../trees/collection.ts'
-import { recordsOf } from './effects.ts'
-import type { Change, Content } from './effects.ts'
+import { CommitParts } from './commit-parts.ts'
+import { beforeOf, recordsOf } from './effects.ts'
+import type { Change, ChangedRecord, Content } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
 import { OverlayPages } from './overlay-pages.ts'
+import type { RecordFinder } from './record-finder.ts'
 
-/** What one job can read, and what it can change or publish. */
-const KEYS_MAX = GUARDED_COMMANDS_MAX
-const RECORDS_BYTES_MAX = 32 * MIB
 /** No more jobs are added after this, so that the next one probably fits into the commit too. */
 const FULL_BYTES = MIB
 /** The same, because a batch has the time limit of a single job. */
 const FULL_VISITS = 500_000
 const OPERATION_BYTES = 64
+/** The memory for a record besides its bytes. */
+const RECORD_BYTES = 448
+/** The share of its memory in which a large job keeps what it has read. */
+const CACHED_SHARE = 1 / 6
+const NAMED_KEYS_MAX = 64
 
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}
@@ -38,22 +36,25 @@ interface Read {
   readonly content: Content | undefined
 }
 
-type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'nowMs' | 'records' | 'replyBytesMax'>
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'nowMs' | 'records' | 'room'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
 export class Overlay {
-  readonly #batch: Surroundings
+  readonly batch: Surroundings
   readonly #ask: (question: Question) => Answer
-  readonly #findValue: ((key: Buffer) => Found | undefined) | undefined
+  readonly #finder: RecordFinder | undefined
   readonly #stored = new Map<string, Found>()
   readonly #reads = new Map<string, Read>()
-  readonly #changes = new Map<string, Omit<Change, 'before'>>()
+  readonly #changes = new Map<string, Change>()
   readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
   /** The changes that the current job has replaced. */
-  readonly #replaced = new Map<string, Omit<Change, 'before'> | undefined>()
+  readonly #replaced = new Map<string, Change | undefined>()
+  /** In a large job, only that of the current command. */
   #readBytes = 0
+  #cachedBytes = 0
+  #workBytes = 0
   #commitBytes = 0
   #visitCount = 0
   /** Grows with each change. */
@@ -62,20 +63,22 @@ export class Overlay {
   tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
+  /** Called with the size of all that has been read and changed so far. */
+  onProgress: ((sizeBytes: number) => void) | undefined
 
-  constructor(
-    batch: Surroundings,
-    ask: (question: Question) => Answer,
-    findValue?: (key: Buffer) => Found | undefined,
-  ) {
-    this.#findValue = findValue
-    this.#batch = batch
+  constructor(batch: Surroundings, ask: (question: Question) => Answer, finder?: RecordFinder) {
+    this.#finder = finder
+    this.batch = batch
     this.#ask = ask
     this.#keep(batch.records)
   }
 
   get isFull(): boolean {
-    return this.#commitBytes > FULL_BYTES || this.#readBytes > RECORDS_BYTES_MAX / 2 || this.#visitCount > FULL_VISITS
+    return (
+      this.#commitBytes > FULL_BYTES ||
+      this.#readBytes > this.batch.room.memoryBytesMax / 2 ||
+      this.#visitCount > FULL_VISITS
+    )
   }
 
   /** Waits for the answer. */
@@ -93,6 +96,7 @@ export class Overlay {
     const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
     this.#replaced.clear()
     return (keepsReads) => {
+      if (this.batch.room.isLarge) this.#changes.clear()
       for (const [id, before] of this.#replaced) {
         if (before === undefined) this.#changes.delete(id)
         else this.#changes.set(id, before)
@@ -142,30 +146,35 @@ export class Overlay {
 
   /** Asks for the records of many keys at once. */
   prepare(places: readonly Place[]): void {
-    if (places.length < 2 || places.length > KEYS_MAX) return
+    if (places.length < 2) return
     const unknown = places.filter(
-      ({ key, space }) =>
-        (space === 'cache' || this.#findValue === undefined) && !this.#stored.has(placeId(space, key)),
+      ({ key, space }) => this.#finder?.serves(space) !== true && !this.#stored.has(placeId(space, key)),
     )
     if (unknown.length > 1) this.#keep(this.ask({ type: 'records', places: unknown }).records)
   }
 
-  /** Gives the results that the operations would have if they were stored now. */
-  run(operations: readonly PlannedOperation[]): CommandResult[] {
-    if (operations.length > 1) this.prepare(operations.filter((one) => one.op === 'update'))
-    return operations.map((operation) => {
-      if (operation.op !== 'publish') return this.#change(operation)
-      this.#events.push(operation)
-      this.#count(operation.topic.length + operation.data.length)
-      return accepted(0)
-    })
+  /** Call this between commands. A large job then only counts `heldBytes` of what it has read, because it can read the rest again. */
+  tidy(heldBytes = 0): void {
+    const { isLarge, memoryBytesMax } = this.batch.room
+    if (!isLarge) return
+    this.#readBytes = heldBytes
+    if (this.#cachedBytes < CACHED_SHARE * memoryBytesMax) return
+    this.#cachedBytes = 0
+    this.#reads.clear()
+    this.#stored.clear()
+    for (const pages of Object.values(this.#pages)) pages.forget()
+  }
+
+  publish(event: Effects['events'][number]): void {
+    this.#events.push(event)
+    this.#count(event.topic.length + event.data.length)
   }
 
   pagesOf(space: Space): PageStore {
     return (this.#pages[space] ??= new OverlayPages({
       fetch: (key, following) => {
         const { value } = this.#found(space, key, placeId(space, key), following)
-        this.#countRead(value)
+        this.#countFetched(value)
         return value
       },
       count: (sizeBytes) => this.#count(sizeBytes - OPERATION_BYTES),
@@ -173,79 +182,39 @@ export class Overlay {
     }))
   }
 
-  get effects(): Omit<Effects, 'otherCount' | 'outcomes' | 'workerCount'> {
-    const changes = [...this.#changes].map(([id, change]) => ({ ...change, before: this.#reads.get(id)?.content }))
+  effects(retention: Batch['events']): Omit<Effects, 'hasNoRoom' | 'otherCount' | 'outcomes' | 'workerCount'> {
+    const { room } = this.batch
     let idCount = 0
     const newId = (): Buffer => {
-      const id = Buffer.concat([this.#batch.idStart], COLLECTION_ID_BYTES)
-      id.writeUInt32BE((idCount += 1), this.#batch.idStart.length)
+      const id = Buffer.concat([this.batch.idStart], COLLECTION_ID_BYTES)
+      id.writeUInt32BE((idCount += 1), this.batch.idStart.length)
       return id
     }
-    const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
-    return {
-      reads,
-      ...recordsOf(changes, (space) => this.pagesOf(space), newId),
-      events: this.#events,
-      tally: this.tally,
+    const changes: ChangedRecord[] = []
+    const parts = room.isLarge ? { value: new CommitParts(room), cache: new CommitParts(room) } : null
+    const addedBytes = recordsOf(
+      [...this.#changes.values()],
+      (space) => this.pagesOf(space),
+      newId,
+      (record, beforeBytes) => {
+        parts?.[record.space].add(record, beforeBytes)
+        this.#workBytes += RECORD_BYTES + (record.value?.length ?? 0)
+        this.onProgress?.(this.#workBytes + this.#changedBytes)
+        if (parts === null) changes.push(record)
+        else if (changes.length < NAMED_KEYS_MAX && !isPageKey(record.key)) changes.push({ ...record, value: null })
+      },
+    )
+    const effects = { addedBytes, changes, tally: this.tally }
+    if (parts === null) {
+      const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
+      return { ...effects, reads, events: this.#events, staged: [] }
     }
-  }
-
-  #change(operation: Exclude<PlannedOperation, { readonly op: 'publish' }>): CommandResult {
-    const { cacheTtlMs, nowMs } = this.#batch
-    const { key, space } = operation
-    const expiryAfter = (ttlMs: number | null): number => expiryOf(ttlMs ?? (space === 'cache' ? cacheTtlMs : 0), nowMs)
-    // It does not depend on the record, so other writers cannot get in its way.
-    const found = operation.op === 'replace' ? undefined : this.contentOf(space, key)
-    if (found === 'lost' && needsValue(operation)) return rejected('VALUE_LOST')
-    const current = found === 'lost' ? { payload: Buffer.alloc(0), expiresAtMs: 0 } : found
-    if (operation.op === 'update' && isRead(operation)) this.noteRead(space, current !== undefined)
-    switch (operation.op) {
-      case 'setnx':
-      case 'replace':
-        if (current !== undefined) return rejected('KEY_EXISTS')
-        this.store(space, key, { payload: operation.value, expiresAtMs: expiryAfter(operation.ttlMs) })
-        return accepted(0)
-      case 'count': {
-        if (current?.collection !== undefined) return rejected('WRONG_TYPE')
-        const value = bumped(current?.payload, { delta: operation.delta, min: null, isStrict: true })
-        if (typeof value === 'string') return rejected(value)
-        this.store(space, key, { payload: value, expiresAtMs: current?.expiresAtMs ?? expiryAfter(null) })
-        return accepted(0, { value })
-      }
-      case 'copy': {
-        const { isMove, isNew } = operation
-        const target = operation.target as Buffer
-        if (current === undefined || (isNew && this.exists(space, target))) return accepted(0, { succeeded: false })
-        if (key.equals(target)) return accepted(0, { succeeded: true })
-        if (isMove) this.delete(space, key)
-        this.store(space, target, current)
-        return accepted(0, { succeeded: true })
-      }
-      case 'update':
-        if (current !== undefined || !mayCreateWithoutTtl(operation)) return this.#update(operation, current)
-        return this.#update({ ...operation, expiry: { type: 'at', ms: expiryAfter(null) } }, current)
-    }
-  }
-
-  #update(operation: Extract<StoreOperation, { readonly op: 'update' }>, current: Content | undefined): CommandResult {
-    const { key, space } = operation
-    if (current?.collection !== undefined && needsString(operation)) return rejected('WRONG_TYPE')
-    const { next, succeeded } = updated(current, operation, this.#batch.nowMs)
-    if (typeof next === 'string') return rejected(next)
-    if (next === null && current !== undefined) this.delete(space, key)
-    else if (next)
-      this.store(space, key, {
-        ...(operation.change.type === 'none' && current),
-        payload: next.value as Buffer,
-        expiresAtMs: next.expiresAtMs,
-      })
-    if (current === undefined) return accepted(0, { succeeded })
-    const { collection, expiresAtMs, payload: value } = current
-    const sizeBytes = sizeOf(current) + (collection?.pagesBytes ?? 0)
-    return accepted(0, {
-      succeeded,
-      record: { sizeBytes, expiresAtMs, ...(collection ? { type: collection.type } : { value }) },
-    })
+    const staged = BOTH_SPACES.map((space) => ({
+      ...parts[space].end(space === 'value' ? this.#events.map((one) => ({ ...one, ...retention })) : []),
+      space,
+      addedBytes: Math.max(0, Math.ceil(addedBytes[space])),
+    }))
+    return { ...effects, reads: [], events: [], staged }
   }
 
   contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
@@ -265,24 +234,29 @@ export class Overlay {
       payload === null ? undefined : { payload, expiresAtMs, ...(isCollection && { collection: decodeState(payload) }) }
     const read = { found, content }
     this.#reads.set(id, read)
-    this.#count(key.length)
-    this.#countRead(payload)
+    if (!this.batch.room.isLarge) this.#count(key.length)
+    this.#countFetched(payload, key.length)
     return read
   }
 
   #found(space: Space, key: Buffer, id: string, following: () => readonly Buffer[] = () => []): Found {
-    const found = this.#stored.get(id) ?? (space === 'value' ? this.#findValue?.(key) : undefined)
+    const found = this.#stored.get(id) ?? this.#finder?.find(space, key)
     if (found !== undefined) return found
     const places = [key, ...following()].map((one) => ({ space, key: one }))
     this.#keep(this.ask({ type: 'records', places }).records)
     return must(this.#stored.get(id), 'the first record is always part of the answer')
   }
 
-  #countRead(value: Buffer | null): void {
-    const bytesMax = Math.max(RECORDS_BYTES_MAX, 2 * this.#batch.replyBytesMax)
-    this.#readBytes += value?.length ?? 0
-    if (this.#readBytes > bytesMax)
-      throw new NoRoom(`ERR the command or transaction uses too much data. The limit is ${bytesMax / MIB} MiB`)
+  #countFetched(value: Buffer | null, keyBytes = 0): void {
+    const sizeBytes = keyBytes + (value?.length ?? 0)
+    this.#cachedBytes += RECORD_BYTES + sizeBytes
+    this.#workBytes += RECORD_BYTES + sizeBytes
+    this.countRead(sizeBytes)
+  }
+
+  countRead(sizeBytes: number): void {
+    this.#readBytes += sizeBytes
+    this.#check()
   }
 
   #keep(records: readonly Found[]): void {
@@ -294,31 +268,41 @@ export class Overlay {
 
   store(space: Space, key: Buffer, content: Content | undefined): void {
     const id = placeId(space, key)
-    const before = this.#changes.get(id)
+    const { isLarge } = this.batch.room
+    const earlier = this.#changes.get(id)
+    // A large commit checks its quota in advance, so it has to know all that it replaces.
+    const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
     this.storeCount += 1
-    this.#changes.set(id, { space, key, content })
-    if (!this.#replaced.has(id)) this.#replaced.set(id, before)
-    const addedBytes = sizeOf(content) - sizeOf(before?.content)
-    this.#count(before === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
+    this.#changes.set(id, { space, key, content, before: earlier?.before ?? (stored && beforeOf(stored, !isLarge)) })
+    if (!isLarge && !this.#replaced.has(id)) this.#replaced.set(id, earlier)
+    const addedBytes = sizeOf(content) - sizeOf(earlier?.content)
+    this.#count(earlier === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
   }
 
+  /** This is only an upper estimate, which bounds the memory. The commit checks the real size. */
   #count(sizeBytes: number): void {
     this.#commitBytes += OPERATION_BYTES + sizeBytes
-    // This is only an upper estimate, which bounds the memory. The commit checks the real size.
-    if (this.#commitBytes > RECORDS_BYTES_MAX)
-      throw new NoRoom(
-        `ERR the script or transaction changes too much data. The limit is ${OPERATIONS_BYTES_MAX} bytes`,
-      )
-    if (Math.max(this.#reads.size, this.#changes.size + this.#events.length) <= KEYS_MAX) return
-    throw new NoRoom(`ERR the command or transaction uses too many keys. The limit is ${KEYS_MAX}`)
+    this.#check()
+  }
+
+  get #changedBytes(): number {
+    return this.#commitBytes + RECORD_BYTES * (this.#changes.size + this.#events.length)
+  }
+
+  #check(): void {
+    const { changedBytesMax, isLarge, keyCountMax, memoryBytesMax } = this.batch.room
+    const changeCount = this.#changes.size + this.#events.length
+    const changedBytes = this.#changedBytes
+    const usedBytes = this.#readBytes + (isLarge ? changedBytes : 0)
+    this.onProgress?.(this.#workBytes + changedBytes)
+    if (usedBytes > memoryBytesMax) throw tooMuchMemory(usedBytes, memoryBytesMax)
+    if (this.#workBytes > this.batch.room.usedBytesMax) throw new NoRoom()
+    if (this.#commitBytes > changedBytesMax || (!isLarge && Math.max(this.#reads.size, changeCount) > keyCountMax))
+      throw new NoRoom()
   }
 }
 
-/** The others also work on a value that is lost. */
-const needsValue = (operation: PlannedOperation): boolean =>
-  operation.op === 'update' ? needsString(operation) || operation.change.type === 'none' : operation.op !== 'setnx'
-
 /** Of the key's own record, roughly. */
-function sizeOf(content: Content | undefined): number {
+export function sizeOf(content: Content | undefined): number {
   return content?.payload.length || (content?.collection?.roots.reduce((sum, root) => sum + root.sizeBytes, 0) ?? 0)
 }

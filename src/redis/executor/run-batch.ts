@@ -1,33 +1,42 @@
 // Runs the jobs of a batch one after the other, each with the changes of those before it. It needs nothing else from the node than answers
 // to its questions, so it can run in a thread.
 import type { ReadValue } from '../../state/thread-reader.ts'
+import { scriptMemory } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { NoRoom } from '../protocol/errors.ts'
 import { answerFormat, batchFormat, decodeJobs, effectsFormat, failedOutcome, questionFormat } from './formats.ts'
-import type { Batch, Found } from './formats.ts'
 import { JobRun } from './job-run.ts'
 import { Ended, Overlay } from './overlay.ts'
+import { RecordFinder } from './record-finder.ts'
 
 /** No more jobs are added after this, because a batch has the same time limit as a single script. */
 const FULL_STEPS = 5_000_000
 /** The same, so that the reply of the next job still fits into the receipts. */
 const FULL_REPLY_BYTES = 256 * 1024
-/** A reply needs about eight times its size in memory, and a script can make one without any data. */
-const SCRIPT_REPLY_BYTES_MAX = 16 * 1024 * 1024
+const EFFECTS_BYTES = 1024
 /** Between the jobs of a request. Each of their commands takes the next seed. */
 const SEED_STEP = 65_537
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
-export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => Buffer, readValue?: ReadValue): Buffer {
+export function runBatch(
+  lua: Lua,
+  encoded: Buffer,
+  ask: (question: Buffer) => Buffer,
+  readValue?: ReadValue,
+  onProgress?: Overlay['onProgress'],
+): Buffer {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
-  lua.replyBytesMax = Math.min(batch.replyBytesMax, SCRIPT_REPLY_BYTES_MAX)
-  const overlay = new Overlay(
+  lua.replyBytesMax = batch.room.replyBytesMax
+  scriptMemory.bytesMax = batch.room.memoryBytesMax
+  const overlay: Overlay = new Overlay(
     batch,
     (question) => answerFormat.decode(ask(questionFormat.encode(question))),
-    readValue && !batch.isFrozen ? (key) => foundValue(readValue, batch, key) : undefined,
+    new RecordFinder(batch, (space, key) => overlay.ask({ type: 'around', space, key }).range, readValue),
   )
+  overlay.onProgress = onProgress
   const outcomes: Buffer[][] = []
+  let hasNoRoom = false
   let [jobCount, replyBytes] = [0, 0]
   const counts = { workerCount: 0, otherCount: 0 }
   const startStepCount = lua.stepCount
@@ -53,30 +62,20 @@ export function runBatch(lua: Lua, encoded: Buffer, ask: (question: Buffer) => B
         undo(!isCut)
         // It will be the first job of the next batch.
         if (isCut && (jobCount > 0 || error instanceof Ended)) break all
+        hasNoRoom = isCut
         outcome = failedOutcome(error)
       }
       own.push(outcome)
       jobCount += 1
       replyBytes += outcome.length
-      // The sender may have another way to run a job that is too large, so the others must not overtake it.
+      // The others must not overtake a job that runs again as a large one.
       if (isCut || isFull()) break all
     }
   }
-  return effectsFormat.encode({ outcomes, ...counts, ...overlay.effects })
-}
-
-/** Undefined if the record is damaged, because the node has to find that out itself. */
-function foundValue(readValue: ReadValue, { entityId, nowMs }: Batch, key: Buffer): Found | undefined {
-  try {
-    const {
-      expiresAtMs = 0,
-      isCollection = false,
-      isLost = false,
-      payload = null,
-      revision = 0,
-    } = readValue(entityId, key, nowMs) ?? {}
-    return isLost ? undefined : { space: 'value', key, revision, value: payload, expiresAtMs, isLost, isCollection }
-  } catch {
-    return undefined
-  }
+  const effects = overlay.effects(batch.events)
+  const sizeBytes = effects.staged.flatMap(({ parts }) => parts).reduce((sum, { length }) => sum + length, replyBytes)
+  return effectsFormat.encode(
+    { outcomes, hasNoRoom, ...counts, ...effects },
+    EFFECTS_BYTES + Math.ceil(1.01 * sizeBytes),
+  )
 }

@@ -3,8 +3,10 @@ import type { MessagePort } from 'node:worker_threads'
 import type { StoreAddress } from '../../state/thread-reader.ts'
 
 export interface ThreadData {
+  /** Each has its own threads, because otherwise a writer would have to wait for a new one. */
+  readonly kind: 'writer' | 'reader' | 'large'
   readonly answers: MessagePort
-  /** Becomes 1 when an answer has been sent. */
+  /** The first number becomes 1 when an answer has been sent. The second says how many KiB the batch has read and changed. */
   readonly signal: Int32Array
   /** Undefined if the thread has to ask for values too. */
   readonly store: StoreAddress | undefined
@@ -16,7 +18,10 @@ export interface ThreadMessage {
   readonly data: Uint8Array
 }
 
-/** A message would contain all the memory that a buffer shares with others. */
-export const copyOf = (bytes: Buffer): Uint8Array => new Uint8Array(bytes)
+const COPIED_BYTES_MAX = 256 * 1024
+
+/** What to send and to transfer. A small buffer shares its memory with others. A large one must have its own, and is empty afterward. */
+export const movable = (bytes: Buffer): [Uint8Array, ArrayBuffer[]] =>
+  bytes.length <= COPIED_BYTES_MAX ? [new Uint8Array(bytes), []] : [bytes, [bytes.buffer as ArrayBuffer]]
 
 export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -6,21 +6,24 @@ import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
 import { RedisError } from '../protocol/errors.ts'
-import { FIRST_READER_POOL } from './formats.ts'
+import { FIRST_LARGE_POOL, FIRST_READER_POOL } from './formats.ts'
 import type { Engine } from './formats.ts'
-import { bufferOf, copyOf } from './thread-messages.ts'
+import { bufferOf, movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
 /** Running in each pool, and idle for writers and for readers. */
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
+/** It gets that time once more for this much that it reads or changes, up to a limit. */
+const KIB_PER_TIME = 8 * 1024
+const TIMES_MAX = 24
 const CHECK_MS = 250
+const LARGE_IDLE_MS_MAX = 60_000
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
-  /** Readers have their own, because a writer would have to wait for a new one. */
-  readonly isForReaders: boolean
+  usedMs: number
   readonly store: SharedStore | undefined
 }
 
@@ -50,12 +53,17 @@ export class Threads implements Engine {
 
   /** Starting a thread takes longer than an election, so each node has one before it becomes the leader. */
   async #prepare(): Promise<void> {
+    const at = this.#idle.findIndex(
+      ({ kind, usedMs }) => kind === 'large' && usedMs < this.#clock.monotonicMs() - LARGE_IDLE_MS_MAX,
+    )
+    if (at !== -1) void this.#idle.splice(at, 1)[0]?.worker.terminate()
     if (this.#threadCount === 0 && this.#reader?.hasCollections === true)
       this.#keep(await this.#start(this.#reader.sharedStore))
   }
 
   #keep(thread: Thread): void {
-    const others = this.#idle.filter((one) => one.isForReaders === thread.isForReaders)
+    const others = this.#idle.filter((one) => one.kind === thread.kind)
+    thread.usedMs = this.#clock.monotonicMs()
     if (this.#isClosed || others.length >= THREADS_MAX) void thread.worker.terminate()
     else this.#idle.push(thread)
   }
@@ -77,46 +85,53 @@ export class Threads implements Engine {
 
   async #runNow(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
     const store = this.#reader?.sharedStore
-    const isForReaders = pool >= FIRST_READER_POOL
+    const kind = pool >= FIRST_LARGE_POOL ? 'large' : pool >= FIRST_READER_POOL ? 'reader' : 'writer'
     // The others end with their store, which a snapshot has replaced.
-    const at = this.#idle.findLastIndex((one) => one.store === store && one.isForReaders === isForReaders)
-    const [thread = await this.#start(store, isForReaders)] = at === -1 ? [] : this.#idle.splice(at, 1)
+    const at = this.#idle.findLastIndex((one) => one.store === store && one.kind === kind)
+    const [thread = await this.#start(store, kind)] = at === -1 ? [] : this.#idle.splice(at, 1)
     const { answers, signal, worker } = thread
-    const { promise, reject, resolve } = Promise.withResolvers<Buffer>()
+    const { promise, reject, resolve } = Promise.withResolvers<ThreadMessage>()
     // The longest wait for an answer or pause of the process does not count, because it may be an outage.
-    const endMs = this.#clock.monotonicMs() + this.#msMax
+    const startMs = this.#clock.monotonicMs()
+    signal[1] = 0
     let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
     let dueMs = this.#clock.monotonicMs() + CHECK_MS
     const late = this.#clock.every(CHECK_MS, () => {
       const nowMs = this.#clock.monotonicMs()
       longestWaitMs = Math.max(longestWaitMs, nowMs - askedMs, nowMs - dueMs)
       dueMs = nowMs + CHECK_MS
-      if (nowMs >= endMs + longestWaitMs)
-        reject(new RedisError(`ERR the command or script takes too long. The limit is ${this.#msMax} ms`))
+      const msMax = this.#msMax * Math.min(TIMES_MAX, 1 + Math.floor(Atomics.load(signal, 1) / KIB_PER_TIME))
+      if (nowMs >= startMs + msMax + longestWaitMs)
+        reject(
+          new RedisError(
+            `ERR the command or script takes too long. The limit is ${msMax} ms. Nothing was changed. Split it, or raise limits.commandTime`,
+          ),
+        )
     })
     const reply = (data: Buffer): void => {
       longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
       askedMs = Number.POSITIVE_INFINITY
-      answers.postMessage(copyOf(data))
+      answers.postMessage(...movable(data))
       Atomics.store(signal, 0, 1)
       Atomics.notify(signal, 0)
     }
-    const onMessage = ({ data, isDone }: ThreadMessage): void => {
+    const onMessage = (message: ThreadMessage): void => {
       askedMs = this.#clock.monotonicMs()
-      if (isDone) resolve(bufferOf(data))
-      else void answer(bufferOf(data)).then(reply)
+      if (message.isDone) resolve(message)
+      else void answer(bufferOf(message.data)).then(reply)
     }
     const onExit = (): void => reject(insiError('OVERLOADED', 'The data of this node is being replaced'))
     worker.on('message', onMessage).once('error', reject).once('exit', onExit)
     try {
-      worker.postMessage(copyOf(batch))
-      const effects = await promise
+      worker.postMessage(...movable(batch))
+      const { data } = await promise
       worker.off('error', reject)
       this.#keep(thread)
-      return effects
+      return bufferOf(data)
     } catch (error) {
       void worker.terminate()
-      throw error
+      if ((error as { code?: string }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
+      throw new RedisError('ERR the command needs more memory than the node has. Nothing was changed', { cause: error })
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
@@ -124,20 +139,20 @@ export class Threads implements Engine {
   }
 
   /** Resolves when the thread can run scripts. */
-  async #start(store: SharedStore | undefined, isForReaders = false): Promise<Thread> {
+  async #start(store: SharedStore | undefined, kind: Thread['kind'] = 'writer'): Promise<Thread> {
     const { port1: answers, port2 } = new MessageChannel()
-    const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+    const signal = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
     const options = {
       name: 'scripts',
-      workerData: { answers: port2, signal, store: store?.address } satisfies ThreadData,
+      workerData: { answers: port2, kind, signal, store: store?.address } satisfies ThreadData,
       transferList: [port2],
     }
     // Bundles contain the program.
     const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
     worker.unref()
-    this.#threadCount += Number(!isForReaders)
+    this.#threadCount += Number(kind === 'writer')
     const started = new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
-    const thread = { answers, isForReaders, signal, store, worker }
+    const thread = { answers, kind, signal, store, worker, usedMs: 0 }
     const end = async (): Promise<void> => {
       worker.ref()
       // It may be opening the store.
@@ -147,7 +162,7 @@ export class Threads implements Engine {
     store?.users.add(end)
     // It may run out of memory at any time.
     worker.once('exit', () => {
-      this.#threadCount -= Number(!isForReaders)
+      this.#threadCount -= Number(kind === 'writer')
       store?.users.delete(end)
       const at = this.#idle.indexOf(thread)
       if (at !== -1) this.#idle.splice(at, 1)

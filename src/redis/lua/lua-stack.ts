@@ -1,10 +1,14 @@
 // How functions that are written in TypeScript exchange values with Lua. Text is Latin-1, so that it can contain any bytes.
-import { Refusal } from '../protocol/errors.ts'
+import { Refusal, tooMuchMemory } from '../protocol/errors.ts'
 
 export const [NIL, BOOLEAN, LIGHT_USERDATA, NUMBER, STRING, TABLE] = [0, 1, 2, 3, 4, 5]
 export const MIB = 1024 * 1024
-export const MEMORY_BYTES_MAX = 32 * MIB
-export const MEMORY_ERROR = `ERR the script needs too much memory. The limit is ${MEMORY_BYTES_MAX / MIB} MiB`
+/** For the script that this thread runs. */
+export const scriptMemory = {
+  bytesMax: 32 * MIB,
+  error: (neededBytes = 0): Error =>
+    tooMuchMemory(Math.max(neededBytes, scriptMemory.bytesMax + 1), scriptMemory.bytesMax),
+}
 
 const TYPE_NAMES = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', 'function', 'userdata', 'thread']
 /** A table, a key and a value. */
@@ -162,8 +166,9 @@ export class Output {
 
   add(text: string): void {
     const length = this.length + text.length
-    if (length > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
-    if (length > this.#bytes.length) this.#bytes = Buffer.concat([this.bytes], Math.min(2 * length, MEMORY_BYTES_MAX))
+    if (length > scriptMemory.bytesMax) throw scriptMemory.error(length)
+    if (length > this.#bytes.length)
+      this.#bytes = Buffer.concat([this.bytes], Math.min(2 * length, scriptMemory.bytesMax))
     this.length += this.#bytes.write(text, this.length, 'latin1')
   }
 }

@@ -5,24 +5,13 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { NoRoom } from '../protocol/errors.ts'
+import { tooMuchToCopy } from '../protocol/errors.ts'
 import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
 import { STRUCT } from './libraries/struct.ts'
 import { WIDE_NUMBERS, numberText } from './libraries/wide-numbers.ts'
-import {
-  BOOLEAN,
-  LuaError,
-  LuaStack,
-  MEMORY_BYTES_MAX,
-  MEMORY_ERROR,
-  MIB,
-  NUMBER,
-  STRING,
-  ScriptEnd,
-  TABLE,
-} from './lua-stack.ts'
+import { BOOLEAN, LuaError, LuaStack, MIB, NUMBER, STRING, ScriptEnd, TABLE, scriptMemory } from './lua-stack.ts'
 import type { LuaFunction } from './lua-stack.ts'
 import { PRELUDE } from './prelude.ts'
 import type { Resp3Value, ScriptValue } from './script-values.ts'
@@ -64,6 +53,7 @@ const PRELUDE_NAME = 'prelude'
 const PRELUDE_LINE = /^prelude:\d+: /
 /** How compiled code begins. */
 const COMPILED = 0x1b
+const ZEROS = Buffer.alloc(4 * 1024)
 const NUMBER_BYTES = 8
 const SCRATCH_BYTES = 1024
 /** For compiled scripts together with their texts. */
@@ -78,6 +68,8 @@ const JUMP = new Error('longjmp')
 
 /** Runs a command that a script calls. Arguments have one character for each byte. Those that are neither text nor numbers are undefined. */
 export type RunCommand = (args: readonly (string | undefined)[]) => ScriptValue
+
+const NO_COMMAND: RunCommand = () => null
 
 /** Lua's memory, without the unused stack. */
 interface Image {
@@ -111,7 +103,7 @@ export class Lua {
     textAt: (at) => this.#textOn(at),
     pushBytes: (bytes) => this.#pushBytes(bytes),
   })
-  #run: RunCommand = () => null
+  #run = NO_COMMAND
   #returnedBytes = 0
   #entityId = 0
   /** By the entity and the text. */
@@ -151,6 +143,16 @@ export class Lua {
       this.#pushBytes(Buffer.from(createHash('sha1').update(text).digest('hex')))
       return 1
     })
+    this.#addFunction('rep_long', () => {
+      const text = this.#stack.text(1)
+      const sizeBytes = text.length * Math.floor(this.#stack.number(2))
+      if (sizeBytes > scriptMemory.bytesMax) throw scriptMemory.error(sizeBytes)
+      const start = this.#allocate(sizeBytes + 1)
+      this.#bytes.fill(text, start, start + sizeBytes, 'latin1')
+      this.#api.lua_pushlstring(this.#state, start, sizeBytes)
+      this.#call('free', start)
+      return 1
+    })
     for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
     const hook = this.#tableEntry(2, 0, () => void (this.stepCount += STEPS_PER_COUNT))
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
@@ -160,6 +162,10 @@ export class Lua {
     this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
     this.#heapStart = this.#call('emscripten_stack_get_base')
     this.#initial = this.#takeImage()
+  }
+
+  get sizeBytes(): number {
+    return this.#bytes.length
   }
 
   /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
@@ -196,27 +202,32 @@ export class Lua {
       this.#call('lua_pushnumber', this.#state, seed)
       this.#call('lua_call', this.#state, 1, 0)
       const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
-      if (code === OUT_OF_MEMORY) throw new ScriptEnd(MEMORY_ERROR)
+      if (code === OUT_OF_MEMORY) throw scriptMemory.error()
       return code === 0 ? this.#valueAt(-1) : this.#failure('ERR ')
     } catch (error) {
       if (error instanceof Wasm.RuntimeError || error instanceof RangeError) {
         throw new ScriptEnd('ERR the script calls too many functions within each other', { cause: error })
       }
       throw error
+    } finally {
+      // It refers to all that the batch has read.
+      this.#run = NO_COMMAND
     }
   }
 
   /** Leaves the script on top of the stack. */
   #begin(compiled: Compiled): void {
     this.#reset('code' in compiled ? this.#initial : compiled)
-    if ('code' in compiled && this.#load(compiled.code) !== 0) throw new ScriptEnd(MEMORY_ERROR)
+    if ('code' in compiled && this.#load(compiled.code) !== 0) throw scriptMemory.error()
   }
 
   /** The memory from the end of the heap up to `zerosEnd` must be zero. */
   #takeImage(zerosEnd = this.#bytes.length): Image {
     const all = new Uint8Array(this.#memory.buffer, 0, Math.min(zerosEnd, this.#bytes.length))
+    let usedEnd = all.length
+    while (ZEROS.equals(all.subarray(usedEnd - ZEROS.length, usedEnd))) usedEnd -= ZEROS.length
     // The last number may end with zeros.
-    const end = all.findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES
+    const end = all.subarray(0, usedEnd).findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES
     return { data: all.slice(0, this.#call('emscripten_stack_get_end')), heap: all.slice(this.#heapStart, end) }
   }
 
@@ -292,7 +303,7 @@ export class Lua {
       args.push(isNumber ? numberText(this.#stack.number(at)) : this.#textOn(at))
       // Lua stores a text once, however often it is passed.
       sizeBytes += args.at(-1)?.length ?? 0
-      if (sizeBytes > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
+      if (sizeBytes > scriptMemory.bytesMax) throw scriptMemory.error()
     }
     const reply = this.#run(args)
     this.#push(reply)
@@ -408,8 +419,7 @@ export class Lua {
   /** A short script could return the same long text or list many times. */
   #countReturned(sizeBytes: number): void {
     this.#returnedBytes += sizeBytes
-    if (this.#returnedBytes > this.replyBytesMax)
-      throw new NoRoom(`ERR the reply of the script is too large. The limit is ${this.replyBytesMax / MIB} MiB`)
+    if (this.#returnedBytes > this.replyBytesMax) throw tooMuchToCopy(this.#returnedBytes, this.replyBytesMax)
   }
 
   /** A text in the table on top of the stack. */
@@ -449,7 +459,7 @@ export class Lua {
 
   #allocate(sizeBytes: number): number {
     const start = this.#call('malloc', sizeBytes)
-    if (start === 0) throw new ScriptEnd(MEMORY_ERROR)
+    if (start === 0) throw scriptMemory.error()
     return start
   }
 
@@ -544,14 +554,14 @@ export class Lua {
         },
         emscripten_resize_heap: (wantedBytes: number) => {
           const missingBytes = wantedBytes - this.#memory.buffer.byteLength
-          if (wantedBytes > MEMORY_BYTES_MAX) throw new ScriptEnd(MEMORY_ERROR)
+          if (wantedBytes > scriptMemory.bytesMax) throw scriptMemory.error(wantedBytes)
           this.#memory.grow(Math.ceil(missingBytes / PAGE_BYTES))
           this.#bytes = Buffer.from(this.#memory.buffer)
           return 1
         },
         exit: () => {
           // Lua found no memory for a value that we have given it.
-          throw new ScriptEnd(MEMORY_ERROR)
+          throw scriptMemory.error()
         },
       },
     }

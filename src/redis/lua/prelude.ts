@@ -43,6 +43,13 @@ local function with_text(is_ok, ...)
 end
 _G.pcall = function(...) return with_text(pcall(...)) end
 
+-- Lua's own needs five times the memory of its result.
+local rep, rep_long = string.rep, rep_long
+string.rep = function(text, count)
+  if type(text) == 'string' and type(count) == 'number' and #text * count > 65536 then return rep_long(text, count) end
+  return rep(text, count)
+end
+
 -- Compiled code could do more than Lua.
 loadstring = function(text, name)
   if text:byte() == 27 then return nil, 'compiled code is not allowed' end
@@ -73,7 +80,7 @@ redis = {
 }
 server = redis
 print = redis.log
-for _, name in ipairs({ 'call', 'pcall_command', 'sha1hex', 'wide', 'debug', 'io', 'package', 'module', 'require', 'dofile',
+for _, name in ipairs({ 'call', 'pcall_command', 'rep_long', 'sha1hex', 'wide', 'debug', 'io', 'package', 'module', 'require', 'dofile',
   'loadfile', 'newproxy', 'getfenv', 'setfenv' }) do _G[name] = nil end
 os = { clock = os.clock }
 setmetatable(_G, {

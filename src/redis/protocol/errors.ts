@@ -1,6 +1,6 @@
 // The texts of errors. Clients and scripts search for the words that Redis uses, so these begin like them.
 import { InsiError, messageOf } from '../../base/errors.ts'
-import { ERRORS, isErrorCode } from '../../contract/errors.ts'
+import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 
@@ -12,8 +12,28 @@ export class RedisError extends Error {
 /** A limit that Redis does not have. It undoes the whole script or transaction, and scripts cannot catch it. */
 export class Refusal extends RedisError {}
 
-/** A job needs more than is left of a batch. */
+/** A job needs more than is left of a batch. It then runs alone, and after that as a large one. Only then does its client get this. */
 export class NoRoom extends Refusal {}
+
+const MIB = 1024 * 1024
+
+export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
+  new NoRoom(
+    `ERR the command needs too much memory: at least ${Math.ceil(neededBytes / MIB)} MiB. The limit is ${Math.floor(bytesMax / MIB)} MiB. ` +
+      'Nothing was changed. Split it, or raise limits.commandMemory',
+  )
+
+/** Arguments and replies can take half of the memory of a command, because they are copied. */
+export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => tooMuchMemory(2 * sizeBytes, 2 * bytesMax)
+
+/** Throws VALUE_TOO_LARGE. */
+export function checkValueSize(sizeBytes: number, bytesMax: number): void {
+  if (sizeBytes <= bytesMax) return
+  throw insiError(
+    'VALUE_TOO_LARGE',
+    `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it, or raise limits.valueSizeMax`,
+  )
+}
 
 export const SYNTAX_ERROR = 'ERR syntax error'
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range'

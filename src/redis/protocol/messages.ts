@@ -5,7 +5,7 @@
 //   anything else               {"base64": "…"}
 import { isUtf8 } from 'node:buffer'
 import { isDeeperThan } from '../../base/json-values.ts'
-import { EVENT_LEVELS_MAX } from '../../contract/limits.ts'
+import { EVENT_LEVELS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { checkedTopicBytes } from '../../services/names.ts'
 
 const QUOTE = 0x22
@@ -16,12 +16,13 @@ export const channelOf = checkedTopicBytes
 
 /** JSON text. */
 export function toEventData(message: Buffer): Buffer {
-  if (!isUtf8(message)) return Buffer.from(JSON.stringify({ base64: message.toString('base64') }))
+  const asBytes = (): Buffer => Buffer.from(`{"base64":"${message.toString('base64')}"}`)
+  if (!isUtf8(message)) return asBytes()
   const text = message.toString()
   // Copied, because the message shares memory with everything else that the client has sent.
-  return !isDeeperThan(message, EVENT_LEVELS_MAX) && isPlainJson(text)
-    ? Buffer.from(text)
-    : Buffer.from(JSON.stringify(text))
+  const data = Buffer.from(!isDeeperThan(message, EVENT_LEVELS_MAX) && isPlainJson(text) ? text : JSON.stringify(text))
+  // Control characters take six bytes each.
+  return data.length > OPERATIONS_BYTES_MAX ? asBytes() : data
 }
 
 export function fromEventData(data: Buffer): Buffer {

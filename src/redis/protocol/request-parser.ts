@@ -3,7 +3,7 @@
 import { addChunk } from '../../base/chunks.ts'
 
 /** Arguments per command, and length of a command that is sent as a line of text. */
-const REDIS_ARGUMENTS_MAX = 262_144
+const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1
 const REDIS_LINE_BYTES_MAX = 64 * 1024
 
 /** The client does not follow the protocol, so nothing after this can be understood. */
@@ -32,6 +32,8 @@ export class RequestParser {
   commandBytesMax: number
   /** The next command has to wait, and next() asks again. */
   isHeldBack = false
+  /** Of the last command, also if it was discarded. */
+  lastCommandBytes = 0
   readonly #admit: Admit
   /** Received but not parsed yet. */
   #data: Buffer = NO_BYTES
@@ -135,6 +137,7 @@ export class RequestParser {
       if (this.#missingCount > 0) continue
       const found = this.#commandBytes > this.commandBytesMax ? null : this.#arguments
       this.#arguments = []
+      this.lastCommandBytes = this.#commandBytes
       this.#commandBytes = 0
       return found
     }
@@ -151,7 +154,7 @@ export class RequestParser {
       if (sizeBytes === undefined) return false
       if (sizeBytes < 0) throw new ProtocolError('invalid bulk length')
       if (this.#commandBytes + sizeBytes > this.commandBytesMax) {
-        this.#commandBytes = this.commandBytesMax + 1
+        this.#commandBytes += sizeBytes + ARGUMENT_BYTES
         this.#arguments = []
         this.#discardBytes = sizeBytes + LINE_END_BYTES
       } else {

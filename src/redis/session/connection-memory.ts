@@ -1,5 +1,5 @@
 // Counts the memory that a connection holds toward its entity. See services/fairness/client-memory.ts.
-import { SMALL_RESPONSE_BYTES_MAX } from '../../contract/limits.ts'
+import { BRIEF_KEYS_MAX, SMALL_RESPONSE_BYTES_MAX } from '../../contract/limits.ts'
 import type { HeldBytes, Owner } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { ClientMemory } from '../../services/fairness/client-memory.ts'
@@ -10,10 +10,15 @@ export const SMALL_ARGUMENT_COUNT_MAX = 8
 /** The heap for a command and for each of its arguments besides their content, with the operations and results that are made from them. */
 const COMMAND_BYTES = 600
 const ARGUMENT_BYTES = 400
+/** A long command is only planned in a thread. */
+const UNPLANNED_ARGUMENT_BYTES = 112
 const FOUND_KEY_BYTES = 128
 const SMALL_KEYS_BYTES_MAX = 1024
 
-export const memoryOfCommand = (argumentCount: number): number => COMMAND_BYTES + argumentCount * ARGUMENT_BYTES
+export const memoryOfCommand = (argumentCount: number): number =>
+  COMMAND_BYTES +
+  argumentCount * UNPLANNED_ARGUMENT_BYTES +
+  Math.min(argumentCount, BRIEF_KEYS_MAX) * (ARGUMENT_BYTES - UNPLANNED_ARGUMENT_BYTES)
 
 /** The memory for arguments that are copied, because they are needed for longer than the data that they arrived with. */
 export const memoryOfCopies = (args: readonly Buffer[]): number =>

@@ -5,7 +5,7 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
-import { OPERATIONS_BODY_BYTES_MAX, REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Caller } from '../../services/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { Waiter } from '../../services/streams/key-waiters.ts'
@@ -13,7 +13,7 @@ import { hasLostAccess } from '../../services/streams/stream-access.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
-import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, tooMuchToCopy } from '../protocol/errors.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
 import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
@@ -29,7 +29,6 @@ const REDIS_LOGIN_BYTES_MAX = 16 * 1024
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
 
-const ENTRY_OVERHEAD_BYTES = 64 * 1024
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
 /** How often a command that waits for memory asks again. */
@@ -284,8 +283,7 @@ export class RedisConnection {
     }
     this.#setCaller(caller)
     this.#token = token
-    const valueBytes = this.deps.config.limits.valueSizeBytesMax + ENTRY_OVERHEAD_BYTES
-    this.#parser.commandBytesMax = Math.max(valueBytes, OPERATIONS_BODY_BYTES_MAX)
+    this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
   }
 
   #setCaller(caller: Caller): Caller {
@@ -411,7 +409,9 @@ export class RedisConnection {
   }
 
   get #hasWaitedEnough(): boolean {
-    return this.#heldBackSinceMs !== null && this.deps.clock.monotonicMs() - this.#heldBackSinceMs >= WAITING_MS_MAX
+    if (this.#heldBackSinceMs === null) return false
+    const excusedMs = this.#caller === null ? -Infinity : this.deps.services.locks.excusedUntilMs(this.#caller.entityId)
+    return this.deps.clock.monotonicMs() - Math.max(this.#heldBackSinceMs, excusedMs) >= WAITING_MS_MAX
   }
 
   /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
@@ -438,9 +438,11 @@ export class RedisConnection {
     if (request !== null) return this.dispatcher.answer(request)
     const refusal = this.#refusal
     this.#refusal = null
-    return this.dispatcher.answer(
-      refusal ?? new RedisError(`ERR the command is too large. The limit is ${this.#parser.commandBytesMax} bytes`),
-    )
+    const { commandBytesMax, lastCommandBytes } = this.#parser
+    const tooLarge = this.isLoggedIn
+      ? tooMuchToCopy(lastCommandBytes, commandBytesMax)
+      : new RedisError(`ERR the command is too large. The limit is ${commandBytesMax} bytes`)
+    return this.dispatcher.answer(refusal ?? tooLarge)
   }
 
   /** Sends nothing while `write` runs, so that no message arrives in the middle of its reply. */

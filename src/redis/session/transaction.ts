@@ -1,19 +1,31 @@
 // The keys that a client watches, and the commands that it has queued since MULTI. See dispatch/exec.ts for how they run.
-import {
-  GUARDED_COMMANDS_MAX,
-  OPERATIONS_BYTES_MAX,
-  PROCESSED_OPERATIONS_PER_ENTITY_MAX,
-} from '../../contract/limits.ts'
+import { bytes, list } from '../../base/binary-fields.ts'
+import { GUARDED_COMMANDS_MAX, PROCESSED_OPERATIONS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { Services } from '../../services/services.ts'
 import type { MissingKey } from '../../services/streams/missing-keys.ts'
-import { RedisError } from '../protocol/errors.ts'
+import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
+import { RedisError, tooMuchToCopy } from '../protocol/errors.ts'
 import { memoryOfCopies } from './connection-memory.ts'
 
-const MEMORY_BYTES_MAX = 64 * 1024 * 1024
+/** A transaction can have this much, however small the heap is. */
+const MEMORY_BYTES_MIN = 64 * 1024 * 1024
+/** Commands are packed once a transaction needs this much memory. */
+const UNPACKED_BYTES_MAX = 8 * 1024 * 1024
+const PACKED_BYTES_MAX = 64 * 1024
+const ARGUMENTS_COPIED_MAX = 32_768
+const PACKED_OVERHEAD_BYTES = 320
+
+/** The arguments of a command. Packed into one string, they need a fraction of the memory. */
+export type Queued = readonly Buffer[] | string
+
+export const argsOf = (queued: Queued): readonly Buffer[] =>
+  typeof queued === 'string' ? (packedFormat.decode(Buffer.from(queued, 'latin1')) as readonly Buffer[]) : queued
+
+const packedFormat = payloadOf('a command', list(bytes))
 
 export class Transaction {
   /** Between MULTI and EXEC. */
@@ -21,13 +33,12 @@ export class Transaction {
   /** A command could not be queued, so none will run. */
   isBroken = false
   hasSelect = false
-  commands: (readonly Buffer[])[] = []
+  commands: Queued[] = []
   /** The revision of a missing key is 0. */
   watched: { readonly space: Space; readonly key: Buffer; readonly revision: number }[] = []
   readonly #services: Services
   readonly #held: HeldBytes
   readonly #missing: MissingKey[] = []
-  #sizeBytes = 0
 
   constructor(services: Services, held: HeldBytes) {
     this.#services = services
@@ -41,12 +52,12 @@ export class Transaction {
   add(name: string, args: readonly Buffer[]): void {
     this.hasSelect ||= name === 'SELECT'
     if (this.isBroken) return
-    if (this.commands.length >= GUARDED_COMMANDS_MAX)
-      throw new RedisError(`ERR a transaction can have at most ${GUARDED_COMMANDS_MAX} commands`)
-    this.#sizeBytes += args.reduce((sum, one) => sum + one.length, 0)
-    if (this.#sizeBytes > OPERATIONS_BYTES_MAX)
-      throw new RedisError(`ERR the transaction is too large. The limit is ${OPERATIONS_BYTES_MAX} bytes`)
-    this.commands.push(this.#kept(args))
+    const isPacked =
+      this.#held.sizeBytes > UNPACKED_BYTES_MAX && memoryOfCopies(args) < PACKED_BYTES_MAX && name !== 'PUBLISH'
+    if (!isPacked) return void this.commands.push(this.#kept(args))
+    const packed = packedFormat.encode(args).toString('latin1')
+    this.#hold(PACKED_OVERHEAD_BYTES + packed.length)
+    this.commands.push(packed)
   }
 
   async watch(caller: Caller, space: Space, keys: readonly Buffer[]): Promise<void> {
@@ -93,16 +104,19 @@ export class Transaction {
     this.isOpen = this.isBroken = this.hasSelect = false
     this.commands = []
     this.watched = []
-    this.#sizeBytes = 0
     this.#held.release()
   }
 
   /** Copies, because they are kept for longer than the data that they arrived with. */
-  #kept(args: readonly Buffer[]): Buffer[] {
-    const sizeBytes = memoryOfCopies(args)
-    if (this.#held.sizeBytes + sizeBytes > MEMORY_BYTES_MAX)
-      throw new RedisError(`ERR the transaction needs too much memory. The limit is ${MEMORY_BYTES_MAX} bytes`)
+  #kept(args: readonly Buffer[]): readonly Buffer[] {
+    this.#hold(memoryOfCopies(args))
+    // A long command fills what it has arrived with.
+    return args.length > ARGUMENTS_COPIED_MAX ? args : args.map((one) => Buffer.from(one))
+  }
+
+  #hold(sizeBytes: number): void {
+    const bytesMax = Math.max(MEMORY_BYTES_MIN, this.#services.commandBytesMax / 2)
+    if (this.#held.sizeBytes + sizeBytes > bytesMax) throw tooMuchToCopy(this.#held.sizeBytes + sizeBytes, bytesMax)
     if (!this.#held.add(sizeBytes)) throw outOfClientMemory()
-    return args.map((one) => Buffer.from(one))
   }
 }

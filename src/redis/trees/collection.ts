@@ -1,8 +1,10 @@
 // A hash, list, set, sorted set or stream: its trees, and the records that store them.
 //
 //   the content of a head   pack(the next page number in decimal, details, the root of each tree)
-import type { CollectionType } from '../../contract/collection-types.ts'
-import { PAGE_KEY_BYTES, decodeHead, encodeHead } from '../../state/collection-records.ts'
+//   the page of a huge node PIECES_MARK | pack(the numbers of the pages with its pieces, in decimal)
+import type { HeadType } from '../../contract/collection-types.ts'
+import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { PAGE_KEY_BYTES, PIECES_MARK, decodeHead, encodeHead } from '../../state/collection-records.ts'
 import { EMPTY_NODE, decodeNode, encodeNode, pack, unpack } from './nodes.ts'
 import type { Child, Node } from './nodes.ts'
 import { Tree } from './tree.ts'
@@ -12,8 +14,12 @@ import type { Pages } from './tree.ts'
 const REFILL_COUNT_MIN = 1_000
 /** Adding a member writes about this many times as much as deleting one of a range. */
 const REFILL_FACTOR = 8
-/** The members that stay have to fit into a commit. */
+/** The members that stay should fit into an ordinary commit. */
 const REFILL_BYTES_MAX = 3 * 1024 * 1024
+
+/** A larger node is stored in pieces. Only large commits have room for one. */
+const PAGE_BYTES_MAX = OPERATIONS_BYTES_MAX
+export const PIECE_BYTES = 64 * 1024
 
 /** Stored pages that are no longer needed. */
 interface Freed {
@@ -23,7 +29,7 @@ interface Freed {
 
 /** A collection between two commands. It never changes. */
 export interface CollectionState {
-  readonly type: CollectionType
+  readonly type: HeadType
   /** Null until it has had pages. */
   readonly id: Buffer | null
   readonly pagesBytes: number
@@ -40,9 +46,11 @@ export interface PageStore extends Pick<Pages, 'count' | 'visit'> {
   read(id: Buffer, page: number, following?: () => readonly number[]): Node
   /** Of a page that has been read. */
   sizeBytesOf(id: Buffer, page: number): number
+  /** The same for the pages that have its pieces. */
+  piecesOf(id: Buffer, page: number): readonly number[]
 }
 
-export const emptyState = (type: CollectionType): CollectionState => ({
+export const emptyState = (type: HeadType): CollectionState => ({
   type,
   id: null,
   pagesBytes: 0,
@@ -63,34 +71,47 @@ export interface EncodedState {
   readonly id: Buffer | null
   /** Those that have changed. Null if one is deleted. */
   readonly pages: ReadonlyMap<number, Buffer | null>
+  /** The sizes of those that are deleted or replaced. */
+  readonly removedBytes: ReadonlyMap<number, number>
   /** How much more the pages count toward the quota. */
   readonly addedBytes: number
 }
 
 export function encodeState(state: CollectionState, store: PageStore, newId: () => Buffer): EncodedState {
   const pages = new Map<number, Buffer | null>()
+  const removedBytes = new Map<number, number>()
   let { id, nextPage } = state
   let addedBytes = 0
-  const storedBytes = (page: number): number =>
-    state.id === null || page === 0 ? 0 : PAGE_KEY_BYTES + store.sizeBytesOf(state.id, page)
-  for (let { freed } = state; freed !== null; freed = freed.others) {
-    pages.set(freed.page, null)
-    addedBytes -= storedBytes(freed.page)
+  const remove = (page: number): void => {
+    if (state.id === null || page === 0) return
+    for (const one of [page, ...store.piecesOf(state.id, page)]) {
+      pages.set(one, null)
+      removedBytes.set(one, store.sizeBytesOf(state.id, one))
+      addedBytes -= PAGE_KEY_BYTES + store.sizeBytesOf(state.id, one)
+    }
   }
+  const add = (text: string, page = 0): number => {
+    const number = page === 0 ? (nextPage += 1) - 1 : page
+    pages.set(number, Buffer.from(text, 'latin1'))
+    addedBytes += PAGE_KEY_BYTES + text.length
+    return number
+  }
+  for (let { freed } = state; freed !== null; freed = freed.others) remove(freed.page)
   const pageOf = ({ node, page }: Child): number => {
     if (node === null) return page
     id ??= newId()
-    const number = page === 0 ? (nextPage += 1) - 1 : page
-    const bytes = Buffer.from(encodeNode(node, pageOf), 'latin1')
-    pages.set(number, bytes)
-    addedBytes += PAGE_KEY_BYTES + bytes.length - storedBytes(page)
-    return number
+    remove(page)
+    const text = encodeNode(node, pageOf)
+    if (text.length <= PAGE_BYTES_MAX) return add(text, page)
+    const numbers: string[] = []
+    for (let at = 0; at < text.length; at += PIECE_BYTES) numbers.push(String(add(text.slice(at, at + PIECE_BYTES))))
+    return add(String.fromCharCode(PIECES_MARK) + pack(numbers), page)
   }
   const roots = state.roots.map((root) => encodeNode(root, pageOf))
   const content = Buffer.from(pack([String(nextPage), state.details, ...roots]), 'latin1')
-  const memberCount = state.roots[0]?.count ?? 0
+  const memberCount = state.type === 'string' ? Number(state.details) : (state.roots[0]?.count ?? 0)
   const head = encodeHead({ type: state.type, memberCount, id, pagesBytes: state.pagesBytes + addedBytes, content })
-  return { head, id, pages, addedBytes }
+  return { head, id, pages, removedBytes, addedBytes }
 }
 
 /** The same content in new pages. */

@@ -7,6 +7,8 @@ import type { Child, Node } from './nodes.ts'
 const NODE_BYTES_MAX = 1024
 /** A node that has become smaller is merged with its neighbor if both fit into one. */
 const NODE_BYTES_MIN = NODE_BYTES_MAX / 4
+/** A larger node is never part of a head, and is only written again if it changes. */
+const ROOT_BYTES_MAX = 32 * 1024
 /** So that long keys cannot make the tree high. */
 const SPLIT_CHILDREN_MIN = 4
 /** A range reads ahead by this multiple of the entries that it has read so far. */
@@ -171,10 +173,12 @@ export class Tree {
       root = nodeOf(false, ['', ...pieces.keys], childrenOf(pieces, 0))
     while (!root.isLeaf && root.items.length === 1) {
       const only = childOf(root, 0)
+      if (this.#nodeOf(only).sizeBytes > ROOT_BYTES_MAX) break
       root = this.#nodeOf(only)
       this.#pages.free(only.page)
     }
-    this.root = root
+    this.root =
+      root.sizeBytes > ROOT_BYTES_MAX ? nodeOf(false, [''], [{ count: root.count, page: 0, node: root }]) : root
   }
 
   /** The result can be empty or too large. */
@@ -199,11 +203,13 @@ export class Tree {
       this.#pages.free(child.page)
       return spliced(node, at, 1, [], [])
     }
-    if (child.node === null) this.#pages.count(Math.min(before.sizeBytes, after.sizeBytes))
+    const pieces = split(after, ends)
+    const keptAt = before.sizeBytes > ROOT_BYTES_MAX ? pieces.nodes.findIndex((one) => hasSameEntry(one, before)) : -1
+    if (child.node === null && keptAt === -1) this.#pages.count(Math.min(before.sizeBytes, after.sizeBytes))
     const merged = after.sizeBytes < Math.min(NODE_BYTES_MIN, before.sizeBytes) ? this.#merged(node, at, after) : null
     if (merged !== null) return merged
-    const pieces = split(after, ends)
-    return spliced(node, at, 1, [node.keys[at] ?? '', ...pieces.keys], childrenOf(pieces, child.page))
+    const children = keptAt === -1 ? childrenOf(pieces, child.page) : childrenOf(pieces, 0).with(keptAt, child)
+    return spliced(node, at, 1, [node.keys[at] ?? '', ...pieces.keys], children)
   }
 
   /** The parent after its child at `at` has become `node`, and has been merged with a neighbor. Null if none has room. */
@@ -222,6 +228,9 @@ export class Tree {
     return null
   }
 }
+
+const hasSameEntry = (one: Node, other: Node): boolean =>
+  one.isLeaf && one.count === 1 && other.count === 1 && one.keys[0] === other.keys[0] && one.items[0] === other.items[0]
 
 const childOf = (node: Node, at: number): Child => node.items[at] as Child
 

@@ -21,19 +21,28 @@ export const HEAP_SHARES = {
 /** A listener accepts one connection for this much heap. An idle one needs less than a tenth of it. */
 export const HEAP_BYTES_PER_CONNECTION = 60 * 1024
 
+const MIB = 1024 * 1024
+/** The default of `limits.commandMemory`. Large commands run in threads, so this is in addition to the heap. */
+const COMMAND_SHARE = 1 / 5
+const [COMMAND_MIB_MIN, COMMAND_MIB_MAX] = [64, 256]
+
+export const defaultCommandBytes = (heapBytes: number): number =>
+  MIB * Math.min(COMMAND_MIB_MAX, Math.max(COMMAND_MIB_MIN, Math.floor((heapBytes * COMMAND_SHARE) / MIB)))
+
 export type ClientMemory = ReturnType<typeof createClientMemory>
 
 /** All listeners share these budgets. `heapBytes` is the limit of the heap. */
-export function createClientMemory(heapBytes: number) {
+export function createClientMemory(heapBytes: number, commandBytesMax: number) {
+  const scale = Math.max(1, commandBytesMax / 2 / ARRIVING_BYTES_PER_ENTITY_MAX)
   return {
     /** Requests and commands in progress, and what connections and streams keep between them. */
     requests: new ByteBudget(heapBytes * HEAP_SHARES.requests),
     /** Events and changes that subscribers and watchers have not received yet, without their content. */
     streams: new ByteBudget(heapBytes * HEAP_SHARES.streams),
     /** Outside the heap: bodies and commands that have not been processed yet. */
-    arriving: new ByteBudget(ARRIVING_BYTES_MAX, ARRIVING_BYTES_PER_ENTITY_MAX),
+    arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
     /** Outside the heap: responses that clients have not read yet. */
-    unread: new ByteBudget(UNREAD_BYTES_MAX, UNREAD_BYTES_PER_ENTITY_MAX),
+    unread: new ByteBudget(Math.max(UNREAD_BYTES_MAX, 1.5 * commandBytesMax), scale * UNREAD_BYTES_PER_ENTITY_MAX),
   }
 }
 

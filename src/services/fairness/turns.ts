@@ -14,6 +14,8 @@ interface Line {
 interface Patience {
   readonly clock: Clock
   readonly waitMsMax: number
+  /** The time up to this one does not count. */
+  readonly excusedUntilMs?: (entityId: EntityId) => number
 }
 
 interface TurnLimits {
@@ -45,7 +47,8 @@ export class Turns {
     else if (line.waiting.length >= waitingMax) throw insiError('OVERLOADED')
     else await new Promise<void>((begin) => line.waiting.push({ weight, begin }))
     try {
-      if (patience !== undefined && patience.clock.monotonicMs() - sinceMs > patience.waitMsMax) {
+      const startMs = Math.max(sinceMs, patience?.excusedUntilMs?.(entityId) ?? sinceMs)
+      if (patience !== undefined && patience.clock.monotonicMs() - startMs > patience.waitMsMax) {
         throw insiError('OVERLOADED', 'This API key has too many large requests in progress. Nothing was changed')
       }
       return await work()

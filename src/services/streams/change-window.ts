@@ -6,7 +6,7 @@
 //   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
 import { Fifo, Slabs } from '../../base/fifo.ts'
-import type { CollectionType } from '../../contract/collection-types.ts'
+import type { HeadType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { isMarked } from '../../state/database-keys.ts'
@@ -36,13 +36,16 @@ export type WatchedChange = Omit<WriteChange, 'space' | 'type'> & { readonly spa
 export class RecordedChange {
   readonly space: WatchedSpace
   readonly expiresAtMs: number
-  readonly type: CollectionType | undefined
+  readonly type: HeadType | undefined
+  /** 0 unless it is a long string. */
+  readonly longBytes: number
   readonly #bytes: Buffer
   readonly #keyBytes: number
   readonly #hasValue: boolean
 
   constructor({ space, key, value, expiresAtMs, collection }: WatchedChange, slabs: Slabs) {
     this.type = collection?.type
+    this.longBytes = collection?.type === 'string' ? collection.memberCount : 0
     this.space = space
     this.expiresAtMs = expiresAtMs
     this.#keyBytes = key.length

@@ -120,16 +120,21 @@ export class WatchService {
   }
 
   onApplied(changes: readonly Change[]): void {
-    const touched = new Set<EntityId>()
+    const [touched, split] = [new Set<EntityId>(), new Set<EntityId>()]
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
         this.#window.add(change.type === 'write' ? change : watchedBlob(change))
         if (this.#watchers.has(change.entityId)) touched.add(change.entityId)
       } else if (change.type === 'key-deleted') this.#onKeyDeleted(change)
       else if (change.type === 'entity-restored') this.#onRestored(change)
+      else if (change.type === 'split') split.add(change.entityId)
       else if (change.type === 'installed') this.#onInstalled(change.index)
     }
     this.#seenIndex = this.#deps.data.appliedIndex
+    for (const entityId of split) {
+      this.#window.beginAfter(entityId, this.#seenIndex)
+      for (const watcher of this.#watchersOf(entityId)) this.#close(watcher, STREAM_ENDS.changesLost)
+    }
     for (const entityId of touched) this.#wake(entityId, this.#watchersOf(entityId))
     this.#window.trim()
   }
@@ -369,7 +374,10 @@ function frameOf(revision: number, changes: readonly RecordedChange[], keyEncodi
   return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
 }
 
-function changeJson({ key, value, expiresAtMs, space, type }: RecordedChange, keyEncoding: KeyEncoding | null): string {
+function changeJson(
+  { key, value, expiresAtMs, longBytes, space, type }: RecordedChange,
+  keyEncoding: KeyEncoding | null,
+): string {
   if (space === 'blob') return `{"key":${JSON.stringify(String(key))},${String(value).slice(1)}`
   const name = nameOf(key)
   const isExact = keyEncoding !== null || !isMarked(key) || isTextKey(name)
@@ -380,6 +388,7 @@ function changeJson({ key, value, expiresAtMs, space, type }: RecordedChange, ke
   const expiryJson = expiresAtMs === 0 ? 'null' : `"${new Date(expiresAtMs).toISOString()}"`
   const { text, encoding } = encodeValue(value)
   const typeJson = type === undefined ? '' : `,"type":"${type}"`
+  const sizeJson = longBytes === 0 ? '' : `,"size_bytes":${longBytes}`
   const encodingJson = encoding === undefined ? '' : `,"encoding":"${encoding}"`
-  return `{"key":${keyJson},"value":${JSON.stringify(text)}${encodingJson}${typeJson},"expires_at":${expiryJson}}`
+  return `{"key":${keyJson},"value":${JSON.stringify(text)}${encodingJson}${typeJson}${sizeJson},"expires_at":${expiryJson}}`
 }

@@ -18,17 +18,21 @@ const ENTITY_ID_MAX = 0xffff_ffff
 const PURGE_CHUNK_COUNT = 256
 
 const removeDatum = (tx: EntryContext, key: Buffer): void => removeRecord(tx, cellAt(tx, key))
+const removePlain = (tx: EntryContext, key: Buffer): void =>
+  tx.writes.delete(key, must(tx.writes.get(key), 'it is stored'))
 
 /** How a purge removes each kind of record, in this order. `last`: together with the entity itself. */
 const PURGED: ForEachKind<((tx: EntryContext, key: Buffer) => void) | 'with its data' | 'last' | 'kept'> = {
   blob: removeBlob,
   value: removeDatum,
   cache: removeDatum,
-  event: (tx, key) => tx.writes.delete(key, must(tx.writes.get(key), 'the event is stored')),
+  event: removePlain,
+  staged: removePlain,
   result: removeResult,
   expiry: 'with its data',
   eviction: 'with its data',
   usage: 'last',
+  lock: 'last',
   eventWindow: 'last',
   subscribers: 'last',
   lostValues: 'last',
@@ -136,6 +140,8 @@ export async function removeRange(
       if (tx.writes.isEntryFull) return removedCount
       remove(key)
       removedCount += 1
+      const pause = tx.writes.pause()
+      if (pause !== undefined) await pause
     }
     const last = keys.at(-1)
     if (last === undefined || keys.length < chunkCount) break

@@ -12,6 +12,7 @@ export interface EntryContext extends EntryWrites {
   nextEntityId: number
   nextEventId: number
   hasCollections: boolean
+  hasLargeCommits: boolean
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

@@ -1,8 +1,13 @@
 // Applies an encoded command: makes room for it, and calls the function that implements it.
 import { InsiError } from '../../base/errors.ts'
 import type { LogIndex } from '../../raft/types.ts'
-import { COMMAND_VERSION, OUTDATED_COMMAND_VERSION, decodeCommand } from '../commands/command-codec.ts'
-import { SEND_AGAIN, directOf, rejected } from '../commands/commands.ts'
+import {
+  COMMAND_VERSION,
+  LARGE_COMMITS_VERSION,
+  OUTDATED_COMMAND_VERSION,
+  decodeCommand,
+} from '../commands/command-codec.ts'
+import { LOCKED, SEND_AGAIN, directOf, rejected } from '../commands/commands.ts'
 import type {
   Command,
   CommandOf,
@@ -26,11 +31,12 @@ import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
 import { applyBlobDelete, applyBlobPut } from './blobs.ts'
 import { applyEntityDeclare } from './declarations.ts'
 import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet, applySettingsSet } from './entities.ts'
-import type { MutableEntryContext, EntryContext } from './entry-context.ts'
+import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
 import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
 import { applyHoldBegin, applyHoldEnd } from './holds.ts'
 import { applyDeleteRange } from './key-values.ts'
+import { applyCommitLock, applyCommitStep, isLockedOut } from './large-commits.ts'
 import { applyOnce } from './once.ts'
 import { applyRestore } from './restore.ts'
 import {
@@ -50,6 +56,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   }
   tx.timeMs = Math.max(tx.timeMs, command.timeMs)
   tx.writes.fold(tx.timeMs)
+  if (data[0] === LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -120,11 +127,18 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'cache.trim': applyCacheTrim,
   'hold.begin': applyHoldBegin,
   'hold.end': (tx, command) => applyHoldEnd(tx, command, (data) => applyCommand(tx, data)),
+  'commit.lock': applyCommitLock,
+  'commit.stage': applyCommitStep,
+  'commit.check': applyCommitStep,
+  'commit.end': applyCommitStep,
+  'commit.step': applyCommitStep,
+  'commit.clear': applyCommitStep,
   'audit.note': applyAuditNote,
   'audit.sweep': applyAuditSweep,
 }
 
 function evaluateDirect(tx: EntryContext, command: DirectCommand): CommandResult | Promise<CommandResult> {
+  if (isLockedOut(tx, command)) return LOCKED
   if (isOperation(command)) return applyOperation(tx, command)
   const apply = IMPLEMENTATIONS[command.type] as Implementation<OtherCommand>
   return apply(tx, command)

@@ -36,14 +36,15 @@ export interface EventWindow {
 
 type MutableRow = { -readonly [Member in keyof EventWindowRow]: EventWindowRow[Member] }
 
-export function applyEventPublish(tx: EntryContext, command: EventPublishCommand): CommandResult {
+/** `isFree`: the quota has already been checked. */
+export function applyEventPublish(tx: EntryContext, command: EventPublishCommand, isFree = false): CommandResult {
   const { entityId, topic, data } = command
   const entity = tx.tables.entities.activeEntity(entityId)
   if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
   const row: MutableRow = { ...tx.tables.eventWindows.get(entityId) }
   const limit = entity.limits.eventsPerDay
   const current = quotaCountAt(row, tx.timeMs)
-  if (limit !== null && current >= limit) return rejected('EVENTS_LIMIT_EXCEEDED', { current, limit })
+  if (!isFree && limit !== null && current >= limit) return rejected('EVENTS_LIMIT_EXCEEDED', { current, limit })
   if (current === 0) row.quotaStartMs = tx.timeMs
   row.quotaCount = current + 1
   const eventId = tx.nextEventId

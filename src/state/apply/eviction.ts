@@ -52,6 +52,7 @@ export async function applyCacheTrim(
   tx: EntryContext,
   { entityId, sizeBytes }: CommandOf<'cache.trim'>,
 ): Promise<CommandResult> {
+  if (tx.tables.locks.isLocked(entityId)) return accepted(tx.index, { removedCount: 0 })
   const oldest = new OldestEntries(tx, entityId, new Set())
   while (oldest.freedBytes < sizeBytes && tx.evictionCount < EVICTION_COUNT_MAX && !tx.writes.isEntryFull) {
     if (!(await oldest.evict())) break

@@ -31,7 +31,7 @@ export async function applyExpirySweep(
   { entityId, countMax }: CommandOf<'expiry.sweep'>,
 ): Promise<CommandResult> {
   const { expiry, resultExpiry } = tx.tables
-  const sweptCount = await sweepExpired(tx, entityId, countMax)
+  const sweptCount = tx.tables.locks.isLocked(entityId) ? 0 : await sweepExpired(tx, entityId, countMax)
   const removedCount = sweptCount + (await forgetResults(tx, entityId, countMax - sweptCount))
   const isDue = expiry.isDue(entityId, tx.timeMs) || resultExpiry.isDue(entityId, tx.timeMs)
   return accepted(tx.index, { removedCount, done: !isDue || (removedCount === 0 && isRestoring(tx, entityId)) })
@@ -47,6 +47,7 @@ const isRestoring = ({ tables }: EntryContext, entityId: EntityId): boolean =>
 export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes: number): EntityId | undefined {
   const direct = directOf(command)
   if (!('entityId' in direct) || !tx.tables.expiry.isDue(direct.entityId, tx.timeMs)) return undefined
+  if (tx.tables.locks.isLocked(direct.entityId)) return undefined
   // Waiting for the mixed write would hold up all other writes of the entity.
   if (!mayStore(direct) || isHeld(tx, tx.tables.expiry.least(direct.entityId))) return undefined
   const { entityId } = direct

@@ -5,7 +5,7 @@ import { UNLIMITED } from '../../contract/limits.ts'
 import { dataRange } from '../../storage/keyspace.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
-import { isPage, pagesKeyOf, summaryOf } from '../collection-records.ts'
+import { foundHead, isLongString, isPage, pagesKeyOf, refusalOfHead, summaryOf } from '../collection-records.ts'
 import { entriesUsedBy } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { accepted, rejected } from '../commands/commands.ts'
@@ -22,15 +22,17 @@ import type {
   KvCommand,
   PutCommand,
   ReceiptCommand,
+  RejectionCode,
   UpdateCommand,
 } from '../commands/commands.ts'
+import type { Put } from '../commands/update-codec.ts'
 import { MARK } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import { applyReceipt } from './once.ts'
-import { isEvictable, isLost, liveRecord, prefixOf, removeRecord, cellAt, cellOf, writeRecord } from './records.ts'
+import { cellAt, cellOf, isEvictable, isLost, liveRecord, prefixOf, removeRecord, writeRecord } from './records.ts'
 import type { Cell } from './records.ts'
 import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
 
@@ -60,6 +62,12 @@ const NEEDS_VALUE: ReadonlySet<KvCommand['type']> = new Set([
   'kv.expire',
 ])
 
+const FOR_LONG_STRINGS: Partial<Record<KvCommand['type'], RejectionCode>> = {
+  'kv.cas': 'CAS_MISMATCH',
+  'kv.bump': 'NOT_AN_INTEGER',
+  'kv.get': 'VALUE_TOO_LARGE',
+}
+
 function applyToCell(
   tx: EntryContext,
   cell: Cell,
@@ -67,7 +75,10 @@ function applyToCell(
   command: Exclude<KvCommand, ReceiptCommand>,
 ): CommandResult {
   if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
-  const isCollection = liveRecord(tx, cell)?.isCollection === true
+  const record = liveRecord(tx, cell)
+  const refusal = isLongString(record) ? FOR_LONG_STRINGS[command.type] : undefined
+  if (refusal !== undefined) return rejected(refusal)
+  const isCollection = record?.isCollection === true && !isLongString(record)
   if (isCollection && NEEDS_VALUE.has(command.type) && command.type !== 'kv.expire') return rejected('WRONG_TYPE')
   switch (command.type) {
     case 'kv.set':
@@ -89,7 +100,7 @@ function applyToCell(
     case 'kv.copy':
       return applyCopy(tx, cell, limits, command)
     case 'kv.put':
-      return applyPut(tx, cell, limits, command)
+      return applyPut(tx, cell, command.isFree ? UNLIMITED : limits, command)
     case 'kv.get':
       return read(tx, cell)
     case 'kv.delete':
@@ -162,10 +173,15 @@ function unchanged(tx: EntryContext, cell: Cell, { expiresAtMs, isCollection, pa
   return { value: payload, expiresAtMs, evict: isEvictable(tx, cell), isCollection, keepsPages: true }
 }
 
-function applyPut(tx: EntryContext, cell: Cell, limits: EntityLimits, command: PutCommand): CommandResult {
-  const { evict = false, expiresAtMs, isCollection, isFree, keepsPages, value } = command
+export function applyPut(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: Omit<Put, 'isFree'> & Pick<PutCommand, 'evict'>,
+): CommandResult {
+  const { evict = false, expiresAtMs, isCollection, keepsPages, value } = command
   if (value !== null) {
-    const write = { limits: isFree ? UNLIMITED : limits, value, expiresAtMs, evict, isCollection, keepsPages }
+    const write = { limits, value, expiresAtMs, evict, isCollection, keepsPages }
     return writeRecord(tx, cell, write) ?? accepted(tx.index)
   }
   if (cell.stored !== undefined) removeRecord(tx, cell, keepsPages)
@@ -218,7 +234,7 @@ function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   const { withValue } = command
   if (needsValue(command) && isLost(tx, cell)) return rejected('VALUE_LOST')
   const current = liveRecord(tx, cell)
-  if (current?.isCollection === true && needsString(command)) return rejected('WRONG_TYPE')
+  if (current?.isCollection === true && needsString(command)) return rejected(refusalOfHead(summaryOf(current.payload)))
   const { next, succeeded } = updated(current, command, tx.timeMs)
   if (typeof next === 'string') return rejected(next)
   const { change, evict = false } = command
@@ -261,6 +277,5 @@ function needsValue(update: UpdateCommand): boolean {
 
 function foundRecord({ expiresAtMs, isCollection, payload }: RecordContent, withValue: boolean): FoundRecord {
   if (!isCollection) return { sizeBytes: payload.length, expiresAtMs, ...(withValue && { value: payload }) }
-  const { sizeBytes, type } = summaryOf(payload)
-  return { sizeBytes, expiresAtMs, type }
+  return foundHead(summaryOf(payload), expiresAtMs)
 }

@@ -1,6 +1,7 @@
 // Runs several operations in one log entry. A txn is atomic. The operations in a batch are independent, and `guarded` can be both.
 import { must, unreachable } from '../../base/assert.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
+import { isLongString } from '../collection-records.ts'
 import { entriesUsedBy, isLarger } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
@@ -18,7 +19,7 @@ import { applyEventPublish } from './events.ts'
 import { evictAgain } from './eviction.ts'
 import { applyKv } from './key-values.ts'
 import { afterForgetting } from './once.ts'
-import { isLost, liveRecord, cellOf } from './records.ts'
+import { cellOf, isLost, liveRecord } from './records.ts'
 import type { Cell } from './records.ts'
 
 export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<CommandResult> {
@@ -80,7 +81,7 @@ async function compareAll(
     const cell = cellOf(tx, space, entityId, key)
     const needsValue = compares.some(({ type }) => type === 'value' || type === 'revision')
     if (needsValue && isLost(tx, cell)) return rejected('VALUE_LOST')
-    const isCollection = liveRecord(tx, cell)?.isCollection === true
+    const isCollection = liveRecord(tx, cell)?.isCollection === true && !isLongString(cell.stored)
     if (isCollection && compares.some(({ type }) => type === 'value')) return rejected('WRONG_TYPE')
     succeeded &&= compares.every((compare) => holds(tx, cell, compare))
     const pause = tx.writes.pause()
@@ -172,7 +173,7 @@ function holds(tx: EntryContext, cell: Cell, compare: Compare): boolean {
   const record = liveRecord(tx, cell)
   switch (compare.type) {
     case 'value':
-      return record?.payload.equals(compare.value) ?? false
+      return record?.isCollection === false && record.payload.equals(compare.value)
     case 'exists':
       return record !== undefined
     case 'missing':

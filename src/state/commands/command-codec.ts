@@ -15,6 +15,7 @@ import { assert } from '../../base/assert.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { isSimple } from '../../contract/grant.ts'
+import { isOfLongValue } from '../collection-records.ts'
 import { isMarked } from '../database-keys.ts'
 import { readOutdated } from '../legacy/outdated-commands.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
@@ -64,6 +65,9 @@ const FIRST_COMMAND_VERSION = 1
 /** Commands that were logged when the state had version 1. See outdated-state.ts and outdated-log.ts. */
 export const OUTDATED_COMMAND_VERSION = 0
 
+/** The version that added large commits and long values. */
+export const LARGE_COMMITS_VERSION = 7
+
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.update': 2,
@@ -77,6 +81,12 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'entity.declare-settings': 5,
   'kv.receipt': 5,
   'kv.put': 5,
+  'commit.lock': LARGE_COMMITS_VERSION,
+  'commit.stage': LARGE_COMMITS_VERSION,
+  'commit.check': LARGE_COMMITS_VERSION,
+  'commit.end': LARGE_COMMITS_VERSION,
+  'commit.step': LARGE_COMMITS_VERSION,
+  'commit.clear': LARGE_COMMITS_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
@@ -124,6 +134,7 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 /** The version that a release must support to execute `command`. */
 function versionOf(command: Command): number {
   if (command.type === 'key.create' && command.grant !== null && !isSimple(command.grant.rules)) return RULES_VERSION
+  if (command.type === 'restore.write' && command.records.some(isOfLongValue)) return LARGE_COMMITS_VERSION
   const version = Math.max(
     SINCE[command.type] ?? FIRST_COMMAND_VERSION,
     isSinceDatabases(command) ? DATABASES_VERSION : 0,
@@ -139,7 +150,8 @@ function isSinceDatabases(command: Command): boolean {
   if (command.type === 'kv.delete-range') return isMarked(command.prefix)
   if (command.type === 'restore.write')
     return command.records.some(({ isCollection, key }) => isCollection || isMarked(key))
-  if (command.type !== 'guarded') return command.type !== 'kv.receipt' && 'space' in command && isMarked(command.key)
+  if (command.type !== 'guarded')
+    return command.type !== 'kv.receipt' && 'space' in command && 'key' in command && isMarked(command.key)
   return Math.max(command.compare.length, command.commands.length) > GUARDED_COMMANDS_MAX_BEFORE
 }
 

@@ -116,6 +116,8 @@ function steady<Body extends object>(code: number, fields: FieldsOf<Body>): Kind
 
 const entity = { entityId: uint32 }
 
+const commit = { space, ...entity, id: uint48 }
+
 const declaration = {
   name: shortText,
   id: nullable(shortText),
@@ -202,6 +204,30 @@ export const COMMAND_KINDS = {
   'hold.begin': steady(43, { id: shortBytes, hold: longBytes }),
   /** Applies the encoded command `ending` unless it is empty, and returns its result. If it is accepted, also removes the hold. */
   'hold.end': steady(44, { id: shortBytes, ending: longBytes }),
+
+  // The steps of a large commit. See apply/large-commits.ts. If its lock is gone, they are rejected with KEY_NOT_FOUND.
+  /** Keeps everything else away from the entity's keys. Rejected with KEY_EXISTS until the previous commit has been cleared. */
+  'commit.lock': steady(47, { ...commit, name: shortText, isMixed: boolean }),
+  /** Stores a part, or a piece of the reply. With `isFree`, full disks do not stop it. */
+  'commit.stage': growing(48, { ...commit, number: uint32, isFree: boolean, content: longBytes }),
+  /** Checks the quotas. With a `receipt`, also decides the commit. `keptBytes` is what the changed keys need afterward. */
+  'commit.check': growing(49, {
+    ...commit,
+    partCount: uint32,
+    eventCount: uint32,
+    addedBytes: uint48,
+    keptBytes: uint48,
+    isFree: boolean,
+    isSplit: boolean,
+    evict: boolean,
+    receipt: nullable(struct({ key: shortBytes, sequence: uint48, value: longBytes })),
+  }),
+  /** Decides or drops a commit that is still open. The result has `succeeded` if it has been decided, now or before. */
+  'commit.end': steady(50, { ...commit, isDecided: boolean }),
+  /** Applies the next part. The result has `done` if the entity is no longer locked. */
+  'commit.step': steady(51, commit),
+  /** Removes some of what is left after the lock has ended. The result has `done` if that was all. */
+  'commit.clear': steady(52, commit),
 
   /** Takes a slot for a subscriber on a member. The result has the entity's current `epoch`. Rejected with SUBSCRIBER_LIMIT_EXCEEDED. */
   'subscription.acquire': steady(22, { ...entity, memberId: shortText }),

@@ -3,7 +3,7 @@ import { PREFIXES, dataKey } from '../../storage/keyspace.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
 import { directOf, operationsIn } from './commands.ts'
-import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand } from './commands.ts'
+import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand, Space } from './commands.ts'
 import { isOperation } from './operation-codec.ts'
 
 /** Store keys of cache entries that must not be evicted, with one character per byte. */
@@ -35,6 +35,16 @@ function union(parts: readonly (OperationCommand | { readonly space: 'value' | '
   const isCache = (part: (typeof parts)[number]): boolean => 'space' in part && part.space === 'cache'
   const cache = parts.some(isCache)
   return { cache, state: !cache || !parts.every(isCache) }
+}
+
+/** Whether a command reads or changes keys in a space. */
+export function usesKeys(command: DirectCommand, space: Space): boolean {
+  if (command.type === 'event.publish' || command.type === 'kv.receipt') return false
+  if (isOperation(command) || command.type === 'kv.delete-range') return command.space === space
+  return (
+    comparesIn(command).some((one) => one.space === space) ||
+    operationsIn(command)?.some((one) => usesKeys(one, space)) === true
+  )
 }
 
 /** Whether a command uses any of the entries in `held`. */
@@ -80,7 +90,7 @@ export function addsData(command: Command, reader: StateReader): boolean {
   if ('commands' in command) return command.commands.some((one) => addsData(one, reader))
   if (isOperation(command))
     return command.type === 'event.publish' || isLarger(command, () => storedSizeBytes(command, reader))
-  return COMMAND_KINDS[command.type].grows
+  return COMMAND_KINDS[command.type].grows && !('isFree' in command && command.isFree)
 }
 
 /**

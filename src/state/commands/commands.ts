@@ -257,6 +257,9 @@ export type CommandOf<Type extends Command['type']> = Extract<Command, { readonl
  */
 export const SEND_AGAIN = 'EXPIRED_DATA_LEFT'
 
+/** The result of a command that has to wait for a large commit. */
+export const LOCKED: CommandResult = { ok: false, code: SEND_AGAIN, details: { locked: 1 } }
+
 /** Codes that a command can be rejected with. All of them are in contract/errors.ts. */
 export type RejectionCode =
   | 'KEY_EXISTS'

@@ -86,15 +86,15 @@ export function countedList<Item>(length: Field<number>, item: Field<Item>): Fie
 
 /** Encodes and decodes the payload of a record. */
 export interface PayloadFormat<Value> {
-  readonly encode: (value: Value) => Buffer
+  readonly encode: (value: Value, sizeBytesExpected?: number) => Buffer
   readonly decode: (payload: Uint8Array) => Value
 }
 
 /** A version byte, followed by `content`. `name` appears in the error if the version is unknown. */
 export function payloadOf<Value>(name: string, content: Field<Value>): PayloadFormat<Value> {
   return {
-    encode: (value) => {
-      const writer = new ByteWriter(PAYLOAD_BYTES_EXPECTED).uint8(PAYLOAD_VERSION)
+    encode: (value, sizeBytesExpected = PAYLOAD_BYTES_EXPECTED) => {
+      const writer = new ByteWriter(sizeBytesExpected).uint8(PAYLOAD_VERSION)
       content.write(writer, value)
       return writer.finish()
     },

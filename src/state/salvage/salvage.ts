@@ -13,6 +13,7 @@ import {
   parseAuditKey,
   parseExpiryKey,
   prefixRange,
+  stagedKey,
   storeKeyOfEviction,
   wholeRange,
 } from '../../storage/keyspace.ts'
@@ -38,11 +39,12 @@ import {
   isOutdated,
 } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
-import { addToSum, ContentAudit, markerChecksum } from '../state-hash.ts'
+import { ContentAudit, addToSum, markerChecksum } from '../state-hash.ts'
 import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../tables/entity-rows.ts'
 import type { EventWindowRow } from '../tables/entity-rows.ts'
 import { isChosen } from '../tables/entity-table.ts'
 import type { KeyRecord } from '../tables/entity-table.ts'
+import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'
 import { QUOTAS, UsageTable } from '../tables/usage.ts'
@@ -78,6 +80,8 @@ const STEPS: ForEachKind<Step | RecordKind | 'last' | 'never on disk'> = {
   result: salvageResults,
   resultMemory: 'result',
   audit: salvageAudit,
+  lock: salvageLargeCommits,
+  staged: 'lock',
   meta: 'last',
   hold: 'never on disk',
 }
@@ -277,6 +281,32 @@ async function salvageEviction(from: RecordSource, state: SalvagedState): Promis
     const bytes = storeKey === undefined ? undefined : state.get(storeKey)
     if (storeKey === undefined || bytes === undefined) continue
     if (evictionKey(decodeRecord(storeKey, bytes).revision, storeKey).equals(key)) await state.putEvictable(key)
+  }
+}
+
+/** Keeps the commits that have been decided, so that the next leader finishes them. */
+async function salvageLargeCommits(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
+  const locks = await loadRows(new LockTable(), from)
+  const missingCounts = new Map<EntityId, number>()
+  for (const entityId of locks.entityIds()) {
+    const lock = locks.get(entityId)
+    if (lock.phase !== 'applying') continue
+    state.tables.locks.set(state.tx, entityId, { ...lock, count: lock.partCount })
+    missingCounts.set(entityId, lock.partCount - lock.next)
+  }
+  for await (const entry of entriesOf(from, prefixRange(PREFIXES.staged))) {
+    if (soundRecord(entry) === undefined) continue
+    const entityId = entityIdOfKey(entry.key)
+    const { id, partCount, phase } = locks.get(entityId)
+    if (id === 0) missingCounts.set(entityId, 1)
+    if (phase !== 'applying' || entry.key.compare(stagedKey(entityId, partCount)) >= 0) continue
+    missingCounts.set(entityId, (missingCounts.get(entityId) ?? 0) - 1)
+    await state.put(entry)
+  }
+  for (const [entityId, count] of missingCounts) {
+    if (count === 0) continue
+    report.lost(`a part of ${entityNameOf(entityId, state)}'s last large command, which may be only half done`)
+    report.isIncomplete = true
   }
 }
 

@@ -50,6 +50,8 @@ const RESTORED_AS = byPrefix<EntityDatum['space'] | null>({
   result: null,
   audit: null,
   hold: null,
+  lock: null,
+  staged: null,
 })
 
 /** Throws InsiError RESTORE_REFUSED if the backup is from a newer release whose records this one may not be able to read. */

@@ -16,6 +16,8 @@ import { FrameEncoder } from './snapshot-format.ts'
 
 /** Maximum number of records per chunk, regardless of their size. */
 const CHUNK_COUNT_MAX = 4_096
+/** The last record comes on top, and can have more than half of a message between nodes. */
+const CHUNK_BYTES_MAX = 3 * 1024 * 1024
 
 export interface SnapshotBlob extends BlobRecord {
   readonly entityId: EntityId
@@ -55,7 +57,11 @@ export class StreamedSnapshot {
     const audit = new ContentAudit()
     try {
       yield frames.header(this.index, this.term)
-      for await (const entries of batchesFrom(this.#records, CHUNK_COUNT_MAX, chunkSizeBytes)) {
+      for await (const entries of batchesFrom(
+        this.#records,
+        CHUNK_COUNT_MAX,
+        Math.min(chunkSizeBytes, CHUNK_BYTES_MAX),
+      )) {
         // The origin of this node's own state is not part of the snapshot.
         const records = entries.filter(({ key }) => !key.equals(INSTALLED_KEY))
         for (const record of records) audit.add(record)

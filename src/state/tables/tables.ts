@@ -11,6 +11,7 @@ import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable }
 import { EntityTable } from './entity-table.ts'
 import { ExpiryIndex } from './expiry-index.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
+import { LockTable } from './lock-table.ts'
 import { EvictionWindows } from './marker-window.ts'
 import { RESULT_EXPIRY, ResultMemoryTable } from './result-table.ts'
 import { UsageTable } from './usage.ts'
@@ -48,6 +49,7 @@ export class Tables {
   readonly lostValues = new LostValuesTable()
   readonly resultMemory = new ResultMemoryTable()
   readonly endedSessions = new EndedSessionTable()
+  readonly locks = new LockTable()
   /** The tables with one row per entity. */
   readonly #rows = [
     this.usage,
@@ -56,6 +58,7 @@ export class Tables {
     this.lostValues,
     this.resultMemory,
     this.endedSessions,
+    this.locks,
   ]
   readonly resultExpiry = new ExpiryIndex(RESULT_EXPIRY)
   readonly expiry = new ExpiryIndex(DATA_EXPIRY)

@@ -35,6 +35,8 @@ export const QUOTAS = {
   result: null,
   audit: null,
   hold: null,
+  lock: null,
+  staged: null,
 } as const satisfies ForEachKind<Space | null>
 
 const usageRow = struct({

@@ -7,7 +7,12 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { openSocket } from '../../support/connections/event-client.ts'
 import { eventually } from '../../support/eventually.ts'
-import { expectCollections, storeCollections } from '../../support/large-collections.ts'
+import {
+  expectCollections,
+  expectLongValues,
+  storeCollections,
+  storeLongValues,
+} from '../../support/large-collections.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 import { startInsid } from '../insid-process.ts'
 
@@ -129,6 +134,7 @@ test('a backup contains everything acknowledged before it, and three nodes can s
   expect((await cluster.set('node0', 'canary', CANARY)).status).toBe(200)
   expect((await photoOn('node1', { method: 'PUT', body: PHOTO }))[0]).toBe(200)
   await storeCollections(await cluster.redis('node1'))
+  await storeLongValues(await cluster.redis('node1'))
   const tenant = await useTenant(tenantKey)
   const writer = writeKeys()
   await eventually('some are written', async () => (writer.acknowledged() >= 50 ? true : undefined))
@@ -196,6 +202,7 @@ test('a backup contains everything acknowledged before it, and three nodes can s
   }
   // This node has them from a snapshot of the restored one.
   await expectCollections(await cluster.redis('node2'))
+  await expectLongValues(await cluster.redis('node2'))
   const hash = createHash('sha256').update(PHOTO).digest('hex')
   for (const nodeId of NODES) expect(await photoOn(nodeId)).toEqual([200, hash])
   expect((await publish('after the restore')).status).toBe(200)

@@ -10,7 +10,7 @@ let redis: RedisServer
 let host: string
 let environment: Readonly<Record<string, string>>
 beforeAll(async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: 'limits: { valueSizeMax: 1MiB }' })
 })
 afterAll(() => node.stop())
 beforeEach(async () => {
@@ -89,7 +89,7 @@ test('whatever cannot be imported is listed', async () => {
     '  ReJSON-RL: 4 ("json1", "json2", "json3", ...)',
     `  invalid key: 1 ("${'x'.repeat(100)}")`,
     '  other cluster node: 1 ("h:2")',
-    '  value too large: 2 ("size4000000", "size1100000")',
+    '  value too large: 2 ("size1100000", "size4000000")',
     'Imported 3 entries.',
     'Not imported:',
   ])

@@ -8,7 +8,7 @@ import type { Ran } from '../../unit/cli/run.ts'
 let node: HttpNode
 let environment: Readonly<Record<string, string>>
 beforeAll(async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: 'limits: { valueSizeMax: 1MiB }' })
 })
 afterAll(() => node.stop())
 beforeEach(async () => {

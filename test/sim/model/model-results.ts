@@ -30,6 +30,7 @@ export class ModelResults {
     const isForgotten = createdAtMsOf(key) <= this.#forgottenThroughMs
     if (isForgotten || isOver(key, timeMs)) return rejection('IDEMPOTENCY_KEY_EXPIRED')
     const result = apply()
+    if (!result.ok && result.details?.['locked'] === 1) return result
     this.all.set(key, { fingerprint, result: withoutRecords(result) })
     this.forget(timeMs, FORGOTTEN_PER_REQUEST)
     return result

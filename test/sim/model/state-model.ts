@@ -1,5 +1,6 @@
 // The model of a sequential store. It applies the committed entries one by one, and shares only the codec of the commands with the state
 // machine, whose results and contents must match it after each entry.
+import { isOperation } from '../../../src/state/commands/operation-codec.ts'
 import { must } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID, directOf } from '../../../src/state/commands/commands.ts'
@@ -12,6 +13,7 @@ import type {
   Space,
 } from '../../../src/state/commands/commands.ts'
 import { ModelAudit } from './model-audit.ts'
+import { ModelCommit } from './model-commit.ts'
 import { declare } from './model-declarations.ts'
 import { ModelEntity, byText, isOver } from './model-entity.ts'
 import type { ModelProfile, ModelStep } from './model-entity.ts'
@@ -74,6 +76,7 @@ export class StateModel {
   readonly entities = new Map<EntityId, ModelEntity>([[ROOT_ENTITY_ID, new ModelEntity(ROOT_ENTITY_ID, ROOT)]])
   readonly keys = new ModelKeys()
   readonly audit = new ModelAudit()
+  readonly commit = new ModelCommit()
   timeMs = 0
   #nextEntityId = ROOT_ENTITY_ID + 1
   #nextEventId = 1
@@ -184,7 +187,7 @@ export class StateModel {
       case 'expiry.sweep': {
         const entity = this.entities.get(command.entityId)
         if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
-        const [sweptCount, expiredCount] = this.#sweep(step, entity, command.countMax)
+        const [sweptCount, expiredCount] = this.#sweep(step, entity, this.commit.isLocked ? 0 : command.countMax)
         const [forgottenCount, oldCount] = entity.results.forget(step.timeMs, command.countMax - sweptCount)
         const removedCount = sweptCount + forgottenCount
         return { ok: true, revision: step.index, removedCount, done: removedCount === expiredCount + oldCount }
@@ -201,7 +204,7 @@ export class StateModel {
         if (command.type === 'entity.purge') return this.#purge(step, entity, command.countMax)
         if (entity === undefined)
           return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
-        return this.#evaluateIn(entity, step, command)
+        return this.commit.refusalOf(command) ?? this.#evaluateIn(entity, step, command)
       }
     }
   }
@@ -289,7 +292,7 @@ export class StateModel {
         if (!entity.blobs.delete(Buffer.from(command.key).toString('latin1'))) return rejection('KEY_NOT_FOUND')
         return { ok: true, revision: index }
       default:
-        return operate(entity, step, command)
+        return isOperation(command) ? operate(entity, step, command) : this.commit.apply(entity, step, command)
     }
   }
 

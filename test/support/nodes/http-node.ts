@@ -16,7 +16,7 @@ import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { Threads } from '../../../src/redis/executor/threads.ts'
-import { runRequest } from '../../../src/redis/http-requests.ts'
+import { openLongString, runRequest } from '../../../src/redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
 import type { ClusterAdmin } from '../../../src/services/cluster.ts'
@@ -130,6 +130,7 @@ export class HttpNode {
     this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({
       ...deps,
+      openLongString,
       runRedis: (request) => runRequest(this.connectionDeps, request),
       nodeId: 'node0',
       services: this.services,

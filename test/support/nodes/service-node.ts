@@ -3,6 +3,7 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { Log } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Config } from '../../../src/config/config.ts'
+import { LockWaits } from '../../../src/services/large-commits/lock-waits.ts'
 import { Proposer } from '../../../src/services/proposer.ts'
 import { ReadGate } from '../../../src/services/read-gate.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
@@ -70,7 +71,8 @@ export function sharedDeps({
   services: { cacheGroup },
   state: { reader },
 }: ServiceNode): CommonParts {
-  const proposer = new Proposer({ cacheGroup, clock, replicator })
-  const readGate = new ReadGate({ cacheGroup, clock, reader, replicator })
+  const locks = new LockWaits({ clock, reader, replicator })
+  const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
+  const readGate = new ReadGate({ cacheGroup, clock, locks, reader, replicator })
   return { clock, random: systemRandom, log: silentLog, reader, readGate, replicator, proposer }
 }

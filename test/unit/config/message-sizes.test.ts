@@ -5,6 +5,7 @@ import { encodePeerMessage } from '../../../src/replication/transport/peer-codec
 import { KEY_BYTES_MAX } from '../../../src/contract/limits.ts'
 import { StateDriver, createEntity, set } from '../state/state-fixtures.ts'
 import { SECRET_LINE, parse, singleNodeFile } from './cluster-file.ts'
+import { configOf } from '../../support/nodes/config-of.ts'
 
 const MIB = 2 ** 20
 
@@ -27,14 +28,16 @@ function isAccepted(name: string, sizeBytes: number): boolean {
   }
 }
 
-const valueSizeBytes = largestAccepted('limits.valueSizeMax')
+const valueSizeBytes = configOf('limits: { valueSizeMax: 256MiB }').limits.valueSizeBytesMax
 const key = 'k'.repeat(KEY_BYTES_MAX - 1)
 
 test('a snapshot with the largest values fits into messages of the largest chunk size', async () => {
   const state = await StateDriver.open()
   await state.applyAll(createEntity('u1', { diskBytes: 1e9 }))
-  const value = 'v'.repeat(valueSizeBytes)
-  for (const last of ['a', 'b', 'c', 'd', 'e']) await state.applyAll(set(key + last, value, { entityId: 1 }))
+  // The parts of a large commit are the largest records.
+  const sizesMib = [3.9, 4.5, 2.9, 4.5]
+  for (const [at, size] of sizesMib.entries())
+    await state.applyAll(set(key + at, 'v'.repeat(size * MIB), { entityId: 1 }))
   const snapshot = await state.machine.openSnapshot()
   const chunkSizeBytes = largestAccepted('raft.snapshotChunkSize')
   const meta = { index: snapshot.index, term: snapshot.term, membership: { members: [] } }

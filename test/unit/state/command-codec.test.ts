@@ -500,6 +500,12 @@ describe('the command codec', () => {
       ['hold.end', 5, 44],
       ['settings.set', 5, 45],
       ['entity.declare-settings', 5, 46],
+      ['commit.lock', 7, 47],
+      ['commit.stage', 7, 48],
+      ['commit.check', 7, 49],
+      ['commit.end', 7, 50],
+      ['commit.step', 7, 51],
+      ['commit.clear', 7, 52],
       ['kv.receipt', 5, 60],
       ['kv.put', 5, 61],
     ])

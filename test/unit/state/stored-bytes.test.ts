@@ -34,6 +34,7 @@ const grant = {
   ],
   requestsPerSecond: 7,
 } as const
+const commit = { space: 'cache', entityId, id: 2 } as const
 const record = { space: 'cache', evict: true, expiresAtMs: 8, key, value: Buffer.from('value') } as const
 
 /** All fields have different values, so that the test notices if two of them trade places. */
@@ -93,6 +94,28 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
   'cache.trim': [{ entityId, sizeBytes: 2 }, '00000001000000000002'],
   'hold.begin': [{ id: key, hold: tokenDigest }, '00036b657900000006646967657374'],
   'hold.end': [{ id: key, ending: tokenDigest }, '00036b657900000006646967657374'],
+  'commit.lock': [{ ...commit, name, isMixed: true }, '010000000100000000000200046e616d6501'],
+  'commit.stage': [
+    { ...commit, number: 3, isFree: true, content: key },
+    '01000000010000000000020000000301000000036b6579',
+  ],
+  'commit.check': [
+    {
+      ...commit,
+      partCount: 3,
+      eventCount: 4,
+      addedBytes: 5,
+      keptBytes: 6,
+      isFree: true,
+      isSplit: false,
+      evict: false,
+      receipt: { key, sequence: 7, value: tokenDigest },
+    },
+    '010000000100000000000200000003000000040000000000050000000000060100000100036b657900000000000700000006646967657374',
+  ],
+  'commit.end': [{ ...commit, isDecided: true }, '010000000100000000000201'],
+  'commit.step': [commit, '0100000001000000000002'],
+  'commit.clear': [commit, '0100000001000000000002'],
   'subscription.acquire': [{ entityId, memberId: 'node' }, '0000000100046e6f6465'],
   'subscription.release': [
     { entityId, memberId: 'node', count: 2, epoch: 3 },

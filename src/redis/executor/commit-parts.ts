@@ -1,0 +1,59 @@
+// Cuts what a large job has changed in a space into the parts of its commit.
+import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { isPageKey, summaryOf } from '../../state/collection-records.ts'
+import { partPayload } from '../../state/commands/part-codec.ts'
+import type { ChangedRecord } from './effects.ts'
+import type { Effects, Room } from './formats.ts'
+
+const PART_BYTES_MAX = 256 * 1024
+const OVERHEAD_BYTES = 24
+/** Removing a record is this much faster than replicating it. */
+const REMOVAL_FACTOR = 8
+
+type Event = Parameters<typeof partPayload.encode>[0]['events'][number]
+
+export class CommitParts {
+  readonly #room: Room
+  readonly #parts: Buffer[] = []
+  #open = { changes: [] as ChangedRecord[], events: [] as Event[], sizeBytes: 0 }
+  /** As long as all keys fit into one part, which watchers then get together. Null after that. */
+  #keys: (readonly [ChangedRecord, sizeBytes: number])[] | null = []
+  #keysBytes = 0
+  readonly #counts = { recordCount: 0, eventCount: 0, keptBytes: 0 }
+
+  constructor(room: Room) {
+    this.#room = room
+  }
+
+  add(record: ChangedRecord, beforeBytes: number): void {
+    const { isCollection, key, value } = record
+    const sizeBytes = key.length + (value?.length ?? 0) + beforeBytes / REMOVAL_FACTOR
+    this.#counts.recordCount += Number(value !== null)
+    if (value !== null && !isPageKey(key))
+      this.#counts.keptBytes += key.length + (isCollection ? summaryOf(value).sizeBytes : value.length)
+    if (this.#keys === null || isPageKey(key)) return void this.#partFor(sizeBytes).changes.push(record)
+    this.#keysBytes += sizeBytes
+    if (this.#keys.push([record, sizeBytes]) <= this.#room.keyCountMax && this.#keysBytes <= OPERATIONS_BYTES_MAX)
+      return
+    for (const [one, itsBytes] of this.#keys) this.#partFor(itsBytes).changes.push(one)
+    this.#keys = null
+  }
+
+  end(events: readonly Event[]): Omit<Effects['staged'][number], 'addedBytes' | 'space'> {
+    const { changes } = this.#partFor(this.#keys === null ? 0 : this.#keysBytes)
+    for (const [one] of this.#keys ?? []) changes.push(one)
+    for (const one of events) this.#partFor(one.topic.length + one.data.length).events.push(one)
+    this.#partFor(Infinity)
+    return { ...this.#counts, parts: this.#parts, eventCount: events.length, isSplit: this.#keys === null }
+  }
+
+  #partFor(sizeBytes: number) {
+    const count = this.#open.changes.length + this.#open.events.length
+    if (count > 0 && (count >= this.#room.partRecordsMax || this.#open.sizeBytes + sizeBytes > PART_BYTES_MAX)) {
+      this.#parts.push(partPayload.encode(this.#open, Math.ceil(this.#open.sizeBytes) + count * OVERHEAD_BYTES))
+      this.#open = { changes: [], events: [], sizeBytes: 0 }
+    }
+    this.#open.sizeBytes += sizeBytes
+    return this.#open
+  }
+}

@@ -1,0 +1,134 @@
+// Runs the operations of plans against an overlay, also on strings that are too long for the state machine.
+import { expiryOf } from '../../base/expiry.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import type { Space } from '../../contract/limits.ts'
+import { bumped, changedSizeBytes, needsString, updated } from '../../state/apply/updated.ts'
+import { accepted, rejected } from '../../state/commands/commands.ts'
+import type { CommandResult } from '../../state/commands/commands.ts'
+import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
+import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
+import { NoRoom, checkValueSize } from '../protocol/errors.ts'
+import { emptyState } from '../trees/collection.ts'
+import type { CollectionState } from '../trees/collection.ts'
+import { lengthOf, readLong, writeLong } from '../trees/long-string.ts'
+import type { Content } from './effects.ts'
+import type { Place } from './formats.ts'
+import { sizeOf } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
+
+const NO_BYTES = Buffer.alloc(0)
+const PREPARED_COUNT = 1_024
+
+/** Gives the results that the operations would have if they were stored now. */
+export function runOperations(overlay: Overlay, operations: readonly PlannedOperation[]): CommandResult[] {
+  let resultsBytes = 0
+  return operations.map((operation, at) => {
+    overlay.tidy(resultsBytes)
+    if (operations.length > 1 && at % PREPARED_COUNT === 0)
+      overlay.prepare(
+        operations
+          .slice(at, at + PREPARED_COUNT)
+          .filter((one) => one.op !== 'publish')
+          .filter((one) => one.op === 'update' || overlay.batch.room.isLarge),
+      )
+    if (operation.op === 'publish') {
+      overlay.publish(operation)
+      return accepted(0)
+    }
+    const result = change(overlay, operation)
+    resultsBytes += (result.ok && result.record?.value?.length) || 0
+    return result
+  })
+}
+
+/** The bytes of a string. */
+export function stringOf(overlay: Overlay, space: Space, content: Content, start?: number, end?: number): Buffer {
+  const long = longOf(content)
+  if (long === undefined) return start === undefined ? content.payload : content.payload.subarray(start, end)
+  overlay.countRead(Math.max(0, Math.min(end ?? Infinity, lengthOf(long)) - (start ?? 0)))
+  return readLong(long, overlay.pagesOf(space), start, end)
+}
+
+export function storeString(overlay: Overlay, { key, space }: Place, payload: Buffer, expiresAtMs: number): void {
+  if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
+  // A large commit keeps earlier releases away, which cannot read it.
+  if (!overlay.batch.room.isLarge) throw new NoRoom()
+  const collection = writeLong(emptyState('string'), overlay.pagesOf(space), 0, payload)
+  overlay.store(space, key, { payload: NO_BYTES, expiresAtMs, collection })
+}
+
+const longOf = (content: Content | undefined): CollectionState | undefined =>
+  content?.collection?.type === 'string' ? content.collection : undefined
+
+function change(overlay: Overlay, operation: Exclude<PlannedOperation, { readonly op: 'publish' }>): CommandResult {
+  const { cacheTtlMs, nowMs } = overlay.batch
+  const { key, space } = operation
+  const expiryAfter = (ttlMs: number | null): number => expiryOf(ttlMs ?? (space === 'cache' ? cacheTtlMs : 0), nowMs)
+  // It does not depend on the record, so other writers cannot get in its way.
+  const found = operation.op === 'replace' ? undefined : overlay.contentOf(space, key)
+  if (found === 'lost' && needsValue(operation)) return rejected('VALUE_LOST')
+  const current = found === 'lost' ? { payload: Buffer.alloc(0), expiresAtMs: 0 } : found
+  if (operation.op === 'update' && isRead(operation)) overlay.noteRead(space, current !== undefined)
+  switch (operation.op) {
+    case 'setnx':
+    case 'replace':
+      if (current !== undefined) return rejected('KEY_EXISTS')
+      storeString(overlay, operation, operation.value, expiryAfter(operation.ttlMs))
+      return accepted(0)
+    case 'count': {
+      if (current?.collection !== undefined) return rejected(longOf(current) ? 'NOT_AN_INTEGER' : 'WRONG_TYPE')
+      const value = bumped(current?.payload, { delta: operation.delta, min: null, isStrict: true })
+      if (typeof value === 'string') return rejected(value)
+      overlay.store(space, key, { payload: value, expiresAtMs: current?.expiresAtMs ?? expiryAfter(null) })
+      return accepted(0, { value })
+    }
+    case 'copy': {
+      const { isMove, isNew } = operation
+      const target = operation.target as Buffer
+      if (current === undefined || (isNew && overlay.exists(space, target))) return accepted(0, { succeeded: false })
+      if (key.equals(target)) return accepted(0, { succeeded: true })
+      if (isMove) overlay.delete(space, key)
+      overlay.store(space, target, current)
+      return accepted(0, { succeeded: true })
+    }
+    case 'update':
+      if (current !== undefined || !mayCreateWithoutTtl(operation)) return update(overlay, operation, current)
+      return update(overlay, { ...operation, expiry: { type: 'at', ms: expiryAfter(null) } }, current)
+  }
+}
+
+function update(overlay: Overlay, operation: UpdateOperation, current: Content | undefined): CommandResult {
+  const { change, key, space, withValue } = operation
+  const [long, type = 'string'] = [longOf(current), current?.collection?.type]
+  if (type !== 'string' && needsString(operation)) return rejected('WRONG_TYPE')
+  const sizeBytes = long ? lengthOf(long) : sizeOf(current) + (current?.collection?.pagesBytes ?? 0)
+  const isPartial = change.type === 'append' || change.type === 'splice'
+  if (isPartial) checkValueSize(changedSizeBytes(change, sizeBytes), operation.valueBytesMax)
+  if (current && long && isPartial) {
+    const collection = writeLong(
+      long,
+      overlay.pagesOf(space),
+      'offset' in change ? change.offset : sizeBytes,
+      change.value,
+    )
+    overlay.store(space, key, { ...current, payload: NO_BYTES, collection })
+    return accepted(0, { succeeded: true, record: { sizeBytes, expiresAtMs: current.expiresAtMs } })
+  }
+  const seen =
+    current && long && needsString(operation)
+      ? { ...current, payload: stringOf(overlay, space, current, ...(operation.rangeIn?.(sizeBytes) ?? [])) }
+      : current
+  const { next, succeeded } = updated(seen, operation, overlay.batch.nowMs)
+  if (typeof next === 'string') return rejected(next)
+  if (next === null && current) overlay.delete(space, key)
+  else if (next && current && change.type === 'none')
+    overlay.store(space, key, { ...current, expiresAtMs: next.expiresAtMs })
+  else if (next) storeString(overlay, operation, next.value as Buffer, next.expiresAtMs)
+  if (seen === undefined) return accepted(0, { succeeded })
+  const details = type === 'string' ? withValue && { value: seen.payload } : { type }
+  return accepted(0, { succeeded, record: { sizeBytes, expiresAtMs: seen.expiresAtMs, ...details } })
+}
+
+/** The others also work on a value that is lost. */
+const needsValue = (operation: PlannedOperation): boolean =>
+  operation.op === 'update' ? needsString(operation) || operation.change.type === 'none' : operation.op !== 'setnx'

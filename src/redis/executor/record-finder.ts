@@ -1,0 +1,47 @@
+// The ways in which a thread finds a record without asking the node for just that one.
+import type { Space } from '../../contract/limits.ts'
+import { RecordRanges } from '../../state/record-ranges.ts'
+import type { ReadValue } from '../../state/thread-reader.ts'
+import type { Batch, Found } from './formats.ts'
+
+/** A job that reads a snapshot asks for ranges after this many single keys. */
+const SINGLE_COUNT_MAX = 256
+/** Of its memory. */
+const RANGES_SHARE = 1 / 4
+
+export class RecordFinder {
+  readonly #batch: Batch
+  readonly #readValue: ReadValue | undefined
+  readonly #ranges: RecordRanges | null
+  #singleCount = 0
+
+  constructor(batch: Batch, askAround: (space: Space, key: Buffer) => Buffer, readValue?: ReadValue) {
+    const { isFrozen, room } = batch
+    this.#batch = batch
+    this.#readValue = isFrozen ? undefined : readValue
+    this.#ranges = isFrozen || room.isLarge ? new RecordRanges(askAround, RANGES_SHARE * room.memoryBytesMax) : null
+  }
+
+  /** Whether it reads the store of a space itself. */
+  serves(space: Space): boolean {
+    return space === 'value' && this.#readValue !== undefined
+  }
+
+  /** Undefined if the node has to be asked, also if the record is damaged, because the node has to find that out itself. */
+  find(space: Space, key: Buffer): Found | undefined {
+    const { entityId, nowMs } = this.#batch
+    const isServed = this.serves(space)
+    if (
+      !isServed &&
+      ((this.#singleCount += 1) <= SINGLE_COUNT_MAX || this.#ranges?.load(space, entityId, key) !== true)
+    )
+      return undefined
+    try {
+      const record = isServed ? this.#readValue?.(entityId, key, nowMs) : this.#ranges?.get(space, entityId, key, nowMs)
+      const { expiresAtMs = 0, isCollection = false, isLost = false, payload = null, revision = 0 } = record ?? {}
+      return isLost ? undefined : { space, key, revision, value: payload, expiresAtMs, isLost, isCollection }
+    } catch {
+      return undefined
+    }
+  }
+}

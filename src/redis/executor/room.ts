@@ -1,0 +1,55 @@
+// How much a batch can use. Clients only meet the limits of a huge job, because a job that exceeds the others runs again with the next size.
+import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { MIB } from '../lua/lua-stack.ts'
+import type { Room } from './formats.ts'
+
+/** The simulation makes these tiny. */
+export const THRESHOLDS = {
+  keyCountMax: BRIEF_KEYS_MAX,
+  /** Of a job on the leader, so that it fits into a receipt. */
+  replyBytesMax: 2.5 * MIB,
+  /** A larger request is fetched as a parcel. */
+  workBytesMax: (PEER_MESSAGE_SIZE_BYTES_MAX * 3) / 4,
+  partRecordsMax: 500,
+}
+
+/** All that one log entry can take. */
+export const ENTRY_ROOM: Room = {
+  isLarge: false,
+  keyCountMax: GUARDED_COMMANDS_MAX,
+  changedBytesMax: 32 * MIB,
+  usedBytesMax: Infinity,
+  memoryBytesMax: 32 * MIB,
+  replyBytesMax: 4 * MIB,
+  partRecordsMax: 0,
+}
+
+/** A read on the client's node can return this much, however small the heap is. */
+const LOCAL_REPLY_BYTES_MIN = 65 * MIB
+
+/** A large job needs several log entries. A huge one also needs so much memory or time that a node runs one at a time. */
+export type JobSize = 'ordinary' | 'large' | 'huge'
+
+interface Kind {
+  readonly size: JobSize
+  readonly isLocal: boolean
+  /** Whether its changes could take a large commit. */
+  readonly canLock: boolean
+}
+
+const largeRoom = (memoryBytesMax: number, usedBytesMax: number): Room => ({
+  ...THRESHOLDS,
+  isLarge: true,
+  memoryBytesMax,
+  usedBytesMax,
+  changedBytesMax: memoryBytesMax,
+  replyBytesMax: Math.floor(memoryBytesMax / 2),
+})
+
+export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number): Room {
+  if (size === 'huge') return largeRoom(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
+  if (size === 'large') return largeRoom(ENTRY_ROOM.memoryBytesMax, ENTRY_ROOM.memoryBytesMax)
+  if (isLocal) return { ...ENTRY_ROOM, replyBytesMax: ENTRY_ROOM.memoryBytesMax / 2 }
+  return canLock ? { ...ENTRY_ROOM, ...THRESHOLDS, changedBytesMax: 2 * OPERATIONS_BYTES_MAX } : ENTRY_ROOM
+}

@@ -1,0 +1,149 @@
+// The commands that spread one atomic change over many log entries. See docs/architecture/large-commands.md.
+import { UNLIMITED } from '../../contract/limits.ts'
+import { stagedKey } from '../../storage/keyspace.ts'
+import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import { usesKeys } from '../commands/command-needs.ts'
+import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, DirectCommand, EntityId } from '../commands/commands.ts'
+import { partPayload } from '../commands/part-codec.ts'
+import { quotaCountAt } from '../tables/entity-rows.ts'
+import type { Lock } from '../tables/lock-table.ts'
+import { quotaRejection } from '../tables/usage.ts'
+import type { EntryContext } from './entry-context.ts'
+import { applyEventPublish } from './events.ts'
+import { evictFor } from './eviction.ts'
+import { ROOM_SWEEP_COUNT_MAX, sweepExpired } from './expiry-sweep.ts'
+import { applyPut } from './key-values.ts'
+import { afterForgetting, applyReceipt } from './once.ts'
+import { cellOf } from './records.ts'
+
+const CLEARED_COUNT_MAX = 8
+
+type Step = CommandOf<'commit.check' | 'commit.clear' | 'commit.end' | 'commit.stage' | 'commit.step'>
+
+/** Whether a command has to wait until a large commit has ended. */
+export function isLockedOut(tx: EntryContext, command: DirectCommand): boolean {
+  if (!('entityId' in command)) return false
+  const { phase, space } = tx.tables.locks.get(command.entityId)
+  // A blob could take the room that the commit has been promised.
+  return phase !== 'free' && (usesKeys(command, space) || (command.type === 'blob.put' && phase === 'applying'))
+}
+
+export function applyCommitLock(
+  tx: EntryContext,
+  { entityId, id, isMixed, name, space }: CommandOf<'commit.lock'>,
+): CommandResult {
+  const { entities, locks } = tx.tables
+  if (entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const { count, next, phase } = locks.get(entityId)
+  if (phase !== 'free' || next < count) return rejected('KEY_EXISTS')
+  update(tx, entityId, {
+    id,
+    space,
+    name,
+    isMixed,
+    phase: 'staging',
+    isDecided: false,
+    next: 0,
+    partCount: 0,
+    count: 0,
+  })
+  return accepted(tx.index)
+}
+
+export function applyCommitStep(tx: EntryContext, command: Step): CommandResult | Promise<CommandResult> {
+  const { entityId, id } = command
+  const lock = tx.tables.locks.get(entityId)
+  if (lock.id !== id || lock.space !== command.space) return rejected('KEY_NOT_FOUND')
+  const isOpen = lock.phase === 'staging'
+  switch (command.type) {
+    case 'commit.stage': {
+      if (!isOpen || command.number !== lock.count) return rejected('KEY_NOT_FOUND')
+      const key = stagedKey(entityId, lock.count)
+      tx.writes.put(key, encodeRecord(key, tx.index, 0, command.content), undefined)
+      update(tx, entityId, { count: lock.count + 1 })
+      return accepted(tx.index)
+    }
+    case 'commit.check':
+      return isOpen ? check(tx, command) : rejected('KEY_NOT_FOUND')
+    case 'commit.end':
+      if (isOpen) end(tx, entityId, command.isDecided)
+      return accepted(tx.index, { succeeded: isOpen ? command.isDecided : lock.isDecided })
+    case 'commit.step':
+      if (isOpen) return rejected('KEY_NOT_FOUND')
+      return lock.phase === 'applying' ? step(tx, command, lock) : accepted(tx.index, { done: true })
+    case 'commit.clear': {
+      if (lock.phase !== 'free') return rejected('KEY_NOT_FOUND')
+      const next = Math.min(lock.count, lock.next + CLEARED_COUNT_MAX)
+      for (let number = lock.next; number < next; number += 1) take(tx, entityId, number)
+      update(tx, entityId, { next })
+      return accepted(tx.index, { done: next === lock.count })
+    }
+  }
+}
+
+function check(tx: EntryContext, command: CommandOf<'commit.check'>): CommandResult | Promise<CommandResult> {
+  const { entityId, eventCount, evict, isSplit, partCount, receipt, space } = command
+  const { entities, eventWindows, usage } = tx.tables
+  const limits = entities.activeEntity(entityId)?.limits
+  if (limits === undefined) return rejected('ENTITY_NOT_FOUND')
+  const canMakeRoom = evict && command.keptBytes <= (limits.memoryBytes ?? Infinity)
+  const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), command.addedBytes)
+  if (rejection !== undefined && !command.isFree && !canMakeRoom) return rejection
+  const [current, limit] = [quotaCountAt(eventWindows.get(entityId), tx.timeMs), limits.eventsPerDay ?? Infinity]
+  if (eventCount > 0 && current + eventCount > limit) return rejected('EVENTS_LIMIT_EXCEEDED', { current, limit })
+  update(tx, entityId, { partCount, isSplit, evict: canMakeRoom && !command.isFree })
+  if (receipt === null) return accepted(tx.index)
+  const result = applyReceipt(tx, { type: 'kv.receipt', timeMs: tx.timeMs, space, entityId, ...receipt })
+  if (result.ok) end(tx, entityId, true)
+  return afterForgetting(tx, entityId, 1, result)
+}
+
+/** Nothing rejects a part, because others may already have been applied. */
+async function step(tx: EntryContext, { entityId, space }: Step, lock: Lock): Promise<CommandResult> {
+  const limits = tx.tables.entities.activeEntity(entityId)?.limits
+  const part = lock.next < lock.partCount ? take(tx, entityId, lock.next) : undefined
+  const { changes = [], events = [] } = part && limits ? partPayload.decode(part) : {}
+  for (const change of changes) {
+    applyPut(tx, cellOf(tx, space, entityId, change.key), UNLIMITED, change)
+    const pause = tx.writes.pause()
+    if (pause !== undefined) await pause
+  }
+  for (const event of events)
+    applyEventPublish(tx, { type: 'event.publish', timeMs: tx.timeMs, entityId, ...event }, true)
+  if (lock.isSplit) tx.changes.add({ type: 'split', entityId })
+  const next = Math.min(lock.next + 1, lock.partCount)
+  // Room is made last, because any key could still be changed before.
+  const done =
+    next === lock.partCount && (!lock.evict || (await makeRoom(tx, entityId, limits?.memoryBytes ?? Infinity)))
+  update(tx, entityId, { next, phase: done ? 'free' : 'applying', ...(lock.isSplit && { splitRevision: tx.index }) })
+  return accepted(tx.index, { done })
+}
+
+/** Resolves with false if another step has to continue. */
+async function makeRoom(tx: EntryContext, entityId: EntityId, bytesMax: number): Promise<boolean> {
+  const isOver = (): boolean => tx.tables.usage.bytesIn(entityId, 'cache') > bytesMax
+  if (!isOver()) return true
+  if ((await sweepExpired(tx, entityId, ROOM_SWEEP_COUNT_MAX)) > 0) return false
+  const result = await evictFor(tx, entityId, new Set(), () =>
+    isOver() ? rejected('MEMORY_LIMIT_EXCEEDED') : accepted(tx.index),
+  )
+  return result.ok || result.code !== SEND_AGAIN
+}
+
+/** Removes a staged record. Undefined if a purge or a salvage has done so. */
+function take(tx: EntryContext, entityId: EntityId, number: number): Buffer | undefined {
+  const key = stagedKey(entityId, number)
+  const record = tx.writes.get(key)
+  if (record !== undefined) tx.writes.delete(key, record)
+  return record && decodeRecord(key, record).payload
+}
+
+const end = (tx: EntryContext, entityId: EntityId, isDecided: boolean): void =>
+  update(tx, entityId, { phase: isDecided ? 'applying' : 'free', isDecided })
+
+function update(tx: EntryContext, entityId: EntityId, changed: Partial<Lock>): void {
+  const lock = { ...tx.tables.locks.get(entityId), ...changed }
+  tx.writes.fold(2 * lock.next + Number(lock.isDecided))
+  tx.tables.locks.set(tx, entityId, lock)
+}
