@@ -1,14 +1,27 @@
 // Shows and changes a single key. Saves a change only if the key has not changed in the meantime.
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
+import { VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
 import { closeKey, open } from './address.ts'
 import { storeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
 import { folderOf } from './key-tree.ts'
-import { ActionForm, Button, Empty, FactList, LabeledInput, Problem, Snippets, useLoaded, saveFile } from './parts.tsx'
+import {
+  ActionForm,
+  Button,
+  Empty,
+  FactList,
+  FormButton,
+  LabeledInput,
+  Problem,
+  Snippets,
+  useLoaded,
+  saveFile,
+} from './parts.tsx'
 import type { Facts } from './parts.tsx'
 import { CollectionView } from './redis/collection-view.tsx'
 import { may, unless } from './session.ts'
@@ -45,6 +58,7 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   const mayWrite = may(identity, 'write')
   const [isEditing, setEditing] = useState(drafts.has(draft))
   const [failure, setFailure] = useState<unknown>()
+  const sizeBytes = useMemo(() => (typeof found === 'object' && found !== null ? bytesOf(found).length : 0), [found])
   const stopEditing = (): void => {
     drafts.delete(draft)
     setEditing(false)
@@ -63,15 +77,27 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
       ) : (
         <>
           <Value entry={found} />
-          <FactList facts={factsOf(found)} />
+          <FactList facts={factsOf(found, sizeBytes)} />
           <div class="actions">
-            {mayWrite && isText(found) ? <Button label="Edit" onClick={() => setEditing(true)} /> : null}
+            {mayWrite && isText(found) && sizeBytes <= PEER_VALUE_SIZE_BYTES_MAX ? (
+              <Button label="Edit" onClick={() => setEditing(true)} />
+            ) : null}
             <Button
               label="Download"
               class="secondary outline"
               onClick={() => saveFile(name.slice(folderOf(name).length), bytesOf(found))}
             />
-            {mayWrite ? (
+            {mayWrite && sizeBytes > VALUE_BYTES_MAX_DEFAULT ? (
+              <FormButton
+                label="Delete"
+                submit="Delete this value"
+                class="secondary outline"
+                isDangerous
+                action={() => store.delete(name).then(() => closeKey(page, name))}
+              >
+                <p>The value is so large that this cannot be undone.</p>
+              </FormButton>
+            ) : mayWrite ? (
               <Button
                 label="Delete"
                 class="secondary outline"
@@ -106,10 +132,10 @@ function isText({ encoding }: StoredValue): boolean {
   return encoding === undefined
 }
 
-function factsOf(entry: StoredValue): Facts {
+function factsOf(entry: StoredValue, sizeBytes: number): Facts {
   const { expiresAt, revision, ttlMs } = entry
   return [
-    ['Size', sizeText(bytesOf(entry).length)],
+    ['Size', sizeText(sizeBytes)],
     ['Revision', String(revision)],
     ['Expires', ttlMs === null ? 'never' : `in ${duration(ttlMs)} (${time(expiresAt)})`],
   ]

@@ -36,7 +36,7 @@ export const TYPES = {
 const JSON_BEGINNING = /^\s*(\[\s*)*(\{\s*["}]|\[\s*([-\d"\]]|true|false|null))/
 
 export function typeOf({ encoding, sizeBytes = 0, type, value }: StoredEntry): keyof typeof TYPES {
-  if (type !== undefined) return type
+  if (type !== undefined && type !== 'string') return type
   if (encoding !== undefined) return 'binary'
   if (/^-?\d+(\.\d+)?$/.test(value)) return 'number'
   const isWhole = value.length >= sizeBytes

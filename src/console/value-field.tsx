@@ -1,5 +1,6 @@
 // Shows and edits values. Broken JSON is only accepted if the user insists.
 import { useRef, useState } from 'preact/hooks'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { bytesOf } from '../client/bytes.ts'
 import type { EncodedValue } from '../client/bytes.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
@@ -63,10 +64,20 @@ addEventListener('beforeunload', (event) => {
   if (drafts.size > 0) event.preventDefault()
 })
 
+const SHOWN_CHARS_MAX = 16_000
+
 /** Shows text in the editor, and anything else as bytes. */
 export function Value({ entry }: { readonly entry: EncodedValue }) {
   if (entry.encoding !== undefined) return <BinaryValue bytes={bytesOf(entry)} />
   if (entry.value === '') return <p class="dim">The value is empty.</p>
+  if (entry.value.length > PEER_VALUE_SIZE_BYTES_MAX) {
+    return (
+      <figure class="value">
+        <Editor label="Value" text={entry.value.slice(0, SHOWN_CHARS_MAX)} />
+        <figcaption>Only the beginning. Download it to see the rest.</figcaption>
+      </figure>
+    )
+  }
   const problem = jsonProblem(entry.value)
   return (
     <>

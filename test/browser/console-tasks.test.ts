@@ -291,3 +291,24 @@ test('see that files fill the disk of a tenant', async () => {
   await shows(page, 'photos/')
   expect(await page.run("return document.querySelector('tbody tr').textContent")).toContain('3.0 MiB')
 })
+
+test('look at a long member and a long string, which cannot be edited, and delete the string', async () => {
+  const { key } = await root.entities.create('large')
+  const insi = root.withKey(key)
+  const text = 'It begins'.padEnd(4 * 1024 * 1024, ' and goes on')
+  await insi.redis(['SET', 'report', text])
+  await insi.redis(['RPUSH', 'jobs', text])
+  const page = await signedIn(key)
+  await page.resize(1200)
+  await shows(page, 'It begins')
+  for (const [name, sign] of Object.entries({ jobs: 'Page 1: 1 member', report: 'Only the beginning' })) {
+    await click(page, name)
+    await shows(page, sign)
+    const buttons = await page.run("return [...document.querySelectorAll('button')].map((one) => one.textContent)")
+    expect(buttons).toContain('Download')
+    expect(buttons).not.toContain('Edit')
+  }
+  await click(page, 'Delete')
+  await click(page, 'Delete this value')
+  await eventually('it is gone', async () => (await insi.values.count('report')) === 0 || undefined)
+})

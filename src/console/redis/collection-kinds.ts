@@ -4,7 +4,7 @@ import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 
 /** Few, because each can be large. */
-const PAGE = 25
+export const PAGE = 25
 
 export interface Member {
   /** The field, the index, the member itself, or the ID. */
@@ -22,8 +22,8 @@ export interface CollectionKind {
   /** For the name and the value of a member. */
   readonly columns: readonly string[]
   /** `from` is null for the first page. */
-  readonly read: (key: Value, from: string | null) => RedisCommand
-  readonly pageOf: (reply: RedisReply[], from: string | null) => MemberPage
+  readonly read: (key: Value, from: string | null, count: number) => RedisCommand
+  readonly pageOf: (reply: RedisReply[], from: string | null, count: number) => MemberPage
   /** What the user types for a new member. */
   readonly inputs: readonly string[]
   /** Its reply is 0 if the member exists. */
@@ -38,11 +38,11 @@ const pairsOf = (items: RedisReply | undefined): Member[] =>
 
 const cursorOf = ([cursor]: RedisReply[]): string | null => (cursor === '0' ? null : (cursor as string))
 
-const ranks = (from: string | null): number[] => [Number(from), Number(from) + PAGE - 1]
+const ranks = (from: string | null, count: number): number[] => [Number(from), Number(from) + count - 1]
 
-const byRank = (members: readonly Member[], from: string | null): MemberPage => ({
+const byRank = (members: readonly Member[], from: string | null, count: number): MemberPage => ({
   members,
-  next: members.length < PAGE ? null : String(Number(from) + PAGE),
+  next: members.length < count ? null : String(Number(from) + count),
 })
 
 /** Runs the Lua code in `then` only if the command `get` still returns the value of the member. */
@@ -60,7 +60,7 @@ const ifUnchanged =
 export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   hash: {
     columns: ['Field', 'Value'],
-    read: (key, from) => ['HSCAN', key, from ?? 0, 'COUNT', PAGE],
+    read: (key, from, count) => ['HSCAN', key, from ?? 0, 'COUNT', count],
     pageOf: (reply) => ({ members: pairsOf(reply[1]), next: cursorOf(reply) }),
     inputs: ['Field', 'Value'],
     add: (key, inputs) => ['HSETNX', key, ...inputs],
@@ -69,11 +69,12 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   list: {
     columns: ['Index', 'Element'],
-    read: (key, from) => ['LRANGE', key, ...ranks(from)],
-    pageOf: (reply, from) =>
+    read: (key, from, count) => ['LRANGE', key, ...ranks(from, count)],
+    pageOf: (reply, from, count) =>
       byRank(
         reply.map((value, at) => ({ name: String(Number(from) + at), value })),
         from,
+        count,
       ),
     inputs: ['Element'],
     add: (key, inputs) => ['RPUSH', key, ...inputs],
@@ -83,7 +84,7 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   set: {
     columns: ['Member'],
-    read: (key, from) => ['SSCAN', key, from ?? 0, 'COUNT', PAGE],
+    read: (key, from, count) => ['SSCAN', key, from ?? 0, 'COUNT', count],
     pageOf: (reply) => ({ members: (reply[1] as Value[]).map((name) => ({ name })), next: cursorOf(reply) }),
     inputs: ['Member'],
     add: (key, inputs) => ['SADD', key, ...inputs],
@@ -91,8 +92,8 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   zset: {
     columns: ['Member', 'Score'],
-    read: (key, from) => ['ZRANGE', key, ...ranks(from), 'WITHSCORES'],
-    pageOf: (reply, from) => byRank(pairsOf(reply), from),
+    read: (key, from, count) => ['ZRANGE', key, ...ranks(from, count), 'WITHSCORES'],
+    pageOf: (reply, from, count) => byRank(pairsOf(reply), from, count),
     inputs: ['Member', 'Score'],
     add: (key, inputs) => ['ZADD', key, 'NX', ...inputs.toReversed()],
     change: ifUnchanged('ZSCORE', "redis.call('ZADD', key, new, name)"),
@@ -100,10 +101,10 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   stream: {
     columns: ['ID', 'Fields'],
-    read: (key, from) => ['XREVRANGE', key, from === null ? '+' : `(${from}`, '-', 'COUNT', PAGE],
-    pageOf: (reply) => {
+    read: (key, from, count) => ['XREVRANGE', key, from === null ? '+' : `(${from}`, '-', 'COUNT', count],
+    pageOf: (reply, _from, count) => {
       const members = reply.flatMap(pairsOf)
-      return { members, next: members.length < PAGE ? null : (members.at(-1)?.name as string) }
+      return { members, next: members.length < count ? null : (members.at(-1)?.name as string) }
     },
     inputs: ['Field', 'Value'],
     add: (key, inputs) => ['XADD', key, '*', ...inputs],

@@ -1,12 +1,25 @@
 // Shows the members of a collection page by page. They can be found, added, changed and removed.
 import { useEffect, useState } from 'preact/hooks'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import type { Value } from '../../client/bytes.ts'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { closeKey } from '../address.ts'
 import type { Place } from '../databases.tsx'
 import { counted, duration, nameText, withLineEndings } from '../format.ts'
-import { Button, FactList, Filter, FormButton, Formatted, LabeledInput, Problem, Table, useLoaded } from '../parts.tsx'
-import { KINDS } from './collection-kinds.ts'
+import {
+  Button,
+  FactList,
+  Filter,
+  FormButton,
+  Formatted,
+  LabeledInput,
+  Problem,
+  Table,
+  saveFile,
+  useLoaded,
+} from '../parts.tsx'
+import { KINDS, PAGE } from './collection-kinds.ts'
 import type { CollectionKind, Member, MemberPage } from './collection-kinds.ts'
 import { bytesOfKey, send, textOf } from './commands.ts'
 
@@ -59,10 +72,13 @@ function Members({ kind, mayWrite, name, place, version }: ViewProps & { readonl
   const [wanted, setWanted] = useState('')
   /** Where the pages after the first begin, up to the one that is shown. */
   const [starts, setStarts] = useState<readonly string[]>([])
+  const read = async (from: string | null, count: number): Promise<MemberPage> =>
+    kind.pageOf((await send(place, kind.read(key, from, count))) as RedisReply[], from, count)
   const find = async (signal: AbortSignal): Promise<MemberPage> => {
     let from = starts.at(-1) ?? null
     for (let count = 1; ; count += 1) {
-      const page = kind.pageOf((await send(place, kind.read(key, from))) as RedisReply[], from)
+      // Long members may only fit into a reply one at a time.
+      const page = await read(from, PAGE).catch(() => read(from, 1))
       const members = page.members.filter((one) =>
         textOf([one.name, one.value ?? ''])
           .toLowerCase()
@@ -104,12 +120,16 @@ function Members({ kind, mayWrite, name, place, version }: ViewProps & { readonl
       </div>
       <Problem error={error} />
       <Table label="Members" columns={kind.columns} hasActions={mayWrite}>
-        {members.map((member) => (
-          <tr key={String(member.name)} class="member">
-            <td>{nameText(shortened(member.name))}</td>
+        {members.map((member, at) => (
+          <tr key={member.name.length > SHOWN_CHARS_MAX ? at : String(member.name)} class="member">
+            <td>
+              {nameText(shortened(member.name))}
+              <Downloads reply={member.name} />
+            </td>
             {member.value === undefined ? null : (
               <td>
                 <Formatted text={shortened(member.value)} />
+                <Downloads reply={member.value} />
               </td>
             )}
             {mayWrite ? <Actions kind={kind} member={member} collection={key} write={write} /> : null}
@@ -140,6 +160,18 @@ function shortened(reply: RedisReply): string {
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)} …` : text
 }
 
+/** Offers the strings that are too long to be shown. */
+function Downloads({ reply }: { readonly reply: RedisReply }) {
+  const long = ([reply].flat() as Value[]).filter(({ length }) => length > SHOWN_CHARS_MAX)
+  return (
+    <>
+      {long.map((one, at) => (
+        <Button key={at} label="Download" class={SMALL} onClick={() => saveFile('member', one.slice())} />
+      ))}
+    </>
+  )
+}
+
 interface ActionsProps {
   readonly kind: CollectionKind
   readonly collection: Uint8Array
@@ -153,7 +185,7 @@ function Actions({ collection, kind: { change, columns, remove }, member, write 
   const { value } = seen
   return (
     <td onClickCapture={({ target }) => (target as Element).closest('dialog') === null && setSeen(member)}>
-      {change === undefined || typeof value !== 'string' ? null : (
+      {change === undefined || typeof value !== 'string' || value.length > PEER_VALUE_SIZE_BYTES_MAX ? null : (
         <FormButton
           label="Edit"
           submit="Save"
