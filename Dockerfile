@@ -46,6 +46,8 @@ LABEL org.opencontainers.image.title="insi" \
       org.opencontainers.image.created="${CREATED}" \
       org.opencontainers.image.base.name="${NODE_IMAGE}"
 ENV NODE_ENV=production INSI_HOME=/data
+# Otherwise, glibc keeps much of the memory of large commands after they have ended.
+ENV MALLOC_MMAP_THRESHOLD_=262144 MALLOC_TRIM_THRESHOLD_=16777216
 COPY --from=build /build/rootfs/ /
 COPY --from=build /build/package.json /app/package.json
 COPY --from=build /build/node_modules /app/node_modules
