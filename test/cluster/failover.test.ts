@@ -16,7 +16,7 @@ const LARGE_REPLY = 'return {redis.call("INCR", KEYS[1]), ("x"):rep(300000)}'
 let cluster: ProcessCluster
 let token: string
 beforeAll(async () => {
-  cluster = await ProcessCluster.running(3, { hasRedis: true })
+  cluster = await ProcessCluster.running(3, { hasRedis: true, avoidsDisk: true })
   token = await cluster.createKey()
 }, 60_000)
 afterAll(() => cluster.destroy())

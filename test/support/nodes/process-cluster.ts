@@ -1,7 +1,7 @@
 // A cluster of real `insid` processes on free ports and in a temporary directory, for tests that kill and restart them.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, statfs, writeFile } from 'node:fs/promises'
 import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -18,6 +18,8 @@ import { rememberNode } from './node-output.ts'
 export type { Answer } from '../connections/http-call.ts'
 
 const OUTPUT_BYTES_MAX = 1 << 20
+const MEMORY_DIRECTORY = '/dev/shm'
+const MEMORY_BYTES_MIN = 4 * 1024 ** 3
 const READY_TIMEOUT_MS = 30_000
 const CLUSTER_SECRET = 'a-test-secret-5d1f0c7b9e2a4836'
 
@@ -35,6 +37,8 @@ export interface ClusterOptions {
   readonly hasRedis?: boolean
   /** A module that every node loads before anything else. */
   readonly preload?: string
+  /** Keeps the data in memory if there is room. For tests that allow no timeout, because a shared disk can pause for seconds. */
+  readonly avoidsDisk?: boolean
   /** Limit for open files per node (ulimit -n). */
   readonly openFilesMax?: number
 }
@@ -108,7 +112,9 @@ export class ProcessCluster {
 
   /** Writes the configuration, but does not start the nodes. */
   static async create(options: ClusterOptions): Promise<ProcessCluster> {
-    const home = await mkdtemp(path.join(tmpdir(), 'insi-cluster-'))
+    const memory = options.avoidsDisk === true ? await statfs(MEMORY_DIRECTORY).catch(() => null) : null
+    const hasRoom = memory !== null && memory.bavail * memory.bsize > MEMORY_BYTES_MIN
+    const home = await mkdtemp(path.join(hasRoom ? MEMORY_DIRECTORY : tmpdir(), 'insi-cluster-'))
     const ports = await freePorts(options.nodeCount * 4)
     const port = (at: number): number => ports[at] ?? 0
     const layout: ClusterLayout = {
