@@ -37,6 +37,7 @@ export function configOf(file: ClusterFile, entities: ReturnType<typeof declared
     permittedIps: file.permittedIPs,
     allowedOrigins: file.allowedOrigins.map(originOf),
     console: file.console,
+    keepsPreviousFormats: file.keepFormatsOf !== 'none',
     cache: { standardTtlMs: file.cache['standard-ttl'], keysMs: file.cache.keys, eviction: file.cache.eviction },
     rateLimiters: {
       values: rateLimitOf(file.rateLimiters.values),

@@ -11,6 +11,7 @@ import {
   LONG_VALUE_BYTES_MAX,
   REQUEST_TIMEOUT_MS,
 } from '../contract/limits.ts'
+import { PREVIOUS_RELEASE } from '../contract/previous-release.ts'
 import {
   address,
   addressList,
@@ -303,6 +304,10 @@ export const clusterSchema = z.strictObject({
   identityMarkerFile: option(string().optional(), {
     description:
       'File in which you keep the cluster ID, instead of the marker that each node keeps in `insiHome`. While it contains an ID, a node with an empty data directory can only join that cluster. The file can be missing or empty.',
+  }),
+  keepFormatsOf: option(choice(['none', PREVIOUS_RELEASE.name]).prefault('none'), {
+    description:
+      'Store nothing that this earlier release cannot read, so that an upgrade can be rolled back. Set it to none to confirm the upgrade.',
   }),
   newNodesDomain: option(string().optional(), UNUSED),
   tls: section(

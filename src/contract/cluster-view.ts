@@ -1,5 +1,5 @@
 // The cluster as operators see it, and the effect of membership changes. Shared by the nodes, the client and the CLI.
-import { count, boolean, integer, listOf, named, nullable, object, choice, string, time } from './shape.ts'
+import { boolean, choice, count, integer, listOf, named, nullable, object, optional, string, time } from './shape.ts'
 import type { ValueOf } from './shape.ts'
 
 const QUORUM = object({
@@ -58,10 +58,12 @@ export const CLUSTER_STATUS = object({
     /** Values that were damaged and lost, and have not been overwritten or deleted since. */
     lostValues: count(),
   }),
+  /** Whether the previous release can read the data. `kept`: no write can change that. Earlier releases leave this out. */
+  rollback: optional(object({ release: string('0.1.0'), state: choice('possible', 'kept', 'impossible') })),
 })
 export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
-export type ClusterView = Omit<ClusterStatus, 'state' | 'data'>
+export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>
 
 const STEP_PLAN = object({
   action: choice('remove', 'add', 'promote', 'demote', 'transfer'),

@@ -307,7 +307,7 @@ export const ERRORS = {
   UPGRADE_PENDING: entry(
     503,
     'Some nodes do not support this operation yet. Nothing was changed',
-    'Ask the operator to finish upgrading all nodes or to remove members that no longer exist. Then try again.',
+    'Ask the operator to finish upgrading all nodes, to turn off keepFormatsOf, or to remove members that no longer exist. Then try again.',
     RETRY,
   ),
   OUTCOME_UNKNOWN: entry(

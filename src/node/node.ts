@@ -18,6 +18,7 @@ import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
 import { heapBytesMax } from '../config/heap-size.ts'
+import { PREVIOUS_RELEASE } from '../contract/previous-release.ts'
 import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
@@ -40,16 +41,16 @@ import type { StateMachine } from '../state/state-machine.ts'
 import { BlobFiles } from '../storage/blob-files.ts'
 import { ChunkFile } from '../storage/chunk-file.ts'
 import { lockDirectory } from '../storage/directory-lock.ts'
-import type { Disk } from '../storage/disk.ts'
 import { DiskReserve, reservedDisk } from '../storage/disk-reserve.ts'
 import { boundedByDisk, diskSpaceOf } from '../storage/disk-space.ts'
 import type { DiskSpace } from '../storage/disk-space.ts'
+import type { Disk } from '../storage/disk.ts'
 import { markerOf } from '../storage/marker-file.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { endSetAside } from '../storage/set-aside.ts'
 import { reclaimSpace } from '../storage/space-reclaimer.ts'
-import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
 import { CertificateWatch } from '../tls/certificate-watch.ts'
+import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { connectionsPerListener, limitConnections, reportLimit } from './connection-limit.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
@@ -311,6 +312,11 @@ async function openReplica(
   parts.add('space reclaimer', async () => reclaiming.cancel())
   const { instanceSecret, previousInstanceSecret: previous } = config
   const secrets = previous === null ? [instanceSecret] : [instanceSecret, previous]
+  // The cluster then behaves as if this node had not been upgraded yet.
+  const isHeldBack = config.keepsPreviousFormats && state.reader.hasPreviousFormats
+  const commandVersion = isHeldBack ? PREVIOUS_RELEASE.commandVersion : COMMAND_VERSION
+  if (config.keepsPreviousFormats && !isHeldBack)
+    log.warn({}, 'keepFormatsOf has no effect, because the data already has a newer format')
   const transport = new TlsPeerTransport({
     listen: node.raftBinding,
     connectionsMax,
@@ -320,7 +326,7 @@ async function openReplica(
       memberId: identity.memberId,
       clusterId: identity.clusterId,
       raftAddress: formatAddress(node.raftAdvertise),
-      commandVersion: COMMAND_VERSION,
+      commandVersion,
       ...(identity.runs === undefined ? {} : { runs: identity.runs }),
     }),
     clock: systemClock,
@@ -344,7 +350,7 @@ async function openReplica(
       onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
       marker: markerOf(config, nodeId),
     },
-    replicaOptions(config, nodeId, node, space),
+    { ...replicaOptions(config, nodeId, node, space), commandVersion },
   )
   return { replica, state, transport }
 }
@@ -361,7 +367,12 @@ function observerOf({ replica }: Metrics, history: ClusterHistory): Omit<Replica
   }
 }
 
-function replicaOptions(config: Config, nodeId: string, node: NodeConfig, space: DiskSpace | null): ReplicaOptions {
+function replicaOptions(
+  config: Config,
+  nodeId: string,
+  node: NodeConfig,
+  space: DiskSpace | null,
+): Omit<ReplicaOptions, 'commandVersion'> {
   const { raft, limits } = config
   return {
     ...FIXED_OPTIONS,
@@ -373,7 +384,6 @@ function replicaOptions(config: Config, nodeId: string, node: NodeConfig, space:
       .filter(([peerId]) => peerId !== nodeId)
       .map(([peerId, peer]) => ({ nodeId: peerId, raftAddress: formatAddress(peer.raftAdvertise) })),
     mayBootstrap: nodeId === config.defaultLeader,
-    commandVersion: COMMAND_VERSION,
     leaderWaitMs: Math.min(FIXED_OPTIONS.leaderWaitMs, limits.proposalTimeoutMs),
     stateHashIntervalEntries: STATE_HASH_INTERVAL,
   }

@@ -6,6 +6,7 @@ import { encodeContentHead, encodeManifest, encodePiece } from '../contract/back
 import type { BackupManifest } from '../contract/backup-stream.ts'
 import { insiError } from '../contract/errors.ts'
 import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
+import { PREVIOUS_RELEASE } from '../contract/previous-release.ts'
 import type { Consistency } from '../contract/route.ts'
 import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
@@ -123,7 +124,7 @@ export class Backup {
     this.#manifest = {
       ...origin,
       insiVersion: deps.version,
-      commandVersion: COMMAND_VERSION,
+      commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : PREVIOUS_RELEASE.commandVersion,
       createdAt: new Date(deps.clock.nowMs()).toISOString(),
       index: snapshot.index,
       term: snapshot.term,

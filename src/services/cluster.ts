@@ -1,11 +1,11 @@
 // Cluster operations: status, membership changes, adding a node, and stopping a node without losing the quorum.
 import { delay } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
-import type { CLUSTER } from '../contract/cluster-routes.ts'
-import type { MembershipStep } from '../contract/cluster-routes.ts'
+import type { CLUSTER, MembershipStep } from '../contract/cluster-routes.ts'
 import type { ClusterStatus, ClusterView, StepOutcome } from '../contract/cluster-view.ts'
 import { insiError } from '../contract/errors.ts'
 import { JOIN_TIMEOUT_MS } from '../contract/limits.ts'
+import { PREVIOUS_RELEASE } from '../contract/previous-release.ts'
 import type { OutputOf } from '../contract/route.ts'
 import type { AuditChange, AuditTrail } from './observe/audit-note.ts'
 import type { Parts } from './parts.ts'
@@ -38,7 +38,7 @@ export interface LeaveAnswer {
   readonly reason: string
 }
 
-interface ClusterServiceDeps extends Parts<'clock' | 'replicator'> {
+interface ClusterServiceDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly admin: ClusterAdmin
   readonly scrubber: Pick<Scrubber, 'status'>
 }
@@ -67,8 +67,14 @@ export class ClusterService {
     const view = await this.#deps.admin.view()
     const { areDisksFull, nodeId } = this.#deps.replicator.status()
     const { completedAtMs, lostValueCount, part } = this.#deps.scrubber.status
+    const { reader, replicator } = this.#deps
+    const isKept = replicator.channel.commandVersion <= PREVIOUS_RELEASE.commandVersion
     return {
       ...view,
+      rollback: {
+        release: PREVIOUS_RELEASE.name,
+        state: reader.hasPreviousFormats ? (isKept ? 'kept' : 'possible') : 'impossible',
+      },
       state: stateOf(view, areDisksFull),
       data: {
         nodeId,

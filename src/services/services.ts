@@ -138,7 +138,7 @@ export function createServices(given: ServicesDeps) {
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({ ...shared, health })
-  const cluster = new ClusterService({ clock, admin, replicator, scrubber })
+  const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
   const watcherPlaces = new StreamPlaces({
     countMax: Math.min(WATCHERS_PER_NODE_MAX, connectionShare(config, WATCHERS_CONNECTION_SHARE)),

@@ -126,6 +126,11 @@ export class StateReader {
     return record && decodeRecord(key, record).payload
   }
 
+  /** Whether the previous release can still read the state and the cache. */
+  get hasPreviousFormats(): boolean {
+    return !this.hasLargeCommits && !this.cache.hasLargeCommits
+  }
+
   get hasLargeCommits(): boolean {
     return this.#current().applied.hasLargeCommits
   }

@@ -130,3 +130,43 @@ test.each(sampled(RELEASES))(
   },
   TEST_TIMEOUT_MS,
 )
+
+test(
+  'keepFormatsOf keeps a rollback possible, whatever clients write, until the upgrade is confirmed',
+  async () => {
+    await build(RELEASES[0]?.commit ?? '')
+    const cluster = await ProcessCluster.create({ nodeCount: 1, hasRedis: true })
+    const restart = async (program: string, environment = {}) => {
+      if (cluster.process('node0')) await cluster.end('node0', 'SIGTERM')
+      cluster.nodeProgram = program
+      cluster.start('node0', environment)
+      await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
+      return cluster.redis('node0')
+    }
+    const stateOf = async () => ((await cluster.status('node0')) as { rollback?: { state: string } }).rollback?.state
+    const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
+    const member = 'x'.repeat(100_000)
+    try {
+      const held = await restart(INSID, { INSI_KEEP_FORMATS_OF: '0.1.0' })
+      expect(await held.sendAll([countAll, ['RPUSH', 'list', member]])).toEqual(['1', 1])
+      expect(String(await held.send('SET', 'long', 'x'.repeat(4e6)))).toContain('TRYAGAIN')
+      expect(await stateOf()).toBe('kept')
+      const old = await restart(path.join(checkout, 'programs/insid.js'))
+      expect(await old.sendAll([countAll, ['RPUSH', 'list', 'b'], ['LPOP', 'list', 2]])).toEqual([
+        '2',
+        2,
+        [member, 'b'],
+      ])
+      const confirmed = await restart(INSID)
+      expect([await stateOf(), await confirmed.send(...countAll), await stateOf()]).toEqual([
+        'possible',
+        '3',
+        'impossible',
+      ])
+      await expectNoWayBack(cluster, 'node0')
+    } finally {
+      await cluster.destroy()
+    }
+  },
+  TEST_TIMEOUT_MS,
+)

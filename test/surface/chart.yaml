@@ -59,6 +59,9 @@ defaultTenant:
 config:
   type:
     rootPrefix?: string
+    keepFormatsOf?:
+      - none
+      - 0.1.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

@@ -2090,6 +2090,12 @@ insi/client:
       isChecking: boolean
       checkedAt: string | null
       lostValues: number
+    rollback?:
+      release: string
+      state:
+        - impossible
+        - kept
+        - possible
     members:
       Array of: as ClusterMember
   ClusterStep:

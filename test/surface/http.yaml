@@ -2200,6 +2200,12 @@ routes:
         checking: boolean
         checked_at: string or null
         lost_values: integer
+      rollback?:
+        release: string
+        state:
+          - possible
+          - kept
+          - impossible
     errors:
       - NO_LEADER
   cluster.members:
@@ -2624,6 +2630,12 @@ routes:
             checking: boolean
             checked_at: string or null
             lost_values: integer
+          rollback?:
+            release: string
+            state:
+              - possible
+              - kept
+              - impossible
       problems:
         array of:
           node_id: string

@@ -46,6 +46,15 @@ cluster.yaml:
       - identityMarkerFile
       - identity_marker_file
     environment: INSI_IDENTITY_MARKER_FILE
+  keepFormatsOf:
+    type:
+      - none
+      - 0.1.0
+    default: none
+    spellings:
+      - keepFormatsOf
+      - keep_formats_of
+    environment: INSI_KEEP_FORMATS_OF
   newNodesDomain:
     type: text
     spellings:

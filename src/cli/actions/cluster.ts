@@ -28,12 +28,19 @@ export async function status(context: CommandContext): Promise<void> {
     `Commit:  ${commitIndex}${settled || leader === null ? '' : ', membership change in progress'}`,
     `Quorum:  ${quorumText(quorum)}`,
     ...dataLines(data),
+    ...(found.rollback ? [`Formats: a rollback to ${found.rollback.release} ${ROLLBACKS[found.rollback.state]}`] : []),
     ...problemLines(members),
     '',
   ]
   const { columns } = context.output
   context.result([...wrapped(lines, columns), ...memberLines(members, columns)], CLUSTER_STATUS.toWire(found))
   context.exitWith(STATE_EXITS[state])
+}
+
+const ROLLBACKS = {
+  kept: 'is possible until the upgrade is confirmed',
+  possible: 'is possible, but the next write can end that',
+  impossible: 'is no longer possible',
 }
 
 function dataLines({ checkedAt, lostValues, nodeId }: ClusterStatus['data']): Line[] {

@@ -47,6 +47,10 @@ export class StreamedSnapshot {
     return this.#applied.index
   }
 
+  get hasLargeCommits(): boolean {
+    return this.#applied.hasLargeCommits
+  }
+
   get term(): Term {
     return this.#applied.term
   }
