@@ -1,4 +1,5 @@
 // `npm run bench`: reads the options, and starts the benchmark that they name.
+import { measureBacklog } from './backlog.ts'
 import { measureBackup } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
 import { measureCalls } from './calls.ts'
@@ -39,6 +40,7 @@ To measure something else instead:
   --backup         backup and restore of 300,000 values under load
   --blobs          uploads and downloads of 64 MB, and memory during an upload of 5 GB
   --memory         memory, speed and startup time with many values
+  --backlog N      time and peak memory to list and drain N BullMQ jobs and a tenth as many, compared with Valkey
   --steady-jobs N  resident memory of three nodes during N minutes of 50 BullMQ jobs a second
   --image NAME     with --steady-jobs, run the nodes in containers of 1 GiB. Needs Docker on this Linux machine
   --retries        sets with and without an Idempotency-Key
@@ -60,6 +62,7 @@ const options = parseCommandLine(
     only: { type: 'string', default: '' },
     compare: { type: 'string' },
     quick: { type: 'boolean', default: false },
+    backlog: { type: 'string' },
     backup: { type: 'boolean', default: false },
     blobs: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
@@ -89,6 +92,7 @@ const warmUpSeconds = wholeNumber('warm-up', options['warm-up'], 0, HELP)
 async function main(): Promise<void> {
   if (options.compare !== undefined)
     return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })
+  if (options.backlog !== undefined) return measureBacklog(wholeNumber('backlog', options.backlog, 1_000, HELP))
   if (options.backup) return measureBackup()
   if (options.blobs) return measureBlobs(runCount)
   if (options.calls) return measureCalls()

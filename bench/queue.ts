@@ -18,11 +18,11 @@ const middle = (numbers: readonly number[]): number =>
   numbers.toSorted((one, other) => one - other)[Math.floor(numbers.length / 2)] ?? 0
 
 /** Calls `work` with a queue that has at least `count` waiting jobs. */
-async function withQueue(
+export async function withQueue<Result>(
   target: Target,
   count: number,
-  work: (queue: Queue, connection: Redis) => Promise<number>,
-): Promise<number> {
+  work: (queue: Queue, connection: Redis) => Promise<Result>,
+): Promise<Result> {
   const connection = connect(target)
   try {
     const queue = new Queue(count > 0 ? 'backlog' : 'new', { connection })
