@@ -15,6 +15,7 @@ import { Chaos } from './chaos.ts'
 import { ValueTexts, keyWeights, weightedChoice, runLoad } from './load.ts'
 import { createEntity, deleteEntities } from './entities.ts'
 import type { RunContext } from './entities.ts'
+import { probeLargeCommands } from './large-commands.ts'
 import { MEASURED_KINDS, Measurements } from './measurements.ts'
 import type { MeasuredKind } from './measurements.ts'
 import { violation, Scorecard } from './operation.ts'
@@ -264,6 +265,7 @@ export class StressRun {
         probeQuotas(context, signal),
         probeRates(context, signal),
         queue.run(signal),
+        isChaotic ? probeLargeCommands(context, signal) : undefined,
         this.chaos?.run(signal),
       ])
     } finally {
