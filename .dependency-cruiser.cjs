@@ -140,6 +140,8 @@ module.exports = {
         'state/state-reader.ts',
         'state/collection-records.ts',
         'state/thread-reader.ts',
+        'state/record-ranges.ts',
+        'state/tables/lock-table.ts',
         'state/commands/',
         'state/apply/updated.ts',
         'state/database-keys.ts',

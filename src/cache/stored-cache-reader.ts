@@ -52,7 +52,7 @@ export class StoredCacheReader {
   get sizeBytes(): number {
     const { cacheCount, usage } = this.#current().tables
     const entriesBytes = usage.entityIds().reduce((sum, one) => sum + usage.committed(one).memoryBytes, 0)
-    return entriesBytes + (cacheCount.committed ?? 0) * ENTRY_BYTES
+    return entriesBytes + overheadBytesOf(cacheCount.committed ?? 0)
   }
 
   /** Where there are cache entries here, apart from the in-sync set. */
@@ -112,3 +112,6 @@ export class StoredCacheReader {
     }
   }
 }
+
+/** The memory that records take beside their keys and values. */
+export const overheadBytesOf = (recordCount: number): number => recordCount * ENTRY_BYTES

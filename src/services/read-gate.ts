@@ -102,7 +102,11 @@ export class ReadGate {
       if (!(error instanceof HalfApplied)) throw error
     }
     const frozen = await this.freeze(caller, consistency, space)
-    return work(frozen).finally(frozen.close)
+    try {
+      return await work(frozen)
+    } finally {
+      await frozen.close()
+    }
   }
 
   /** Like enter(), and resolves with a snapshot of the caller's keys, which must be closed. */

@@ -36,7 +36,11 @@ export async function readAround(
     { start: middle, end },
   ].map(async (range) => {
     const iterator = store.iterate(range)
-    return iterator.next(SIDE_COUNT_MAX, SIDE_BYTES_MAX).finally(() => iterator.close())
+    try {
+      return await iterator.next(SIDE_COUNT_MAX, SIDE_BYTES_MAX)
+    } finally {
+      await iterator.close()
+    }
   })
   const [before = [], after = []] = await Promise.all(sides)
   const bounds = { first: before.at(-1)?.key ?? start, last: after.at(-1)?.key ?? end }

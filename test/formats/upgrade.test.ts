@@ -149,7 +149,10 @@ test(
     try {
       const held = await restart(INSID, { INSI_KEEP_FORMATS_OF: '0.1.0' })
       expect(await held.sendAll([countAll, ['RPUSH', 'list', member]])).toEqual(['1', 1])
-      expect(String(await held.send('SET', 'long', 'x'.repeat(4e6)))).toContain('TRYAGAIN')
+      expect(await held.send('SET', 'long', 'x'.repeat(4e6))).toHaveProperty(
+        'message',
+        expect.stringContaining('TRYAGAIN'),
+      )
       expect(await stateOf()).toBe('kept')
       const old = await restart(path.join(checkout, 'programs/insid.js'))
       expect(await old.sendAll([countAll, ['RPUSH', 'list', 'b'], ['LPOP', 'list', 2]])).toEqual([

@@ -251,7 +251,10 @@ test('only the values that a command holds at once count toward its memory', asy
   const names = Array.from({ length: 80 }, (_, at) => `large${at}`)
   for (const name of names) await client.send('SET', name, 'x'.repeat(1e6))
   const keys = [names.length, ...names]
-  expect(String(await run('redis.call("MGET", unpack(KEYS))', ...keys))).toContain('too much memory')
+  expect(await run('redis.call("MGET", unpack(KEYS))', ...keys)).toHaveProperty(
+    'message',
+    expect.stringContaining('too much memory'),
+  )
   expect(await run('for _, key in ipairs(KEYS) do redis.call("GET", key) end return 1', ...keys)).toBe(1)
   expect(await client.send('DEL', ...names)).toBe(names.length)
 })

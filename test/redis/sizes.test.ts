@@ -1,4 +1,5 @@
 // Sizes that applications reach with a backlog.
+import { isDeepStrictEqual } from 'node:util'
 import { BRIEF_KEYS_MAX } from '../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../src/contract/stream-ends.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
@@ -71,7 +72,7 @@ describe.each([0, 1])('in database %d', (number) => {
   test('a quota refuses a large command whole, but not one that frees room', async () => {
     await client.send('EVAL', FILL, 0, 'old')
     await limit({ bytes_on_disk: 10_000, bytes_in_memory: 10_000 })
-    expect(String(await client.send('EVAL', FILL, 0, 'longer'))).toContain('OOM')
+    expect(await client.send('EVAL', FILL, 0, 'longer')).toHaveProperty('message', expect.stringContaining('OOM'))
     expect(await client.send('MGET', ...NAMES)).toEqual(NAMES.map(() => 'old'))
     expect([await client.send('DEL', ...NAMES), await usedBytes()]).toEqual([COUNT, 0])
   })
@@ -102,7 +103,7 @@ describe.each([0, 1])('in database %d', (number) => {
       'MGET b c',
     )
     const changed = `1${LONG.slice(1, 65_535)}xy${LONG.slice(65_537)}${'\0'.repeat(1e5)}z`
-    expect(String(both) === `${LONG},${changed}`).toBe(true)
+    expect(isDeepStrictEqual(both, [LONG, changed])).toBe(true)
     expect(sizes(await lines('GETDEL b', 'SET c short GET', 'GETDEL c'))).toEqual([LONG.length, changed.length, 5])
   })
 
@@ -116,10 +117,10 @@ describe.each([0, 1])('in database %d', (number) => {
       const { reader } = node.http.parts
       const { entityId } = await node.http.services.authenticator.authenticate(key)
       const lastCommit = (): number => reader.locksIn(number === 0 ? 'value' : 'cache').committed(entityId).id
-      await client.send(...add.split(' ').with(-1, LONG))
+      await client.send(...add.split(' ').slice(0, -1), LONG)
       const before = lastCommit()
       await client.line(beside)
-      expect([lastCommit(), String(await client.line(read)) === LONG]).toEqual([before, true])
+      expect([lastCommit(), isDeepStrictEqual([await client.line(read)].flat(), [LONG])]).toEqual([before, true])
       await client.line(remove)
       expect(await usedBytes()).toBeLessThan(200)
     },
@@ -144,7 +145,7 @@ describe.each([0, 1])('in database %d', (number) => {
     ])
     expect(replies.slice(-2)).toEqual([['OK', 1], 1])
     await eventually('both arrive', () => subscriber.others[1])
-    expect(subscriber.others.map((one) => String(one) === `message,done,${message}`)).toEqual([true, true])
+    expect(subscriber.others.map((one) => isDeepStrictEqual(one, ['message', 'done', message]))).toEqual([true, true])
   })
 
   test('a watcher is closed instead of getting half of a command', async () => {

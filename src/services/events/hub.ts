@@ -204,6 +204,7 @@ export class EventHub {
         this.#readFromStore()
         break
       case 'write':
+      case 'split':
       case 'blob':
       case 'audit':
         break

@@ -5,13 +5,13 @@ import { delay } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { CacheGroup } from '../../cache/cache-group.ts'
+import { overheadBytesOf } from '../../cache/stored-cache-reader.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
 import type { Command, CommandOf, CommandResult, EntityId } from '../../state/commands/commands.ts'
 import type { Lock } from '../../state/tables/lock-table.ts'
-import { ENTRY_BYTES } from '../../storage/memory-store.ts'
 import type { Caller } from '../caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import type { Parts } from '../parts.ts'
@@ -180,7 +180,7 @@ export class LargeCommits {
 
   #requireMemory({ addedBytes, keptBytes, recordCount }: Changes): void {
     const { evicts, sizeBytes, sizeBytesMax } = this.#deps.cacheGroup.figures
-    const neededBytes = recordCount * ENTRY_BYTES + (evicts ? keptBytes : sizeBytes + addedBytes)
+    const neededBytes = overheadBytesOf(recordCount) + (evicts ? keptBytes : sizeBytes + addedBytes)
     if (addedBytes > 0 && neededBytes > sizeBytesMax) throw insiError('CACHE_FULL')
   }
 

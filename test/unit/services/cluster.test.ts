@@ -62,11 +62,12 @@ async function clusterOf(clock: Clock = systemClock): Promise<{
   replicator: SingleNodeReplicator
 }> {
   const admin = new ScriptedAdmin()
-  const replicator = new SingleNodeReplicator(await StateMachine.open(new ReplaceableMemoryStore()))
+  const state = await StateMachine.open(new ReplaceableMemoryStore())
+  const replicator = new SingleNodeReplicator(state)
   return {
     admin,
     replicator,
-    cluster: new ClusterService({ clock, admin, replicator, scrubber: idleScrubber }),
+    cluster: new ClusterService({ clock, admin, reader: state.reader, replicator, scrubber: idleScrubber }),
   }
 }
 
