@@ -15,8 +15,8 @@ import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
-/** It gets that time once more for this much that it reads or changes, up to a limit. */
-const KIB_PER_TIME = 8 * 1024
+/** It gets that time once more for this much that it is sent, reads or changes, up to a limit. */
+const KIB_PER_TIME = 4 * 1024
 const TIMES_MAX = 24
 const CHECK_MS = 250
 const LARGE_IDLE_MS_MAX = 60_000
@@ -93,6 +93,7 @@ export class Threads implements Engine {
     const { promise, reject, resolve } = Promise.withResolvers<ThreadMessage>()
     // The longest wait for an answer or pause of the process does not count, because it may be an outage.
     const startMs = this.#clock.monotonicMs()
+    const sentKib = batch.length / 1024
     signal[1] = 0
     let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
     let dueMs = this.#clock.monotonicMs() + CHECK_MS
@@ -100,7 +101,8 @@ export class Threads implements Engine {
       const nowMs = this.#clock.monotonicMs()
       longestWaitMs = Math.max(longestWaitMs, nowMs - askedMs, nowMs - dueMs)
       dueMs = nowMs + CHECK_MS
-      const msMax = this.#msMax * Math.min(TIMES_MAX, 1 + Math.floor(Atomics.load(signal, 1) / KIB_PER_TIME))
+      const msMax =
+        this.#msMax * Math.min(TIMES_MAX, 1 + Math.floor((sentKib + Atomics.load(signal, 1)) / KIB_PER_TIME))
       if (nowMs >= startMs + msMax + longestWaitMs)
         reject(
           new RedisError(
