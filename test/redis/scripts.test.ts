@@ -386,3 +386,11 @@ test('a script can publish and change more cache entries than a txn', async () =
     'local value = redis.call("GET", "many:200") redis.call("SELECT", 1) return {value, redis.call("GET", "many:200")}'
   expect(await run(both)).toEqual([null, '200'])
 })
+
+test('long strings that differ in one byte do not share a hash, which would keep them in one chain', async () => {
+  const script = `local jobs, order = {}, ''
+    for id = 1, 9 do jobs[('x'):rep(400) .. id .. ('x'):rep(400)] = id end
+    for _, id in pairs(jobs) do order = order .. id end
+    return order`
+  expect(await run(script)).toMatch(/^(?!987654321)\d{9}$/)
+})

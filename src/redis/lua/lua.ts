@@ -1,11 +1,10 @@
 // Runs scripts in Lua 5.1, the version that Redis has, as WebAssembly. Each script finds the interpreter in the same state, and can use nothing
 // but what it is given.
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { tooMuchToCopy } from '../protocol/errors.ts'
+import { interpreterCode } from './interpreter-code.ts'
 import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
@@ -121,9 +120,7 @@ export class Lua {
   replyBytesMax = MIB
 
   constructor() {
-    const module = new Wasm.Module(
-      readFileSync(fileURLToPath(import.meta.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))),
-    )
+    const module = new Wasm.Module(interpreterCode())
     const { exports } = new Wasm.Instance(module, this.#importsOf(module))
     this.#api = exports as unknown as Api
     this.#memory = exports['memory'] as Memory
