@@ -11,7 +11,7 @@ import {
   LONG_VALUE_BYTES_MAX,
   REQUEST_TIMEOUT_MS,
 } from '../contract/limits.ts'
-import { PREVIOUS_RELEASE } from '../contract/previous-release.ts'
+import { PREVIOUS_RELEASE } from './previous-release.ts'
 import {
   address,
   addressList,
