@@ -22,7 +22,12 @@ const FREE_BYTES = 64 * 1024
 const PADDING = 'x'.repeat(1_000)
 const { entityId } = ROOT_CALLER
 
-Object.assign(THRESHOLDS, { keyCountMax: 2, partRecordsMax: 2, replyBytesMax: 100, workBytesMax: PADDING.length })
+// Test files share their modules.
+const REAL_THRESHOLDS = { ...THRESHOLDS }
+beforeAll(() => {
+  Object.assign(THRESHOLDS, { keyCountMax: 2, partRecordsMax: 2, replyBytesMax: 100, workBytesMax: PADDING.length })
+})
+afterAll(() => void Object.assign(THRESHOLDS, REAL_THRESHOLDS))
 
 /** The keys of a group always have the same value, in all of its databases. The first one also has its counter. */
 const GROUPS = [

@@ -266,8 +266,8 @@ test.each(sampled([1, 2, 3, 4, 5]))(
   'calls on the same key take effect once and in order, even if responses are lost (seed %i)',
   async (seed) => {
     const random = new SeededRandom(seed)
-    // Until a node has responded, the client gives up sooner.
-    await client.values.get('key0')
+    // By chance, one call can lose many responses in a row.
+    client = connectWith(key, { transport, retry: { backoffMinMs: 1, backoffMaxMs: 2, roundsMax: 50 } })
     transport.fail = () => random.int(3) === 0
     const model = new Map<string, string>()
     const calls: Promise<unknown>[] = []
