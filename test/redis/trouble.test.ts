@@ -156,13 +156,16 @@ describe('if the cluster cannot be reached', () => {
     expect(await client.line('BRPOP list 0.01')).toEqual(LOADING)
   })
 
-  test('the wait does not count toward the time of a script', async () => {
+  test.each([
+    ['the wait does not count toward the time of a script', 60_000, 0],
+    ['a slow script goes on while it gets to new keys', 1_000, 20],
+  ])('%s', async (_name, waitMs, keyCount) => {
     let skippedMs = 0
     const slow = await RedisNode.start({
       engineOf: (clock) => {
         const every: typeof clock.every = (_, callback) => clock.every(1, callback)
         const threads = new Threads({ ...clock, every, monotonicMs: () => skippedMs })
-        const late = (answer: Buffer) => ((skippedMs += 60_000), delay(clock, 2).then(() => answer))
+        const late = (answer: Buffer) => ((skippedMs += waitMs), delay(clock, 2).then(() => answer))
         return {
           run: (batch, answer) => threads.run(batch, (one) => answer(one).then(late)),
           close: () => threads.close(),
@@ -170,7 +173,8 @@ describe('if the cluster cannot be reached', () => {
       },
     })
     try {
-      expect(await (await slow.connect()).send('EVAL', 'return redis.call("INCR", "a")', 0)).toBe(1)
+      const text = `for at = 1, ${keyCount} do redis.call("GET", ("k"):rep(20000) .. at) end return redis.call("INCR", "a")`
+      expect(await (await slow.connect()).send('EVAL', text, 0)).toBe(1)
     } finally {
       await slow.stop()
     }

@@ -17,6 +17,8 @@ const THREADS_MAX = 3
 const SCRIPTS_MS_MAX = 5_000
 /** It gets that time once more for this much that it is sent, reads or changes, up to a limit. */
 const KIB_PER_TIME = 4 * 1024
+/** Its time also begins anew whenever it has read or changed this much more, however busy the node is. */
+const PROGRESS_KIB = 16
 const TIMES_MAX = 24
 const CHECK_MS = 250
 const LARGE_IDLE_MS_MAX = 60_000
@@ -96,13 +98,16 @@ export class Threads implements Engine {
     const sentKib = batch.length / 1024
     signal[1] = 0
     let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
+    let progress = { kib: 0, afterMs: 0 }
     let dueMs = this.#clock.monotonicMs() + CHECK_MS
     const late = this.#clock.every(CHECK_MS, () => {
       const nowMs = this.#clock.monotonicMs()
       longestWaitMs = Math.max(longestWaitMs, nowMs - askedMs, nowMs - dueMs)
       dueMs = nowMs + CHECK_MS
-      const msMax =
-        this.#msMax * Math.min(TIMES_MAX, 1 + Math.floor((sentKib + Atomics.load(signal, 1)) / KIB_PER_TIME))
+      const kib = Atomics.load(signal, 1)
+      if (kib >= progress.kib + PROGRESS_KIB) progress = { kib, afterMs: Math.floor(nowMs - startMs) }
+      const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
+      const msMax = Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs)
       if (nowMs >= startMs + msMax + longestWaitMs)
         reject(
           new RedisError(
