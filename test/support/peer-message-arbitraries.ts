@@ -164,6 +164,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     space: fc.constantFrom('value' as const, 'cache' as const),
     work: bytes,
   }),
+  fc.record({ type: type('parcel'), id: uint, number: fc.option(uint) }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -248,6 +249,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     isAlone: fc.boolean(),
     errorCode: text,
   }),
+  fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
 )
 
 /** Any message that one node may send to another. */
