@@ -34,7 +34,7 @@ export class Parcels {
     deps.replicator.channel.respond('parcel', (request) => this.#answer(request))
   }
 
-  /** Keeps the data until it is confirmed, or until nobody has read it for `idleMsMax`. `ended` resolves with true in the first case. */
+  /** Keeps the data until it is confirmed, or has not been read for `idleMsMax`. `ended` resolves with true in the first case. */
   offer(data: readonly Buffer[], idleMsMax: number): { readonly id: number; readonly ended: Promise<boolean> } {
     const { clock, random } = this.#deps
     const id = 1 + random.int(ID_COUNT)

@@ -295,7 +295,7 @@ test('see that files fill the disk of a tenant', async () => {
 test('look at a long member and a long string, which cannot be edited, and delete the string', async () => {
   const { key } = await root.entities.create('large')
   const insi = root.withKey(key)
-  const text = 'It begins'.padEnd(4 * 1024 * 1024, ' and goes on')
+  const text = 'It begins'.padEnd(4 * 1024 * 1024, ' and continues')
   await insi.redis(['SET', 'report', text])
   await insi.redis(['RPUSH', 'jobs', text])
   const page = await signedIn(key)

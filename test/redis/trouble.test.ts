@@ -158,7 +158,7 @@ describe('if the cluster cannot be reached', () => {
 
   test.each([
     ['the wait does not count toward the time of a script', 60_000, 0],
-    ['a slow script goes on while it gets to new keys', 1_000, 20],
+    ['a slow script is not ended while it reads new keys', 1_000, 20],
   ])('%s', async (_name, waitMs, keyCount) => {
     let skippedMs = 0
     const slow = await RedisNode.start({

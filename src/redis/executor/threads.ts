@@ -17,7 +17,7 @@ const THREADS_MAX = 3
 const SCRIPTS_MS_MAX = 5_000
 /** It gets that time once more for this much that it is sent, reads or changes, up to a limit. */
 const KIB_PER_TIME = 4 * 1024
-/** Its time also begins anew whenever it has read or changed this much more, however busy the node is. */
+/** The timeout also restarts each time the script reads or changes this much, so that it can finish on a busy node. */
 const PROGRESS_KIB = 16
 const TIMES_MAX = 24
 const CHECK_MS = 250

@@ -118,7 +118,7 @@ export class LargeCommits {
     })
   }
 
-  /** Stores the changes and the reply where nobody sees them yet. `all` has an item for each space of the commit, in the same order. */
+  /** Stores the changes and the reply without making them visible. `all` has an item for each space of the commit, in the same order. */
   async stage(commit: OpenCommit, all: readonly Changes[], reply: Buffer): Promise<void> {
     for (const changes of all) if (changes.space === 'cache') this.#requireMemory(changes)
     for (const [at, { addedBytes, eventCount, parts, space }] of all.entries()) {
