@@ -99,7 +99,16 @@ export class SharedEntities extends EntityTable {
   /** An entity that is gone may still have cache entries, which have to be removed like those of a deleted one. */
   override entity(entityId: EntityId): EntityRecord {
     const gone = { name: '', keyUuid: '', scopeUuid: '', limits: UNLIMITED, createdAtMs: 0, otherKeyUuids: [] }
-    return this.#reader.entity(entityId) ?? { entityId, status: 'deleting', cacheBits: 0, ...gone }
+    return (
+      this.#reader.entity(entityId) ?? {
+        entityId,
+        status: 'deleting',
+        cacheBits: 0,
+        isProtected: false,
+        notifyBits: 0,
+        ...gone,
+      }
+    )
   }
 
   override activeEntity(entityId: EntityId): EntityRecord | undefined {

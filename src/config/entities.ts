@@ -63,13 +63,21 @@ export function declaredKeysOf(
 export function declaredEntitiesOf({ entities }: Draft, keys: readonly DeclaredKey[]) {
   const keysByEntity = new Map(keys.map(({ entity, key }) => [entity, key]))
   return [...new Set([...entities.keys(), ...keysByEntity.keys()])].map((name) => {
-    const { cacheDatabases, id = null, limits = {} } = entities.get(name) ?? {}
+    const {
+      cacheDatabases,
+      flushProtection,
+      id = null,
+      keyOverlap: keyOverlapMs,
+      limits = {},
+    } = entities.get(name) ?? {}
     const { disk: diskBytes, memory: memoryBytes, ...rates } = limits
     return {
       name,
       id,
       limits: { diskBytes, memoryBytes, ...rates },
       cacheDatabases,
+      flushProtection,
+      keyOverlapMs,
       apiKey: keysByEntity.get(name) ?? null,
     }
   })

@@ -8,6 +8,7 @@ import {
   ANSWER_TIMEOUT_MS,
   CONNECTIONS_MAX,
   DATABASE_COUNT,
+  KEY_OVERLAP_MS_MAX,
   LONG_VALUE_BYTES_MAX,
   REQUEST_TIMEOUT_MS,
 } from '../contract/limits.ts'
@@ -161,6 +162,13 @@ export const entitySchema = z
     cacheDatabases: option(numberList(DATABASE_COUNT - 1).optional(), {
       description:
         'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or [1] for a new entity.',
+    }),
+    flushProtection: option(boolean().optional(), {
+      description:
+        'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new entity.',
+    }),
+    keyOverlap: option(duration({ minMs: 0, maxMs: KEY_OVERLAP_MS_MAX }).optional(), {
+      description: 'How long the previous key stays valid after you change it. Default: 24h.',
     }),
     limits: section('Limits that are left out keep their values. A new entity gets those of entityDefaults.', {
       disk: option(sizeOrUnlimited().optional(), SAME_LIMIT),

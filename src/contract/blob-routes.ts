@@ -156,6 +156,7 @@ export const BLOBS = {
     unaudited: 'It deletes files one by one, so its records would displace those about API keys.',
     fields: RANGE,
     output: VALUES.deleteRange.output,
+    errors: ['FLUSH_PROTECTED'],
     header: REVISION_HEADER,
     meaning:
       'Deletes all files with a prefix, one by one. Files that are uploaded in the meantime are kept, unless they replace a file with the same content. It stops after 10,000 files. If `done` is false, call it again.',

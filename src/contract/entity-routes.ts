@@ -133,7 +133,7 @@ export const LIMIT_ROUTES = {
   }),
 } as const
 
-const SETTINGS = object({ cacheDatabases: listOf(count(1)) })
+const SETTINGS = object({ cacheDatabases: listOf(count(1)), flushProtection: optional(boolean()) })
 export type Settings = ValueOf<typeof SETTINGS>
 const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
 
@@ -143,7 +143,8 @@ export const SETTING_ROUTES = {
     needs: ['manage'],
     path: '/settings',
     output: SETTINGS,
-    meaning: "Returns the settings of the caller's entity.",
+    meaning:
+      "Returns the settings of the caller's entity. `flush_protection` is absent unless the operator has turned it on.",
   }),
   set: route('write', TENANT, {
     name: 'settings.set',
@@ -222,6 +223,16 @@ export const ENTITY_ENSURE = route('write', ROOT, {
       'A key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
     ),
     optionalField('cache_databases', 'databases', `${CACHE_DATABASES} If absent, they stay as they are.`),
+    optionalField(
+      'flush_protection',
+      'switch',
+      'Whether to refuse deleting all keys of a durable database, or all files. If absent, it stays as it is.',
+    ),
+    optionalField(
+      'key_overlap_ms',
+      'overlap',
+      'How long the key that `api_key` replaces remains valid, in milliseconds. Default: a day. With 0, all previous ones stop working at once.',
+    ),
     optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
   ],
   output: object({
@@ -235,6 +246,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     'INVALID_LIMITS',
     'INVALID_CHOSEN_KEY',
     'CHOSEN_KEY_IN_USE',
+    'KEY_LIMIT_REACHED',
     'ENTITY_NOT_DECLARED',
     'PERMISSION_DENIED',
     'ENTITY_NOT_FOUND',

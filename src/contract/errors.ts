@@ -158,6 +158,11 @@ export const ERRORS = {
     'This API key is not allowed to do that',
     'Use a key with the required permission, or create one with: insic key add.',
   ),
+  FLUSH_PROTECTED: entry(
+    403,
+    'This tenant is protected against flushing its durable data',
+    'Delete keys by name or prefix, or ask the operator to turn off `flushProtection`.',
+  ),
   ALIAS_NOT_FOUND: entry(404, 'Alias not found', 'List your aliases with alias/list.'),
   ALIAS_OF_ROOT: entry(400, 'Cannot set alias for root key', 'Use a tenant key.'),
   ALIAS_OF_ALIAS: entry(400, 'Cannot create an alias from an alias key', 'Use the parent key.'),

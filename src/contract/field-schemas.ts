@@ -51,6 +51,8 @@ export const FIELD_SCHEMAS = {
   ttl: TTL,
   expiry: { ...TTL, type: ['integer', 'null'] },
   boolean: { type: 'boolean' },
+  /** Unlike a `boolean`, it is not false if it is absent. */
+  switch: { type: 'boolean' },
   revision: { type: 'integer', minimum: 0 },
   size: { type: 'integer', minimum: 0 },
   space: { type: 'string', enum: ['value', 'cache'] },

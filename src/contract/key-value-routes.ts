@@ -265,7 +265,7 @@ function deleteRange(noun: Noun) {
     path: `${PATHS[noun]}/delete/range`,
     isExact: true,
     ...(noun === 'value'
-      ? { audited: true as const }
+      ? { audited: true as const, errors: ['FLUSH_PROTECTED'] as const }
       : { unaudited: 'Apps clear parts of the cache all the time, and its entries can disappear anyway.' }),
     fields: [...RANGE, ...SCOPE],
     output: object({ removed: count(), done: boolean() }),

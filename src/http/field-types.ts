@@ -364,6 +364,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   address: { parse: addressField },
   duration: { parse: waitField },
   boolean: { parse: booleanField, absent: false },
+  switch: { parse: (fields, name) => (fields.get(name) === null ? undefined : booleanField(fields, name)) },
   revision: { parse: uint48Field },
   size: { parse: uint48Field },
   offset: { parse: offsetField },

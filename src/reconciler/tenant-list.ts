@@ -5,7 +5,7 @@ import type { SecretName } from './kube.ts'
 /** The key of the list in the ConfigMap that has cluster.yaml. Nodes do not read it. */
 export const TENANT_LIST_KEY = 'tenants.json'
 
-export interface Tenant extends Pick<EntityDeclaration, 'id' | 'limits' | 'cacheDatabases'> {
+export interface Tenant extends Omit<EntityDeclaration, 'apiKey'> {
   readonly name: string
   /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
   readonly keyFrom?: (SecretName & { readonly key: string }) | null

@@ -99,10 +99,12 @@ export class Tenants {
     return !found.some(([key, text]) => key.startsWith(STATUS_PREFIX) && text === READY)
   }
 
-  async #apply({ cacheDatabases, id, keyFrom, limits, name, secret }: Tenant, address: TenantAddress): Promise<void> {
+  async #apply(tenant: Tenant, address: TenantAddress): Promise<void> {
+    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret } = tenant
     const { kube, raft, readCa } = this.#deps
     const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
-    const { key, outcome } = await raft.ensure(name, { apiKey, cacheDatabases, id, limits }, this.#pods)
+    const declaration = { apiKey, cacheDatabases, flushProtection, id, keyOverlapMs, limits }
+    const { key, outcome } = await raft.ensure(name, declaration, this.#pods)
     if (outcome !== 'unchanged') {
       await this.#changed(outcome === 'created' ? 'TenantCreated' : 'TenantUpdated', name, `${outcome} the entity`)
     }

@@ -49,7 +49,7 @@ export interface AppliedPoint {
   readonly nextEventId: number
   /** Whether a collection has ever been stored. */
   readonly hasCollections: boolean
-  /** Whether there has ever been a large commit or a long value. Implies `hasCollections`. */
+  /** Whether there has ever been a large commit, a long value or a newer command. Implies `hasCollections`. */
   readonly hasLargeCommits: boolean
 }
 

@@ -17,7 +17,10 @@ const until = (what: string, holds: () => Promise<boolean>) =>
   eventually(what, async () => (await holds()) || undefined, { timeoutMs: 30_000 })
 
 async function startWithValue(nodeCount: number): Promise<void> {
-  cluster = await ProcessCluster.create({ nodeCount, extraYaml: 'entities: { default: { limits: { disk: 1MiB } } }\n' })
+  cluster = await ProcessCluster.create({
+    nodeCount,
+    extraYaml: 'entities: { default: { keyOverlap: 0s, flushProtection: true, limits: { disk: 1MiB } } }\n',
+  })
   for (const nodeId of cluster.nodeIds) start(nodeId, OLD)
   await until('the key works', async () => {
     const set = cluster.call(cluster.nodeIds.at(-1)!, '/db/api/v1/set', { token: OLD, body: { key: 'k', value: 'v' } })
@@ -83,6 +86,9 @@ test(
     }
     cluster.start('node0', { INSI_INSTANCE_SECRET: 'another-secret-8c2e71b90d4f5a63' })
     await until('the value can be read', async () => (await statusAt('node0', OLD)) === 200)
+    expect((await cluster.call('node0', '/db/api/v1/settings', { token: OLD })).json()).toMatchObject({
+      flush_protection: true,
+    })
   },
   TEST_TIMEOUT_MS,
 )

@@ -111,6 +111,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   space: ['x', '', 1, null],
   keyEncoding: ['utf8', '', 1, true, {}],
   database: ['1', 16, -1, 1.5, true, {}],
+  switch: [1, 'yes', {}],
   databases: [1, '1', '', {}, [16], [-1], ['1'], [1.5], [null]],
   variants: WRONG_LISTS,
 }

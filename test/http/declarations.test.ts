@@ -5,6 +5,7 @@ import { parseConfig } from '../../src/config/load.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { createServices } from '../../src/services/services.ts'
 import { ROOT_REQUESTER } from '../../src/services/idempotency.ts'
+import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { run } from '../unit/cli/run.ts'
@@ -102,12 +103,43 @@ test.each(['utf8', 'latin1'] as const)('a header can have the key in %s', async 
   expect((await node.http.call('public', '/db/api/v1/ping', { token })).status).toBe(200)
 })
 
-test('changing a chosen key revokes the old one, also on open connections, and it can be chosen again', async () => {
+test('a replaced chosen key works until its overlap ends, or until it is deleted or revoked', async () => {
+  const choose = (apiKey: string | null, keyOverlapMs?: number) =>
+    root.entities.ensure('shop', { apiKey, keyOverlapMs })
+  const valid = async () =>
+    (await Promise.all(['a', 'b', 'c', 'd'].map(async (key) => ((await entityOf(key)) === 'shop' ? key : '')))).join('')
+  await choose('a')
+  const redis = await node.connect('a')
+  for (const key of ['b', 'c', 'd', 'a']) await choose(key)
+  expect(await choose('a')).toMatchObject({ outcome: 'unchanged' })
+  expect([await valid(), await redis.send('GET', 'k')]).toEqual(['abcd', null])
+  const { keys } = root.withKey('a')
+  expect((await keys.list()).filter(({ expiresAt }) => expiresAt !== null)).toHaveLength(3)
+  await expect(keys.rotate('b')).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
+  await keys.delete('b')
+  await root.entities.delete('c')
+  expect(await valid()).toBe('ad')
+  await choose('a', 0)
+  expect(await valid()).toBe('a')
+  await choose('b', 1)
+  await eventually('the overlap ends', async () => (await valid()) === 'b' || undefined)
+  await choose('c')
+  await choose(null)
+  expect(await valid()).toBe('')
+})
+
+test('declarations need no new command while the formats of the previous release are kept', async () => {
+  Object.defineProperty(node.http.replicator.channel, 'commandVersion', { value: 6 })
+  for (const apiKey of ['one', 'two']) await root.entities.ensure('shop', { apiKey, flushProtection: false })
+  expect([await entityOf('one'), node.http.state.reader.hasLargeCommits]).toEqual(['AUTHENTICATION_FAILED', false])
+})
+
+test('changing a chosen key without an overlap revokes the old one, also on open connections, and it can be chosen again', async () => {
   const { key: generated } = await root.entities.ensure('shop')
   await root.entities.ensure('shop', { apiKey: 'one' })
   const redis = await node.connect('one')
   expect(await root.entities.ensure('shop')).toMatchObject({ key: generated, outcome: 'unchanged' })
-  await root.entities.ensure('shop', { apiKey: 'two' })
+  await root.entities.ensure('shop', { apiKey: 'two', keyOverlapMs: 0 })
   expect(await Promise.all(['one', 'two', generated].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'shop', 'shop'])
   expect(await redis.send('GET', 'k')).toBeInstanceOf(Error)
   await root.entities.ensure('shop', { apiKey: 'one' })
@@ -209,4 +241,32 @@ test('the configuration declares the caches of an entity, which cannot choose ot
   const { settings } = root.withKey('mine')
   expect(await settings.get()).toEqual({ cacheDatabases: [0] })
   await expect(settings.set({ cacheDatabases: [1] })).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
+})
+
+test('only root lifts the protection against flushing, which holds for Redis, scripts, transactions and HTTP', async () => {
+  const protect = (state: string) =>
+    run(['--private', urlOf('private'), 'admin', 'ensure-key', 'shop', '--flush-protection', state], {
+      INSI_API_KEY: ROOT_KEY,
+    })
+  await protect('on')
+  const { key } = await root.entities.ensure('shop', { limits: { subscribers: 1 } })
+  const [shop, redis] = [root.withKey(key), await node.connect(key)]
+  const refused = { message: expect.stringMatching(/^NOPERM This tenant is protected/) }
+  await Promise.all([shop.values.set('k', 'v'), shop.cache.set('k', 'v'), shop.settings.set({ cacheDatabases: [1] })])
+  await expect(shop.settings.set({ cacheDatabases: [1], flushProtection: false })).rejects.toThrow()
+  await expect(shop.entities.ensure('shop', { flushProtection: false })).rejects.toThrow()
+  for (const flush of ['FLUSHDB', 'FLUSHALL']) {
+    expect(await redis.send(flush)).toMatchObject(refused)
+    expect(await redis.send('EVAL', `redis.call('del', 'k') redis.pcall('${flush}')`, '0')).toMatchObject(refused)
+    await Promise.all([redis.send('MULTI'), redis.send(flush), redis.send('SET', 'k', 'new')])
+    expect(await redis.send('EXEC')).toMatchObject(refused)
+    await redis.send('SELECT', '1')
+  }
+  for (const store of [shop.values, shop.blobs])
+    await expect(store.deleteRange('*', { all: true })).rejects.toMatchObject(refusal('FLUSH_PROTECTED'))
+  expect([await shop.values.get('k'), await shop.cache.get('k')]).toEqual(['v', 'v'])
+  expect(await redis.send('FLUSHDB')).toBe('OK')
+  await Promise.all([shop.cache.deleteRange('*', { all: true }), shop.values.deleteRange('other')])
+  await protect('off')
+  expect([await redis.send('FLUSHALL'), await shop.values.get('k')]).toEqual(['OK', undefined])
 })

@@ -2,6 +2,7 @@
 import { connect } from '../../src/client/node-client.ts'
 import type { InsiClient } from '../../src/client/node-client.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
+import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 
@@ -51,10 +52,15 @@ test('a declaration changes the setting only if it has one', async () => {
 })
 
 test('an entity that is restored as a new one has the setting of the backup', async () => {
-  await root.entities.ensure('harbor', { cacheDatabases: [2] })
+  await root.entities.ensure('harbor', { cacheDatabases: [2], flushProtection: true })
+  await node.replicator.propose(
+    encodeCommand({ type: 'settings.change', timeMs: 0, entityId: 1, isProtected: null, notifyBits: 2 ** 31 }),
+  )
+  await root.entities.ensure('harbor', { apiKey: 'chosen' })
   const saved = await fetch(`${urlOf('private')}${API_PREFIX}/cluster/backup`, { headers: { Authorization: ROOT_KEY } })
   const request = { token: ROOT_KEY, method: 'PUT', body: Buffer.from(await saved.arrayBuffer()) }
   const restored = await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor&as=copy`, request)
   const { key } = restored.json() as { readonly key: string }
-  expect(await root.withKey(key).settings.get()).toEqual({ cacheDatabases: [2] })
+  expect(await root.withKey(key).settings.get()).toEqual({ cacheDatabases: [2], flushProtection: true })
+  expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31 }])
 })

@@ -33,6 +33,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   ttl: 1000,
   expiry: null,
   boolean: false,
+  switch: false,
   revision: 1,
   size: 0,
   space: 'value',

@@ -44,6 +44,8 @@ tenants:
         dataRequestsPerSecond?: integer or string or null
         eventRequestsPerSecond?: integer or string or null
       cacheDatabases?: array or null of integer
+      flushProtection?: boolean or null
+      keyOverlap?: string or null
       secret?:
         namespace?: string
         name?: string

@@ -246,6 +246,7 @@ insi-client:
       - INVALID_CHOSEN_KEY
       - WRONG_TYPE
       - COMMAND_FAILED
+      - FLUSH_PROTECTED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -379,6 +380,7 @@ insi-client:
     - INVALID_CHOSEN_KEY
     - WRONG_TYPE
     - COMMAND_FAILED
+    - FLUSH_PROTECTED
   ApiKey:
     string: string
     function:
@@ -695,7 +697,9 @@ insi-client:
   EntityDeclaration:
     apiKey?: string | null
     cacheDatabases?: readonly number[] | null
+    flushProtection?: boolean | null
     id?: string | null
+    keyOverlapMs?: number | null
     limits?:
       'null': 'null'
       '':
@@ -1837,10 +1841,12 @@ insi-client:
       returns:
         Promise of:
           cacheDatabases: readonly number[]
+          flushProtection?: boolean
     set:
       required arguments: '1'
       argument 1:
         cacheDatabases: readonly number[]
+        flushProtection?: boolean
       argument 2: as CallOptions
       returns: Promise<void>
 insi/client:

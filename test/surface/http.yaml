@@ -312,6 +312,8 @@ routes:
     response:
       removed: integer
       done: boolean
+    errors:
+      - FLUSH_PROTECTED
   value.watch:
     path: /db/api/v1/watch
     methods:
@@ -877,6 +879,8 @@ routes:
     response:
       removed: integer
       done: boolean
+    errors:
+      - FLUSH_PROTECTED
   blob.iterate:
     path: /db/api/v1/blob/iterate/prefix
     methods:
@@ -1601,6 +1605,7 @@ routes:
     status: '200'
     response:
       cache_databases: array of integer
+      flush_protection?: boolean
   settings.set:
     path: /db/api/v1/settings/set
     methods:
@@ -1718,6 +1723,8 @@ routes:
         rate_per_second_event_limit?: integer or null
       api_key: string or null
       cache_databases: array of integer
+      flush_protection: boolean
+      key_overlap_ms: integer
       id: string
     Idempotency-Key: accepted
     status: '200'
@@ -1738,6 +1745,7 @@ routes:
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
       - PERMISSION_DENIED
+      - KEY_LIMIT_REACHED
   admin.entity.restore:
     path: /db/api/v1/admin/entity/restore
     methods:
@@ -2892,6 +2900,7 @@ errors:
   CHOSEN_KEY_IN_USE: '409'
   ENTITY_RESTORED: 503, can be retried
   PERMISSION_DENIED: '403'
+  FLUSH_PROTECTED: '403'
   ALIAS_NOT_FOUND: '404'
   ALIAS_OF_ROOT: '400'
   ALIAS_OF_ALIAS: '400'

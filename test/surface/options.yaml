@@ -570,6 +570,10 @@ cluster.yaml, each entity:
     type: text
   cacheDatabases:
     type: list
+  flushProtection:
+    type: boolean
+  keyOverlap:
+    type: duration, at least 0 ms, at most 7776000000 ms
   limits.disk:
     type: size
   limits.memory:

@@ -449,7 +449,9 @@ insic:
           type: integer
           default: '-1'
         --cache-databases: text
+        --flush-protection: text
         --key-file: text
+        --overlap: text
         --revoke-key: no value
         --id: text
         --key-only: no value

@@ -12,6 +12,10 @@
 {{- end -}}
 {{- $tenant := dict "name" $name "limits" $limits "keyFrom" nil -}}
 {{- if kindIs "slice" $values.cacheDatabases }}{{ $_ := set $tenant "cacheDatabases" $values.cacheDatabases }}{{ end -}}
+{{- if kindIs "bool" $values.flushProtection }}{{ $_ := set $tenant "flushProtection" $values.flushProtection }}{{ end -}}
+{{- with $values.keyOverlap -}}
+{{- $_ := set $tenant "keyOverlapMs" (mul (regexFind "[0-9]+" . | atoi) (get (dict "s" 1000 "m" 60000 "h" 3600000) (trunc -1 .))) -}}
+{{- end -}}
 {{- with $values.id }}{{ $_ := set $tenant "id" . }}{{ end -}}
 {{- with $values.existingSecret -}}
 {{- $_ := set $tenant "keyFrom" (merge dict (ternary . (dict "name" .) (kindIs "map" .)) (dict "namespace" $.Release.Namespace "key" "password")) -}}

@@ -141,10 +141,14 @@ export async function addEntity(context: CommandContext): Promise<void> {
 }
 
 export async function ensureEntity(context: CommandContext): Promise<void> {
+  const protection = textFlag(context, 'flush-protection')
+  if (![undefined, 'on', 'off'].includes(protection)) throw invalidArgument('--flush-protection must be on or off')
   const declaration = {
     limits: limitFlags(context),
     id: textFlag(context, 'id'),
     cacheDatabases: cacheDatabasesFlag(context),
+    flushProtection: protection === undefined ? undefined : protection === 'on',
+    keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
   const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
@@ -162,7 +166,10 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
 export async function showSettings(context: CommandContext): Promise<void> {
   const settings = await new SettingsClient(context.http()).get()
   context.result(
-    [`Cache databases: ${settings.cacheDatabases.join() || 'none'}`],
+    [
+      `Cache databases: ${settings.cacheDatabases.join() || 'none'}`,
+      ...(settings.flushProtection ? ['Flush protection: on'] : []),
+    ],
     SETTING_ROUTES.get.output.toWire(settings),
   )
 }

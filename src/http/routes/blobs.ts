@@ -82,6 +82,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     },
     ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller }) => {
       checkRange(prefix, all)
+      if (prefix.length === 0) deps.services.settings.requireFlushable(caller, 'blob')
       return blobs.deleteRange(caller, prefix)
     }),
     ...keysHandler(BLOBS.iterate, blobs),

@@ -43,12 +43,14 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       async ({ keyName }, { caller }) => ({ name: keyName, key: await entities.create(keyName.trim(), caller) }),
       KEY_WORDS,
     ),
-    ...routeHandler(ENTITY_ENSURE, ({ apiKey, cacheDatabases, id, keyName, limits: changes }, { caller }) => {
+    ...routeHandler(ENTITY_ENSURE, ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller }) => {
       const wanted = {
         name: keyName.trim(),
         id: id?.trim() ?? null,
         limits: changes ?? {},
         cacheDatabases: cacheDatabases ?? undefined,
+        flushProtection: more.flushProtection ?? undefined,
+        keyOverlapMs: more.keyOverlapMs ?? undefined,
       }
       return declarations.ensure(
         { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },

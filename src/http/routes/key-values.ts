@@ -48,10 +48,10 @@ export function dataHandlers(deps: HttpDeps): Handlers {
   return {
     ...listHandlers(VALUES, values, deps.openLongString),
     [VALUES.get.name]: (ctx) => get(ctx, VALUES, values, deps.openLongString),
-    ...writeHandlers(VALUES, values, VALUE_WRITES),
+    ...writeHandlers(deps, VALUES, values, VALUE_WRITES),
     ...listHandlers(CACHE, cache, deps.openLongString),
     [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache, deps.openLongString),
-    ...writeHandlers(CACHE, cache, CACHE_WRITES),
+    ...writeHandlers(deps, CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),
     'value.watch': (ctx) => watch(ctx, deps, VALUES.watch),
     'cache.watch': (ctx) => watch(ctx, deps, CACHE.watch),
@@ -94,7 +94,12 @@ function metaOf(store: KeyValueService, record: StoredRecord) {
   return { revision: record.revision, expiresAt: timeOf(record.expiresAtMs), ttlMs: store.ttlMsOf(record) }
 }
 
-function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeof VALUE_WRITES): Handlers {
+function writeHandlers(
+  deps: HttpDeps,
+  routes: StoreRoutes,
+  store: KeyValueService,
+  names: typeof VALUE_WRITES,
+): Handlers {
   return {
     ...routeHandler(routes.set, (request, { caller }) => store.set(caller, request), payloadWords(names.set)),
     ...routeHandler(routes.setnx, (request, { caller }) => store.setnx(caller, request), payloadWords(names.setnx)),
@@ -114,6 +119,7 @@ function writeHandlers(routes: StoreRoutes, store: KeyValueService, names: typeo
       routes.deleteRange,
       async ({ all, prefix }, { caller, fields }) => {
         checkRange(prefix, all)
+        if (prefix.length === 0) deps.services.settings.requireFlushable(caller, routes.deleteRange.space ?? 'value')
         return store.deleteRange(caller, ...keyScopeOf(fields, routes.deleteRange).storedPrefixes(prefix))
       },
       payloadWords(names.deleteRange),

@@ -33,7 +33,11 @@ export function storedListsOf(connection: RedisConnection, access: AccessName): 
     },
     count: () => permittedKeyCount(stored),
     random: () => randomKey(stored, deps.random),
-    flush: (numbers = [database.number]) => flush(numbers.map((number) => open(connection.databaseOf(number)))),
+    flush(numbers = [database.number]) {
+      const all = numbers.map((number) => open(connection.databaseOf(number)))
+      for (const one of all) deps.services.settings.requireFlushable(caller, one.database.space)
+      return flush(all)
+    },
   }
 }
 

@@ -91,6 +91,7 @@ export class Attempt {
       nowMs: this.#nowMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
+      isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
       jobCountMax,
       room,
       events: config.events,

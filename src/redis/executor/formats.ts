@@ -250,6 +250,7 @@ export const batchFormat = payloadOf(
     nowMs: double,
     valueBytesMax: uint,
     cacheTtlMs: uint,
+    isProtected: boolean,
     jobCountMax: uint,
     room,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),

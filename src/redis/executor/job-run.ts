@@ -1,7 +1,7 @@
 // Runs the commands of one job against an overlay, and those that its scripts call.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
-import { requireAccess } from '../../services/authorization/grants.ts'
+import { requireAccess, requireFlushable } from '../../services/authorization/grants.ts'
 import { authorize, needsDatabase, onlyReads, routeOf } from '../commands/access.ts'
 import { isForWorkers, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -147,6 +147,7 @@ export class JobRun {
     if (run === undefined) {
       const open = (number = context.number) => {
         const space = context.spaceOf(number)
+        if (access === 'deleteRange') requireFlushable(batch, space)
         return { overlay, grants: requireAccess(job, routeOf(access, space)).grants, database: { number, space } }
       }
       void list?.(

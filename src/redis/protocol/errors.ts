@@ -59,6 +59,7 @@ const TEXTS: Readonly<Record<string, string>> = {
 }
 const BEGINNINGS: Readonly<Record<string, string>> = {
   PERMISSION_DENIED: 'NOPERM',
+  FLUSH_PROTECTED: 'NOPERM',
   DISK_LIMIT_EXCEEDED: 'OOM command not allowed:',
   MEMORY_LIMIT_EXCEEDED: "OOM command not allowed when used memory > 'maxmemory':",
   CACHE_FULL: "OOM command not allowed when used memory > 'maxmemory':",

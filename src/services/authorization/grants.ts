@@ -229,3 +229,8 @@ function refusal(action: string, rules: readonly Rule[], name: Exclude<keyof Rul
   const texts = [...new Set(rules.flatMap((rule) => rule[name] ?? []))].map((text) => JSON.stringify(text))
   return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}`)
 }
+
+/** Throws FLUSH_PROTECTED. A cache can always be flushed. */
+export function requireFlushable({ isProtected }: { readonly isProtected: boolean }, space: GrantSpace): void {
+  if (isProtected && space !== 'cache') throw insiError('FLUSH_PROTECTED')
+}

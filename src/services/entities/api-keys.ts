@@ -7,7 +7,7 @@ import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
-import { isChosen } from '../../state/tables/entity-table.ts'
+import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
 import type { Authenticator } from '../authorization/authenticator.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
 import type { Revocations } from '../authorization/revocations.ts'
@@ -75,7 +75,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       const keyUuid = newUuid(caller, 'key', random)
       // If the request is repeated, the new key already exists, and the old one may be gone.
       const made = reader.key(keyUuid)
-      const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key)
+      const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key, isChosen)
       authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
       const content = { kind: old.kind, keyUuid }
       const key = (await secret.needed()).make(content)
@@ -97,7 +97,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       await begin(caller)
       const target: TokenContent = isRepeated(caller, reader)
         ? authenticator.identify(tokenOrId)
-        : changeable(caller, authenticator.resolve(tokenOrId).key)
+        : changeable(caller, authenticator.resolve(tokenOrId).key, isCurrentChosen)
       const { keyUuid } = target
       if (keyUuid === caller.keyUuid) {
         throw insiError('INVALID_TARGET_KEY', "The entity's own key cannot be deleted, but it can be rotated")
@@ -158,10 +158,10 @@ export function aliasTokens(
 }
 
 /** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
-function changeable(caller: Caller, key: KeyRecord): KeyRecord {
+function changeable(caller: Caller, key: KeyRecord, isDeclared: (key: KeyRecord) => boolean): KeyRecord {
   if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
   if (!mayChange(caller, key)) throw insiError('PERMISSION_DENIED', 'A key cannot change one that has more access')
-  if (isChosen(key))
+  if (isDeclared(key))
     throw insiError(
       'PERMISSION_DENIED',
       'A chosen key can only be changed where it is declared, or with insic admin ensure-key',

@@ -7,9 +7,11 @@ import { secretWeakness } from '../../config/secret-strength.ts'
 import type { ENTITY_ENSURE } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEY_UUID } from '../../contract/key-shapes.ts'
+import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
+import { SETTINGS_VERSION } from '../../state/commands/command-codec.ts'
 import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
 import { bitsOfDatabases } from '../../state/database-keys.ts'
 import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
@@ -30,6 +32,9 @@ export interface WantedEntity {
   readonly apiKey: string | null | undefined
   /** Undefined leaves the setting as it is. */
   readonly cacheDatabases?: readonly number[] | undefined
+  readonly flushProtection?: boolean | undefined
+  /** How long the previous chosen key stays valid. */
+  readonly keyOverlapMs?: number | undefined
 }
 
 interface DeclarationsDeps extends CommonParts {
@@ -42,11 +47,20 @@ export type Declarations = ReturnType<typeof createDeclarations>
 /** Number of IDs in a message. */
 const SHOWN_IDS_MAX = 5
 
-export function declarationOf({ apiKey, cacheDatabases, id, limits, name }: WantedEntity): Declaration {
+export function declarationOf(wanted: WantedEntity): Declaration {
+  const { apiKey, cacheDatabases, flushProtection: isProtected, id, keyOverlapMs: overlapMs, limits, name } = wanted
   const cacheBits = cacheDatabases && bitsOfDatabases(cacheDatabases)
   const chosenDigest = typeof apiKey === 'string' ? tokenDigest(apiKey) : apiKey
   const set = Object.entries(limits).filter(([, limit]) => limit !== undefined)
-  return { name, id: id?.toLowerCase() ?? null, limits: Object.fromEntries(set), chosenDigest, cacheBits }
+  return {
+    name,
+    id: id?.toLowerCase() ?? null,
+    limits: Object.fromEntries(set),
+    chosenDigest,
+    cacheBits,
+    isProtected,
+    overlapMs,
+  }
 }
 
 export function createDeclarations(deps: DeclarationsDeps, config: Config) {
@@ -70,6 +84,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const names = Object.keys(limits) as (keyof EntityLimits)[]
     const isSame =
       !differs(apiKey, entry.apiKey) &&
+      !differs(wanted.flushProtection, entry.flushProtection) &&
       !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
       !names.some((one) => differs(limits[one], entry.limits[one]))
     if (isSame) return
@@ -92,13 +107,20 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const chosen = chosenOf(wanted.apiKey, requester)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
-    const { cacheBits, id, limits, name } = declaration
+    const { cacheBits = null, id, isProtected = null, limits, name } = declaration
     const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
     const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
+    // The newest command is only used if it is needed. The formats of earlier releases have no overlap.
+    const isSupported = replicator.channel.commandVersion >= SETTINGS_VERSION
+    const overlapMs = declaration.overlapMs ?? (isSupported ? KEY_OVERLAP_MS_DEFAULT : 0)
+    const mayRotate = plan.type === 'update' && chosen.type === 'set' && (isSupported || overlapMs > 0)
+    const changesProtection = isProtected !== null && isProtected !== ('entity' in plan && plan.entity.isProtected)
     const command =
-      cacheBits === undefined
-        ? ({ type: 'entity.declare', ...fields } as const)
-        : ({ type: 'entity.declare-settings', ...fields, cacheBits } as const)
+      mayRotate || changesProtection
+        ? ({ type: 'entity.declare-all', ...fields, cacheBits, isProtected, overlapMs } as const)
+        : cacheBits === null
+          ? ({ type: 'entity.declare', ...fields } as const)
+          : ({ type: 'entity.declare-settings', ...fields, cacheBits } as const)
     const result = await proposer.submit(once(requester, command))
     await replicator.readBarrier().catch((error: unknown) => {
       throw result.ok ? insiError('OUTCOME_UNKNOWN') : error
@@ -116,7 +138,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     apply,
     requireNotConfigured,
 
-    /** Resolves once every node accepts the chosen key, and none accepts the previous one. */
+    /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
     async ensure(wanted: WantedEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
@@ -128,7 +150,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       const key = wanted.apiKey ?? secret.issuedToken(secret.codec ?? codec, { kind: 'entity', keyUuid })
       // An earlier request may have made the change a moment ago.
       const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
-      if (wanted.apiKey !== undefined && isRecent) await revocations.settle()
+      if ((wanted.apiKey !== undefined || wanted.flushProtection !== undefined) && isRecent) await revocations.settle()
       return { name, key, id: keyUuid, outcome }
     },
   }

@@ -16,7 +16,7 @@ import type { Declarations } from './declarations.ts'
 const DECLARATIONS_INTERVAL_MS = 1_000
 const ANSWER_WAIT_MS = 1_000
 /** Errors that a retry cannot fix. */
-const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|INVALID_CHOSEN_KEY|AUTHENTICATION_FAILED)/
+const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|KEY_LIMIT_|INVALID_CHOSEN_KEY|AUTHENTICATION_FAILED)/
 
 interface DeclaredEntitiesDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
   readonly audit: AuditService

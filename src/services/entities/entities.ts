@@ -8,7 +8,7 @@ import { UNLIMITED } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId, EntityLimits } from '../../state/commands/commands.ts'
-import { isChosen } from '../../state/tables/entity-table.ts'
+import { isCurrentChosen } from '../../state/tables/entity-table.ts'
 import { tokenDigest } from '../authorization/tokens.ts'
 import type { TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../caller.ts'
@@ -34,7 +34,7 @@ export function createEntities(
   /** A chosen key identifies its entity. Its ID does not, because the IDs of all other additional keys delete only the key. */
   function ownKeyFor(token: string): TokenContent {
     const found = authenticator.resolveIfKnown(token)
-    if (found === undefined || !isChosen(found.key)) return authenticator.identify(token)
+    if (found === undefined || !isCurrentChosen(found.key)) return authenticator.identify(token)
     if (isIssued(token)) {
       const advice = "To revoke it, change its declaration. To delete the entity, use the entity's ID"
       throw insiError('INVALID_TARGET_KEY', `This is the ID of a chosen key. ${advice}`)

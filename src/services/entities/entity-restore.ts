@@ -168,11 +168,16 @@ class EntityCopy {
     this.#entityId = entityId
   }
 
-  async takeSettings({ cacheBits }: EntityRecord): Promise<void> {
+  async takeSettings({ cacheBits, isProtected, notifyBits }: EntityRecord): Promise<void> {
     const { clock, proposer } = this.#deps
     const entityId = this.#entityId
     // Members with an earlier release can restore an entity with the default.
-    if (entityId === null || cacheBits === DEFAULT_CACHE_BITS) return
+    if (entityId === null) return
+    if (isProtected || notifyBits !== 0)
+      await untilKnown(() =>
+        proposer.apply({ type: 'settings.change', timeMs: clock.nowMs(), entityId, isProtected, notifyBits }),
+      )
+    if (cacheBits === DEFAULT_CACHE_BITS) return
     await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))
   }
 

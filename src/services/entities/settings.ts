@@ -1,8 +1,10 @@
 // Shows and changes the settings that a tenant chooses for itself.
 import type { Settings } from '../../contract/entity-routes.ts'
+import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
-import { DEFAULT_CACHE_BITS, bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
-import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
+import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
+import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
+import { requireFlushable } from '../authorization/grants.ts'
 import type { Caller } from '../caller.ts'
 import type { ApiKeyParts } from './api-keys.ts'
 import type { Declarations } from './declarations.ts'
@@ -14,7 +16,13 @@ export function createSettings(
   return {
     async get(caller: Caller, consistency: Consistency): Promise<Settings> {
       await readGate.enter(caller, consistency)
-      return { cacheDatabases: databasesInBits(reader.entity(caller.entityId)?.cacheBits ?? DEFAULT_CACHE_BITS) }
+      const { cacheBits, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
+      return { cacheDatabases: databasesInBits(cacheBits), ...(isProtected && { flushProtection: true }) }
+    },
+
+    /** Call this before deleting all keys of a database, or all files. */
+    requireFlushable({ entityId }: Caller, space: GrantSpace): void {
+      requireFlushable(reader.entity(entityId) ?? DEFAULT_SETTINGS, space)
     },
 
     /** Resolves once every node uses the new settings. */

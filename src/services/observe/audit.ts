@@ -160,6 +160,7 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
     case 'entity.create':
       return { ...change, entity: command.name, details: { key_id: keyIdOf({ ...command, kind: 'entity' }) } }
     case 'entity.declare':
+    case 'entity.declare-all':
     case 'entity.declare-settings': {
       const { chosen, id, limits, name } = command
       const details = { ...(LIMIT_CHANGES.toWire(limits) as AuditChange['details']), chosen_key: chosen.type }
@@ -187,7 +188,8 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
     case 'limits.set':
       return { ...change, details: LIMIT_CHANGES.toWire(command.limits) as AuditChange['details'] }
     case 'settings.set':
-      return { ...change, details: settingsOf(command) }
+    case 'settings.change':
+      return { ...change, action: 'settings.set', details: settingsOf(command) }
     case 'restore.end':
       return { ...change, action: 'entity.restore', details: { data_replaced: command.ending.type === 'replace' } }
     case 'kv.delete-range': {
@@ -201,7 +203,12 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
 }
 
 function settingsOf(command: DirectCommand): AuditChange['details'] {
-  return 'cacheBits' in command ? { cache_databases: databasesInBits(command.cacheBits).join() } : {}
+  return {
+    ...('cacheBits' in command &&
+      command.cacheBits !== null && { cache_databases: databasesInBits(command.cacheBits).join() }),
+    ...('isProtected' in command && command.isProtected !== null && { flush_protection: command.isProtected }),
+    ...(command.type === 'entity.declare-all' && command.chosen.type === 'set' && { overlap_ms: command.overlapMs }),
+  }
 }
 
 /** Deleting a key that its entity has replaced does not delete the entity. */

@@ -1,6 +1,7 @@
 // The command that declares an entity: creates it if it is missing, and otherwise changes what differs. The names of its API keys say that
 // an entity is declared, and which key was chosen. So the records have the same format as all others, and earlier releases can read them.
 import { must } from '../../base/assert.ts'
+import { KEYS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId, EntityLimits } from '../commands/commands.ts'
 import { DECLARED_KEY_NAME, CHOSEN_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../tables/entity-table.ts'
@@ -16,8 +17,11 @@ export interface Declaration {
   readonly limits: Partial<EntityLimits>
   /** The digest of the chosen key. Null if there must be none, and undefined to leave it as it is. */
   readonly chosenDigest: Uint8Array | null | undefined
-  /** Undefined leaves the setting as it is. */
-  readonly cacheBits?: number | undefined
+  // Settings without a value stay as they are.
+  readonly cacheBits?: number | null | undefined
+  readonly isProtected?: boolean | null | undefined
+  /** How long a replaced chosen key stays valid. 0 also revokes those that were replaced earlier. */
+  readonly overlapMs?: number | undefined
 }
 
 /** The entities as a transaction or a reader sees them. Entities that are not active are left out of the searches. */
@@ -39,7 +43,7 @@ export type DeclarationPlan =
     }
 
 export function planOf(entities: Entities, declaration: Declaration): DeclarationPlan {
-  const { cacheBits, chosenDigest, id, limits, name } = declaration
+  const { cacheBits, chosenDigest, id, isProtected, limits, name, overlapMs } = declaration
   const named = entities.entitiesNamed(name)
   const declared = named.find(({ keyUuid }) => entities.key(keyUuid)?.name === DECLARED_KEY_NAME)
   const owner = ownerOf(entities, id === null ? undefined : entities.key(id))
@@ -51,32 +55,39 @@ export function planOf(entities: Entities, declaration: Declaration): Declaratio
   const entity = declared ?? meant
   if (entity === undefined && id !== null) return { type: 'refused', code: 'ENTITY_NOT_FOUND', others: [] }
   if (entity === undefined && named.length > 0) return { type: 'refused', code: 'ENTITY_NOT_DECLARED', others: named }
-  const holder = ownerOf(entities, chosenDigest ? entities.chosenKey(chosenDigest) : undefined)
+  const wantedKey = chosenDigest ? entities.chosenKey(chosenDigest) : undefined
+  const holder = ownerOf(entities, wantedKey)
   if (holder !== undefined && holder.entityId !== entity?.entityId) {
     return { type: 'refused', code: 'CHOSEN_KEY_IN_USE', others: [holder] }
   }
   if (entity === undefined) return { type: 'create' }
+  const { length: keyCount } = chosenKeysOf(entities, entity)
   const hasKey =
     chosenDigest === undefined ||
-    (chosenDigest === null ? chosenKeyOf(entities, entity) === undefined : holder !== undefined)
+    (chosenDigest === null ? keyCount === 0 : wantedKey?.expiresAtMs === 0 && (overlapMs !== 0 || keyCount === 1))
   const hasLimits = Object.entries(limits).every(([one, limit]) => entity.limits[one as keyof EntityLimits] === limit)
-  const hasSettings = cacheBits === undefined || cacheBits === entity.cacheBits
+  const hasSettings =
+    (cacheBits ?? entity.cacheBits) === entity.cacheBits && (isProtected ?? entity.isProtected) === entity.isProtected
   return { type: declared !== undefined && hasKey && hasLimits && hasSettings ? 'keep' : 'update', entity }
 }
 
 /** Idempotent. */
 export function applyEntityDeclare(
   tx: EntryContext,
-  command: CommandOf<'entity.declare' | 'entity.declare-settings'>,
+  command: CommandOf<'entity.declare' | 'entity.declare-settings' | 'entity.declare-all'>,
 ): CommandResult {
   const { chosen, defaultLimits, limits, name, timeMs } = command
   const { entities } = tx.tables
   const chosenDigest = chosen.type === 'set' ? chosen.digest : chosen.type === 'none' ? null : undefined
-  const plan = planOf(entities, { ...command, chosenDigest })
+  const declaration: Declaration = { ...command, chosenDigest }
+  const plan = planOf(entities, declaration)
   if (plan.type === 'refused') return rejected(plan.code)
   if (plan.type === 'keep') return accepted(tx.index, { entityId: plan.entity.entityId })
-  const isKept = chosenDigest === undefined || (chosenDigest !== null && entities.chosenKey(chosenDigest) !== undefined)
-  const newKey = chosen.type === 'set' && !isKept ? chosen : undefined
+  const kept = chosenDigest ? entities.chosenKey(chosenDigest) : undefined
+  const newKey = chosen.type === 'set' && kept === undefined ? chosen : undefined
+  const overlapMs = chosen.type === 'none' ? 0 : declaration.overlapMs
+  if (newKey && overlapMs && 'entity' in plan && plan.entity.otherKeyUuids.length >= KEYS_PER_ENTITY_MAX)
+    return rejected('KEY_LIMIT_REACHED')
   const newKeyUuids = [plan.type === 'create' ? command.keyUuid : [], newKey?.keyUuid ?? []]
   if (newKeyUuids.flat().some((keyUuid) => entities.key(keyUuid) !== undefined)) return rejected('KEY_EXISTS')
   if (plan.type === 'create') applyEntityCreate(tx, { ...command, type: 'entity.create', limits: defaultLimits })
@@ -84,10 +95,16 @@ export function applyEntityDeclare(
   const { entityId } = ownKey
   const current = (): EntityRecord => must(entities.entity(entityId), 'a key has an entity')
   entities.putKey(tx, { ...ownKey, name: DECLARED_KEY_NAME })
-  const { cacheBits } = 'cacheBits' in command ? command : current()
-  entities.putEntity(tx, { ...current(), name, cacheBits, limits: { ...current().limits, ...limits } })
-  const old = chosenKeyOf(entities, current())
-  if (old !== undefined && !isKept) applyKeyDelete(tx, { type: 'key.delete', timeMs, entityId, keyUuid: old.keyUuid })
+  const cacheBits = declaration.cacheBits ?? current().cacheBits
+  const isProtected = declaration.isProtected ?? current().isProtected
+  entities.putEntity(tx, { ...current(), name, cacheBits, isProtected, limits: { ...current().limits, ...limits } })
+  for (const old of chosen.type === 'keep' ? [] : chosenKeysOf(entities, current())) {
+    const { expiresAtMs, keyUuid } = old
+    if (keyUuid === kept?.keyUuid) {
+      if (expiresAtMs !== 0) entities.putKey(tx, { ...old, expiresAtMs: 0 })
+    } else if (expiresAtMs === 0 && overlapMs) entities.putKey(tx, { ...old, expiresAtMs: tx.timeMs + overlapMs })
+    else if (expiresAtMs === 0 || overlapMs === 0) applyKeyDelete(tx, { type: 'key.delete', timeMs, entityId, keyUuid })
+  }
   if (newKey !== undefined) {
     const { digest, isGuessable, keyUuid } = newKey
     const key = entityKeyOf({ ...current(), keyUuid, createdAtMs: tx.timeMs }, digest)
@@ -102,6 +119,6 @@ function ownerOf(entities: Entities, key: KeyRecord | undefined): EntityRecord |
   return entity?.status === 'active' ? entity : undefined
 }
 
-function chosenKeyOf(entities: Entities, { otherKeyUuids }: EntityRecord): KeyRecord | undefined {
-  return otherKeyUuids.flatMap((keyUuid) => entities.key(keyUuid) ?? []).find(isChosen)
+function chosenKeysOf(entities: Entities, { otherKeyUuids }: EntityRecord): KeyRecord[] {
+  return otherKeyUuids.flatMap((keyUuid) => entities.key(keyUuid) ?? []).filter(isChosen)
 }

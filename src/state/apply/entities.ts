@@ -5,7 +5,7 @@ import { PREFIXES, entityRange } from '../../storage/keyspace.ts'
 import type { ForEachKind, KeyRange, RecordKind } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
-import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
+import { DEFAULT_SETTINGS } from '../tables/entity-table.ts'
 import type { EntityRecord, KeyRecord } from '../tables/entity-table.ts'
 import { applyKeyDelete } from './api-keys.ts'
 import { removeBlob } from './blobs.ts'
@@ -67,7 +67,7 @@ export function applyEntityCreate(tx: EntryContext, command: CommandOf<'entity.c
     limits,
     createdAtMs: command.timeMs,
     otherKeyUuids: [],
-    cacheBits: DEFAULT_CACHE_BITS,
+    ...DEFAULT_SETTINGS,
   }
   entities.putEntity(tx, entity)
   entities.putKey(tx, entityKeyOf(entity, tokenDigest))
@@ -165,5 +165,17 @@ export function applySettingsSet(tx: EntryContext, { cacheBits, entityId }: Comm
   const entity = entities.entity(entityId)
   if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
   if (entity.cacheBits !== cacheBits) entities.putEntity(tx, { ...entity, cacheBits })
+  return accepted(tx.index)
+}
+
+/** Also for an entity that is being restored. */
+export function applySettingsChange(tx: EntryContext, command: CommandOf<'settings.change'>): CommandResult {
+  const { entities } = tx.tables
+  const entity = entities.entity(command.entityId)
+  if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
+  const isProtected = command.isProtected ?? entity.isProtected
+  const notifyBits = command.notifyBits ?? entity.notifyBits
+  if (isProtected !== entity.isProtected || notifyBits !== entity.notifyBits)
+    entities.putEntity(tx, { ...entity, isProtected, notifyBits })
   return accepted(tx.index)
 }

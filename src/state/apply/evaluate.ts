@@ -30,7 +30,14 @@ import {
 import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
 import { applyBlobDelete, applyBlobPut } from './blobs.ts'
 import { applyEntityDeclare } from './declarations.ts'
-import { applyEntityCreate, applyEntityDelete, applyEntityPurge, applyLimitsSet, applySettingsSet } from './entities.ts'
+import {
+  applyEntityCreate,
+  applyEntityDelete,
+  applyEntityPurge,
+  applyLimitsSet,
+  applySettingsChange,
+  applySettingsSet,
+} from './entities.ts'
 import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
 import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
@@ -56,7 +63,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   }
   tx.timeMs = Math.max(tx.timeMs, command.timeMs)
   tx.writes.fold(tx.timeMs)
-  if (data[0] === LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
+  if ((data[0] ?? 0) >= LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -108,6 +115,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'entity.create': applyEntityCreate,
   'entity.declare': applyEntityDeclare,
   'entity.declare-settings': applyEntityDeclare,
+  'entity.declare-all': applyEntityDeclare,
   'entity.delete': applyEntityDelete,
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,
@@ -118,6 +126,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'restore.end': applyRestore,
   'limits.set': applyLimitsSet,
   'settings.set': applySettingsSet,
+  'settings.change': applySettingsChange,
   'key.create': applyKeyCreate,
   'key.rotate': applyKeyRotate,
   'key.delete': applyKeyDelete,

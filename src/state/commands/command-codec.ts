@@ -68,6 +68,9 @@ export const OUTDATED_COMMAND_VERSION = 0
 /** The version that added large commits and long values. */
 export const LARGE_COMMITS_VERSION = 7
 
+/** The version that added flush protection, keyspace notifications, and an overlap for chosen keys. */
+export const SETTINGS_VERSION = 8
+
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.update': 2,
@@ -87,6 +90,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'commit.end': LARGE_COMMITS_VERSION,
   'commit.step': LARGE_COMMITS_VERSION,
   'commit.clear': LARGE_COMMITS_VERSION,
+  'entity.declare-all': SETTINGS_VERSION,
+  'settings.change': SETTINGS_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */

@@ -152,6 +152,13 @@ export const COMMAND_KINDS = {
   'entity.declare': growing(42, declaration),
   /** The same together with settings.set, so that the entity's key never works without its settings. */
   'entity.declare-settings': growing(46, { ...declaration, cacheBits: uint16 }),
+  /** The same with all that can be declared. Null leaves a setting as it is. A replaced chosen key is valid for another `overlapMs`. */
+  'entity.declare-all': growing(57, {
+    ...declaration,
+    cacheBits: nullable(uint16),
+    isProtected: nullable(boolean),
+    overlapMs: uint48,
+  }),
   /** Marks an entity as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
   'entity.delete': steady(17, { keyUuid: shortText }),
   /** Removes up to `countMax` records of an entity that is being deleted. The entity itself is removed with the last record. */
@@ -160,6 +167,8 @@ export const COMMAND_KINDS = {
   'limits.set': steady(19, { ...entity, limits: partialLimits }),
   /** Chooses the databases in which Redis clients use the cache. Rejected with ENTITY_NOT_FOUND. */
   'settings.set': steady(45, { ...entity, cacheBits: uint16 }),
+  /** Changes the settings that are not null. Rejected with ENTITY_NOT_FOUND. */
+  'settings.change': steady(58, { ...entity, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
 

@@ -29,7 +29,7 @@ import { KeptPages, isPage } from '../collection-records.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId } from '../commands/commands.ts'
-import { DATABASE_COUNT, DEFAULT_CACHE_BITS, databaseOfKey, isMarked, nameOf, storedKeyOf } from '../database-keys.ts'
+import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedKeyOf } from '../database-keys.ts'
 import { StateConversion } from '../legacy/outdated-state.ts'
 import {
   APPLIED_KEY,
@@ -42,7 +42,7 @@ import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit, addToSum, markerChecksum } from '../state-hash.ts'
 import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../tables/entity-rows.ts'
 import type { EventWindowRow } from '../tables/entity-rows.ts'
-import { isChosen } from '../tables/entity-table.ts'
+import { DEFAULT_SETTINGS, isChosen } from '../tables/entity-table.ts'
 import type { KeyRecord } from '../tables/entity-table.ts'
 import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
@@ -449,7 +449,7 @@ function restoreEntity(
     limits: UNLIMITED,
     createdAtMs: state.applied.timeMs,
     otherKeyUuids: keys.flatMap((key) => (key.keyUuid === keyUuid ? [] : [key.keyUuid])).sort(),
-    cacheBits: DEFAULT_CACHE_BITS,
+    ...DEFAULT_SETTINGS,
   })
   if (entityId !== ROOT_ENTITY_ID)
     report.lost(`the name and limits of entity ${entityId}; it is now called ${name} and has no limits`)

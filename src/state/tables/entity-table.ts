@@ -1,6 +1,6 @@
 // Entities and their keys, in memory and as records.
 import { must } from '../../base/assert.ts'
-import { added, choice, struct } from '../../base/binary-fields.ts'
+import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
@@ -27,6 +27,10 @@ const entityFields = struct({
   otherKeyUuids: countedList(uint16, shortText),
   /** The databases in which Redis clients use the cache. See bitsOfDatabases(). */
   cacheBits: added(uint16, DEFAULT_CACHE_BITS),
+  /** Whether its durable data is protected against flushing. */
+  isProtected: added(boolean, false),
+  /** The keyspace notifications that Redis clients have turned on. */
+  notifyBits: added(uint32, 0),
 })
 export const entityPayload = payloadOf('an entity record', entityFields)
 
@@ -70,6 +74,11 @@ export function isChosen({ kind, name }: KeyRecord): boolean {
   return kind === 'entity' && (name === CHOSEN_KEY_NAME || name === GUESSABLE_KEY_NAME)
 }
 
+/** Whether it is a chosen key that has not been replaced. A replaced one expires. */
+export const isCurrentChosen = (key: KeyRecord): boolean => isChosen(key) && key.expiresAtMs === 0
+
+export const DEFAULT_SETTINGS = { cacheBits: DEFAULT_CACHE_BITS, isProtected: false, notifyBits: 0 }
+
 /** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
 const ROOT: EntityRecord = {
   entityId: ROOT_ENTITY_ID,
@@ -80,7 +89,7 @@ const ROOT: EntityRecord = {
   limits: UNLIMITED,
   createdAtMs: 0,
   otherKeyUuids: [],
-  cacheBits: DEFAULT_CACHE_BITS,
+  ...DEFAULT_SETTINGS,
 }
 
 export class EntityTable {

@@ -52,6 +52,8 @@ export interface ModelProfile {
   readonly createdAtMs: number
   readonly otherKeyUuids: readonly string[]
   readonly cacheBits: number
+  readonly isProtected: boolean
+  readonly notifyBits: number
 }
 
 interface ModelWindow {

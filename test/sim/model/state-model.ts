@@ -42,6 +42,8 @@ const ROOT: ModelProfile = {
   createdAtMs: 0,
   otherKeyUuids: [],
   cacheBits: 2,
+  isProtected: false,
+  notifyBits: 0,
 }
 
 /** The effects of an entry. `result` is undefined if the entry is not a command. */
@@ -171,6 +173,9 @@ export class StateModel {
         return applyRestore(this, step, command)
       case 'entity.create':
         return this.create(step, command)
+      case 'entity.declare-all':
+      case 'settings.change':
+        throw new Error(`the model has no ${command.type}`)
       case 'entity.declare':
       case 'entity.declare-settings':
         return declare(this, step, command)
@@ -222,6 +227,8 @@ export class StateModel {
           | 'entity.create'
           | 'entity.declare'
           | 'entity.declare-settings'
+          | 'entity.declare-all'
+          | 'settings.change'
           | 'entity.delete'
           | 'entity.purge'
           | 'expiry.sweep'
@@ -327,6 +334,8 @@ export class StateModel {
       createdAtMs,
       otherKeyUuids: [],
       cacheBits: 2,
+      isProtected: false,
+      notifyBits: 0,
     } as const
     this.entities.set(entityId, new ModelEntity(entityId, profile))
     this.keys.addOwn(entityId, keyUuid, createdAtMs)

@@ -120,6 +120,8 @@ export class RateCluster {
       createdAtMs: 0,
       otherKeyUuids: [],
       cacheBits: 2,
+      isProtected: false,
+      notifyBits: 0,
     }
   }
 

@@ -213,6 +213,12 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   ...(['expiry.sweep', 'entity.purge'] as const).map((name) =>
     fc.record({ type: type(name), ...own, countMax: fc.integer({ min: 1, max: PURGE_COUNT_MAX }) }),
   ),
+  fc.record({
+    type: type('settings.change'),
+    ...own,
+    isProtected: fc.option(fc.boolean()),
+    notifyBits: fc.option(fc.nat(0xffff_ffff)),
+  }),
   fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
   fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
@@ -506,6 +512,8 @@ describe('the command codec', () => {
       ['commit.end', 7, 50],
       ['commit.step', 7, 51],
       ['commit.clear', 7, 52],
+      ['entity.declare-all', 8, 57],
+      ['settings.change', 8, 58],
       ['kv.receipt', 5, 60],
       ['kv.put', 5, 61],
     ])

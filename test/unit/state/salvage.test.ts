@@ -270,6 +270,8 @@ describe('a damaged internal record', () => {
       keyUuid: 'tenant',
       otherKeyUuids: ['alias'],
       cacheBits: 2,
+      isProtected: false,
+      notifyBits: 0,
       name: 'salvaged-1',
     })
     expect(state.value('a', ENTITY)).toBe('one')

@@ -71,6 +71,23 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     },
     '00046e616d6500000000000475756964000573636f706500066469676573743f3f0005',
   ],
+  'entity.declare-all': [
+    {
+      name,
+      id: null,
+      limits: {},
+      chosen: { type: 'keep' },
+      keyUuid,
+      scopeUuid,
+      tokenDigest,
+      defaultLimits: UNLIMITED,
+      cacheBits: 5,
+      isProtected: true,
+      overlapMs: 9,
+    },
+    '00046e616d6500000000000475756964000573636f706500066469676573743f3f0100050101000000000009',
+  ],
+  'settings.change': [{ entityId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
   'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
   'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],
@@ -150,7 +167,15 @@ test('names that are stored as their position', () => {
     ['read', 'write', 'publish', 'subscribe', 'manage'],
     ['value', 'cache', 'blob'],
   ])
-  const strings = { name: '', keyUuid: '', scopeUuid: '', otherKeyUuids: [], cacheBits: 2 }
+  const strings = {
+    name: '',
+    keyUuid: '',
+    scopeUuid: '',
+    otherKeyUuids: [],
+    cacheBits: 2,
+    isProtected: false,
+    notifyBits: 0,
+  }
   const [active, deleting, restoring] = (['active', 'deleting', 'restoring'] as const).map((status) =>
     entityPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),
   )

@@ -58,6 +58,8 @@ describe('entities', () => {
       createdAtMs: 1000,
       otherKeyUuids: [],
       cacheBits: 2,
+      isProtected: false,
+      notifyBits: 0,
     })
     expect(state.reader.key('u1')).toEqual({
       keyUuid: 'u1',

@@ -64,6 +64,8 @@ test('all keys of a replaced entity lead to the restored data, and the old data 
     keyUuid: 'live',
     otherKeyUuids: ['alias'],
     cacheBits: 2,
+    isProtected: false,
+    notifyBits: 0,
   })
   expect(state.value('k', RESTORED)).toBe('old')
   expect(await state.apply(purge(LIVE, 100))).toMatchObject({ done: true })
