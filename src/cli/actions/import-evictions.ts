@@ -1,4 +1,4 @@
-// Remembers the keys that `import` has put into the cache, to find out afterward which of them were evicted.
+// Finds out which keys `import` replaces, and which of those that it has put into the cache were evicted.
 import { deflateSync, inflateSync } from 'node:zlib'
 import type { Transactions } from '../../client/transactions.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
@@ -25,23 +25,36 @@ export class Evictions {
   async count(transactions: Transactions, leftOut: LeftOut, signal: AbortSignal): Promise<number> {
     let count = 0
     for (const batch of this.#batches) {
-      for (let keys = JSON.parse(inflateSync(batch).toString()) as Remembered[]; keys.length > 0;) {
-        const operations = keys.map(
-          ([key, keyEncoding, db]) =>
-            ({ op: 'get', space: 'cache', key, keyEncoding: keyEncoding ?? undefined, db: db ?? undefined }) as const,
-        )
-        const results = await transactions.batch(operations, { signal })
-        for (const [at, [key, , , expiresMs]] of keys.entries()) {
-          // A collection is there if reading it fails.
-          const isGone = results[at]?.ok === true && (results[at].data ?? null) === null
-          if (!isGone || (expiresMs ?? Infinity) <= Date.now()) continue
-          leftOut.add('evicted', key)
-          count += 1
-        }
-        // A batch can only read a few MiB.
-        keys = keys.filter((_, at) => at > 0 && results[at]?.errorType === 'TOO_MUCH_STORED_DATA')
+      const keys = (JSON.parse(inflateSync(batch).toString()) as Remembered[]).map(
+        ([key, keyEncoding, db, expiresMs]) =>
+          ({ space: 'cache', key, keyEncoding: keyEncoding ?? undefined, db: db ?? undefined, expiresMs }) as const,
+      )
+      for (const { expiresMs, key } of await missingOf(transactions, keys, signal)) {
+        if ((expiresMs ?? Infinity) <= Date.now()) continue
+        leftOut.add('evicted', key)
+        count += 1
       }
     }
     return count
   }
+}
+
+/** The keys that do not exist. */
+export async function missingOf<Key extends Pick<ImportedEntry, 'db' | 'key' | 'keyEncoding' | 'space'>>(
+  transactions: Transactions,
+  all: readonly Key[],
+  signal: AbortSignal,
+): Promise<Key[]> {
+  const missing: Key[] = []
+  for (let keys = all; keys.length > 0;) {
+    const operations = keys.map(
+      ({ db, key, keyEncoding, space }) => ({ op: 'get', space, key, keyEncoding, db }) as const,
+    )
+    const results = await transactions.batch(operations, { signal })
+    // A collection is there if reading it fails.
+    missing.push(...keys.filter((_, at) => results[at]?.ok === true && (results[at].data ?? null) === null))
+    // A batch can only read a few MiB.
+    keys = keys.filter((_, at) => at > 0 && results[at]?.errorType === 'TOO_MUCH_STORED_DATA')
+  }
+  return missing
 }

@@ -15,7 +15,7 @@ import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
 import { TOO_LARGE, sizeOf } from './collection-parts.ts'
 import { CollectionWriter } from './collection-writer.ts'
-import { Evictions } from './import-evictions.ts'
+import { Evictions, missingOf } from './import-evictions.ts'
 import { RedisFile, entriesIn } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
 import { entriesInRedis, isWholeServer } from './import-redis.ts'
@@ -27,6 +27,8 @@ const BATCH_CHARS_MAX = 1024 * 1024
 
 /** The HTTP status or code of errors that a single entry can cause. */
 const ENTRY_ERRORS: ReadonlySet<number | string> = new Set([400, 403, 413, 'INVALID_ARGUMENT'])
+const isEntryError = (error: unknown): error is ClientError =>
+  error instanceof ClientError && ENTRY_ERRORS.has(error.facts.status ?? error.code)
 
 type PlacedEntry = ImportedEntry & { readonly space: Space }
 
@@ -53,7 +55,9 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const [space, db] = [context.command.path[0] === 'cache' ? 'cache' : 'value', integerFlag(context, 'db')] as const
   const warnIfHidden = hiddenKeysWarner(context, space)
   if (isAddress && !isWholeServer(context)) await warnIfHidden(db)
-  let [count, memberCount, expectedCount, evictedCount] = [0, 0, 0, 0]
+  let [count, memberCount, expectedCount, evictedCount, replacedCount] = [0, 0, 0, 0, 0]
+  const replacedLines = (): string[] =>
+    replacedCount === 0 ? [] : [`Replaced ${entriesText(replacedCount)} that already existed.`]
   const progress = (): string =>
     entriesText(count) +
     (expectedCount > 0 ? ` of ${expectedCount}` : '') +
@@ -69,10 +73,19 @@ export async function importEntries(context: CommandContext): Promise<void> {
       const parts = placed.flatMap(({ part, ...entry }) =>
         part === undefined ? [] : [{ ...entry, part, db: entry.db ?? STANDARD_DATABASE[entry.space] }],
       )
+      const whole = [...strings, ...parts.filter(({ part }) => part.isLast)]
+      const added = new Set(
+        await missingOf(insi.transactions, whole, signal).catch((error: unknown) => {
+          // The API key cannot read, or an entry is invalid, which storing it reports.
+          if (isEntryError(error)) return whole
+          throw error
+        }),
+      )
       const stored = await send(insi, databases, strings, signal)
       if (!isAddress) for (const number of new Set(stored.map((entry) => entry.db))) await warnIfHidden(number)
       stored.push(...(await collections.write(parts, batch.skip === undefined, signal)))
       count += stored.length
+      replacedCount += stored.filter((entry) => !added.has(entry)).length
       for (const { part } of parts) memberCount += part.rows.length
       evictions.remember(
         stored.filter((entry) => entry.space === 'cache'),
@@ -96,17 +109,26 @@ export async function importEntries(context: CommandContext): Promise<void> {
       // Errors about the file already start with it.
       `Error: ${signal.aborted ? 'interrupted' : errorText(error).replace(/^Error: /, '')}`,
       `Imported ${entriesText(count)}. To continue, run the same command ${isAddress ? 'again' : `with --skip ${skip}`}`,
+      ...replacedLines(),
       ...leftOut.lines('Not imported:'),
     ]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
   }
   const remaining = count - evictedCount
   const text = `Imported ${entriesText(count)}${evictedCount === 0 ? '' : `, but the cache is full. Remaining: ${remaining}`}.`
-  context.result([{ text, color: evictedCount === 0 ? 'bright-green' : 'yellow' }, ...leftOut.lines('Not imported:')], {
-    entries: count,
-    ...(evictedCount === 0 ? {} : { remaining }),
-    ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
-  })
+  context.result(
+    [
+      { text, color: evictedCount === 0 ? 'bright-green' : 'yellow' },
+      ...replacedLines(),
+      ...leftOut.lines('Not imported:'),
+    ],
+    {
+      entries: count,
+      ...(replacedCount === 0 ? {} : { replaced: replacedCount }),
+      ...(evictedCount === 0 ? {} : { remaining }),
+      ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
+    },
+  )
   if (!leftOut.isEmpty) context.exitWith(EXIT.failure)
 }
 
@@ -144,7 +166,7 @@ async function send(
     else await sendOne(insi, first, signal)
     return [...entries]
   } catch (error) {
-    if (!(error instanceof ClientError) || !ENTRY_ERRORS.has(error.facts.status ?? error.code)) throw error
+    if (!isEntryError(error)) throw error
     if (others.length === 0) {
       if (error.code === 'VALUE_TOO_LARGE' || error.facts.status === 413) return sendLong(databases, first, signal)
       error.message = `${first.place}: ${error.message}`

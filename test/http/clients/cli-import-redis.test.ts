@@ -35,8 +35,12 @@ test('strings arrive with all their bytes and their remaining TTL', async () => 
     .set('expired', { value: '1', ttlMs: 0 })
     .set('gone', { value: '', type: 'none' })
   // Importing everything again changes nothing.
-  for (let round = 0; round < 2; round++) {
-    expect(await insic(`import redis://${host}`)).toEqual({ code: 0, stdout: 'Imported 6 entries.\n', stderr: '' })
+  for (const replaced of ['', 'Replaced 6 entries that already existed.\n']) {
+    expect(await insic(`import redis://${host}`)).toEqual({
+      code: 0,
+      stdout: `Imported 6 entries.\n${replaced}`,
+      stderr: '',
+    })
     expect((await insic('count *')).stdout).toBe('6\n')
   }
   expect((await insic('get ü😀')).stdout).toBe('ü😀\0\n')

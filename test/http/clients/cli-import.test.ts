@@ -249,3 +249,10 @@ test.each([
 ])('the error of a txn that is %j names the line', async (text, message) => {
   expect((await insic('txn', text)).stderr).toContain(message)
 })
+
+test('import counts the keys that it replaces', async () => {
+  await insic('set a newer')
+  const text = '{"key":"a","value":"1"}\n{"key":"b","value":"2"}\n'
+  expect((await insic('import', text)).stdout).toBe('Imported 2 entries.\nReplaced 1 entry that already existed.\n')
+  expect(JSON.parse((await insic('-o json import', text)).stdout)).toEqual({ entries: 2, replaced: 2 })
+})
