@@ -93,6 +93,9 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   const first = rulings.find((ruling) => ruling !== null)
   if (first === undefined) {
     const [refusal] = refusals
+    const away = context.voters.filter(({ active }) => !active).map(({ nodeId }) => nodeId)
+    if (refusal === undefined && away.length > 0)
+      return { ...common, state: 'waiting', reason: `unavailable: ${away.join(', ')}`, action: null }
     const reason = refusal?.reason ?? idleReason(context)
     return { ...common, state: refusal === undefined ? 'idle' : 'refused', reason, action: null }
   }

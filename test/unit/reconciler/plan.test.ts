@@ -107,7 +107,7 @@ describe('what the planner does', () => {
     [
       'a required voter whose pod is gone',
       { set: set(3), pods: [pod(0), pod(1)], members: [member(0), member(1), member(2, { active: false })] },
-      'idle',
+      'waiting',
     ],
     [
       'a member with an unrelated name',
