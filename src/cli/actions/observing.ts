@@ -77,7 +77,14 @@ function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, lineChars: num
 
 function fieldsOf(record: AuditEntry): string[] {
   const { action, address, entity, target, time } = record
-  const fields = [action, entity ?? '-', target ?? '-', authorOf(record), address ?? '-', detailsOf(record)]
+  const fields = [
+    action,
+    entity ?? '-',
+    target ?? '-',
+    authorOf(record),
+    address ?? '-',
+    `id=${record.id} ${detailsOf(record)}`.trim(),
+  ]
   // Tenants choose some of these names.
   return [time.slice(0, TIME_CHARS).replace('T', ' '), ...fields.map(singleLine)]
 }

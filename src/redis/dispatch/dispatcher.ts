@@ -37,7 +37,7 @@ export class Dispatcher implements Dispatching {
   /** Why no more commands of this connection run. */
   #outage: Error | null = null
   /** What jobs have done beyond what was admitted. */
-  #owed: { dataCount: number; eventCount: number; flushedBits: number } | null = null
+  #owed: { dataCount: number; eventCount: number; flushedBits: number; flushedAfter: number } | null = null
 
   constructor(connection: RedisConnection, jobs: JobSender) {
     this.#connection = connection
@@ -227,17 +227,18 @@ export class Dispatcher implements Dispatching {
     return command.wait !== undefined || deps.replicator.status().leader === null
   }
 
-  readonly #report = ({ eventCount, flushedBits, operationCount }: Outcome): void => {
-    const owed = (this.#owed ??= { dataCount: 0, eventCount: 0, flushedBits: 0 })
+  readonly #report = ({ eventCount, flushedAfter, flushedBits, operationCount }: Outcome): void => {
+    const owed = (this.#owed ??= { dataCount: 0, eventCount: 0, flushedBits: 0, flushedAfter: 0 })
     owed.dataCount += Math.max(0, operationCount - 1)
     owed.eventCount += eventCount
+    owed.flushedAfter ||= flushedAfter
     owed.flushedBits |= flushedBits
   }
 
   async #settle(): Promise<void> {
-    const { dataCount = 0, eventCount = 0, flushedBits = 0 } = this.#owed ?? {}
+    const { dataCount = 0, eventCount = 0, flushedAfter = 0, flushedBits = 0 } = this.#owed ?? {}
     this.#owed = null
-    if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits)
+    if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits, flushedAfter)
     try {
       await charge(this.#connection, dataCount, eventCount)
     } catch {

@@ -41,13 +41,28 @@ export function storedListsOf(connection: RedisConnection, access: AccessName): 
   }
 }
 
-/** Adds the databases that a script or transaction has flushed to the audit log. */
-export async function auditFlushes(connection: RedisConnection, flushedBits: number): Promise<void> {
+/** Adds the databases that a script or transaction has flushed to the audit log. An older leader gives no `afterIndex`. */
+export async function auditFlushes(
+  connection: RedisConnection,
+  flushedBits: number,
+  afterIndex: number,
+): Promise<void> {
   const { audit, entityId, kind } = auditedCallerOf(connection, routeOf('deleteRange', 'value'))
   const entity = kind === 'root' ? 'root' : (connection.deps.reader.entity(entityId)?.name ?? null)
   for (const db of databasesInBits(flushedBits))
-    await audit?.note({ action: VALUES_DELETED, entity, target: '', details: { db } })
+    await audit?.note({
+      action: VALUES_DELETED,
+      entity,
+      target: '',
+      details: { db, after_revision: afterIndex || null },
+    })
 }
 
+/** All records of a flush have the same `after_revision`, so that each of them leads a restore to its beginning. */
 const auditedCallerOf = ({ address, caller, deps, id }: RedisConnection, route: Route): Caller =>
-  deps.services.admission.audited(caller, route, () => ({ address, requestId: `redis-${id}`, nodeId: deps.nodeId }))
+  deps.services.admission.audited(caller, route, () => ({
+    address,
+    requestId: `redis-${id}`,
+    nodeId: deps.nodeId,
+    details: { after_revision: deps.reader.appliedIndex },
+  }))

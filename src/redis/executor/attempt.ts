@@ -92,6 +92,7 @@ export class Attempt {
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
+      appliedIndex: this.#deps.reader.appliedIndex,
       jobCountMax,
       room,
       events: config.events,

@@ -197,6 +197,8 @@ export const outcomeFormat = payloadOf(
     flushedBits: added(uint, 0),
     /** If not 0, the real outcome has to be fetched from the leader. */
     parcelId: added(uint, 0),
+    /** The last log entry that was applied before a job that has flushed. */
+    flushedAfter: added(uint, 0),
   }),
 )
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
@@ -208,6 +210,7 @@ export const EMPTY_OUTCOME: Outcome = {
   eventCount: 0,
   flushedBits: 0,
   parcelId: 0,
+  flushedAfter: 0,
 }
 
 export const failedOutcome = (error: unknown): Buffer =>
@@ -251,6 +254,7 @@ export const batchFormat = payloadOf(
     valueBytesMax: uint,
     cacheTtlMs: uint,
     isProtected: boolean,
+    appliedIndex: uint,
     jobCountMax: uint,
     room,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),

@@ -59,6 +59,7 @@ export class JobRun {
     const { job, overlay } = this.#parts
     overlay.prepare(job.watched)
     if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
+    if (this.#outcome.flushedBits !== 0) this.#outcome.flushedAfter = this.#parts.batch.appliedIndex
     return outcomeFormat.encode(this.#outcome)
   }
 

@@ -9,7 +9,8 @@ export const VALUES_DELETED = 'values.delete'
 export type AuditNote = Omit<AuditEntry, 'id' | 'time'>
 export type AuditChange = Pick<AuditNote, 'action' | 'entity' | 'target' | 'details'>
 export type AuditDetails = AuditNote['details']
-export type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'>
+/** `details` are added to every record of the request. */
+export type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'> & { readonly details?: AuditDetails }
 
 /** Records the changes of one request. */
 export interface AuditTrail {

@@ -126,7 +126,8 @@ function requestTrail(
   origin: AuditOrigin & Pick<AuditNote, 'by'>,
   continues = 0,
 ): AuditTrail {
-  const noteOf = (change: AuditChange): Buffer => encodeAuditNote({ ...change, ...origin })
+  const noteOf = (change: AuditChange): Buffer =>
+    encodeAuditNote({ ...change, ...origin, details: { ...origin.details, ...change.details } })
   return {
     audited(command, details) {
       const change = changeOf(command, deps.reader)
@@ -140,7 +141,7 @@ function requestTrail(
       try {
         await proposer.apply({ type: 'audit.note', timeMs: clock.nowMs(), entityId, note })
       } catch (error) {
-        log.error({ ...change, ...origin, reason: messageOf(error) }, 'could not record a change in the audit log')
+        log.error({ ...origin, ...change, reason: messageOf(error) }, 'could not record a change in the audit log')
       }
     },
   }

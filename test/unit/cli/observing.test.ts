@@ -260,9 +260,9 @@ test('audit shows who changed what, without control characters in names that ten
   server.script = () => json(answer)
   const ran = await insic('--root audit --since 24h --entity myapp --limit 3')
   expect(ran.stdout).toBe(`TIME (UTC)           ACTION           ENTITY  TARGET  BY                  ADDRESS    DETAILS
-2026-01-02 03:04:05  key.delete       myapp   page    myapp (deployment)  192.0.2.1
-2026-01-02 03:04:05  key.delete       myapp   a\uFFFD[2J   myapp (deployment)  192.0.2.1  bytes_on_disk=5
-2026-01-02 03:04:05  cluster.restore  -       page    insid               -
+2026-01-02 03:04:05  key.delete       myapp   page    myapp (deployment)  192.0.2.1  id=8
+2026-01-02 03:04:05  key.delete       myapp   a\uFFFD[2J   myapp (deployment)  192.0.2.1  id=8 bytes_on_disk=5
+2026-01-02 03:04:05  cluster.restore  -       page    insid               -          id=8
 There are more. Use --limit to see them.
 `)
   expect(server.requests[0]).toMatchObject({ path: '/db/api/v1/admin/audit' })
