@@ -99,6 +99,7 @@ module.exports = {
         'state/',
         'archive/compression.ts',
         'archive/incoming-backup.ts',
+        'archive/log-page.ts',
       ],
       'services/ can use replication only through the interface in peers/replicator.ts.',
     ),

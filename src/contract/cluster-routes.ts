@@ -122,6 +122,40 @@ export const CLUSTER = {
     meaning:
       'Streams a backup of the whole state without downtime. The backup contains every write acknowledged before the request, or with `consistency=local` every write this node has applied. A node sends one backup at a time. If the connection breaks, or the node closes it because the client stopped reading, the backup is incomplete. Use `insic --root cluster backup`, which checks that the backup is complete.',
   }),
+  log: route('node', ROOT, {
+    name: 'cluster.log',
+    countedAs: 'cluster.backup',
+    path: '/cluster/log',
+    fields: [
+      optionalField('after', 'revision', 'The index of the last entry that the client has.'),
+      optionalField('archived_ms', 'size', 'The latest time that the archive can restore, for the metrics.'),
+    ],
+    answer: 'binary: log entries',
+    produces: BINARY_CONTENT_TYPE,
+    errors: ['NO_LEADER', 'READ_TIMEOUT'],
+    meaning: 'The next committed log entries, for `insic cluster archive`.',
+  }),
+  logBase: route('node', ROOT, {
+    name: 'cluster.logBase',
+    countedAs: 'cluster.backup',
+    path: '/cluster/log/base',
+    answer: 'binary: a manifest, then the state',
+    produces: BINARY_CONTENT_TYPE,
+    errors: ['BACKUP_UNDER_WAY', 'NO_LEADER', 'READ_TIMEOUT'],
+    meaning: 'Streams the state to which later log entries can be applied, for `insic cluster archive`.',
+  }),
+  logFile: route('node', ROOT, {
+    name: 'cluster.logFile',
+    countedAs: 'cluster.backup',
+    path: '/cluster/log/file',
+    fields: [
+      requiredField('content_id', 'member', 'The ID of the content, as 32 hexadecimal digits.'),
+      requiredField('size_bytes', 'size', 'Its size.'),
+    ],
+    answer: 'binary: the content, or fewer bytes if it no longer exists',
+    produces: BINARY_CONTENT_TYPE,
+    meaning: 'Streams the file that a log entry refers to, for `insic cluster archive`.',
+  }),
   join: route('node', ROOT, {
     name: 'join',
     path: '/join',

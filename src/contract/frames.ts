@@ -2,7 +2,8 @@
 //
 //   frame    type u8 | payloadSize u32 | crc32 u32 over type, size and payload | payload
 //
-// For the frame types, see backup-stream.ts (the first frame of a backup) and state/snapshots/snapshot-format.ts (all others).
+// For the frame types, see backup-stream.ts (the first frame of a backup), archive/log-page.ts, and
+// state/snapshots/snapshot-format.ts (all others).
 import { crc32 } from 'node:zlib'
 import { InsiError } from '../base/errors.ts'
 
@@ -11,7 +12,7 @@ const FRAME_HEAD_SIZE_BYTES = 9
 const FRAME_PAYLOAD_SIZE_BYTES_MAX = 256 * 1024 * 1024
 
 /** Frame types. */
-export const FRAME_TYPES = { header: 1, records: 2, trailer: 3, manifest: 4, content: 5, piece: 6 } as const
+export const FRAME_TYPES = { header: 1, records: 2, trailer: 3, manifest: 4, content: 5, piece: 6, logPage: 7 } as const
 
 /** A frame with a valid checksum. `bytes` is the whole frame and shares its memory with `payload`. */
 export interface Frame {

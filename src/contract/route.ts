@@ -86,6 +86,8 @@ export interface Route extends Input {
   readonly audited?: true
   /** Why requests that change something are not in the audit log. */
   readonly unaudited?: string
+  /** The route whose metrics it shares, to keep the number of series low. */
+  readonly countedAs?: string
   /** Responds with a WebSocket or an event stream. The key can also be sent in the query or in a subprotocol. */
   readonly stream?: true
   /** The body is a file of any size, or a form with a file. The other fields are in the query or the form. */

@@ -220,6 +220,9 @@ export const STORAGE_SERIES = seriesTable({
     labels: ['part'],
     help: 'Data checked for damage in the background: `files` by checksum, and `records` individually.',
   },
+  insi_log_archived_timestamp_seconds: {
+    help: 'Latest time that the archived log can restore, as a Unix timestamp. Use the maximum of all nodes. 0 if nothing has archived the log of this node.',
+  },
   insi_scrub_completed_timestamp_seconds: {
     help: 'When the last full check that found no damage was completed. NaN until the first check after a restart has finished.',
   },

@@ -171,6 +171,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     reader: state.reader,
     replicator: replica,
     clusterAdmin: replica.admin,
+    appliedEntries: (...range) => replica.appliedEntries(...range),
     snapshots: state,
     blobFiles,
     version,

@@ -23,9 +23,12 @@ const BACKUP_CHUNK_BYTES = 256 * 1024
 const SIGN_BYTES = 64 * 1024 * 1024
 const NO_PIECE = Buffer.alloc(0)
 
+/** A `base` is the replicated state exactly as it is stored, so that log entries can be applied to it. */
+export type BackupKind = 'backup' | 'base'
+
 export interface BackupServiceDeps extends CommonParts {
   /** See openWholeSnapshot(). */
-  readonly snapshots: { openSnapshot(barrier: () => Promise<void>): Promise<StreamedSnapshot> }
+  readonly snapshots: { openSnapshot(barrier: () => Promise<void>, kind: BackupKind): Promise<StreamedSnapshot> }
   readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
   readonly version: string
 }
@@ -35,7 +38,7 @@ export class BackupService {
   /** Resolve when the snapshots of the current backups have been released. */
   readonly #underWay = new Set<Promise<void>>()
   /** Includes backups that are still waiting for the read barrier. */
-  #count = 0
+  readonly #counts = { backup: 0, base: 0 }
   readonly #stopping = new AbortController()
 
   constructor(deps: BackupServiceDeps) {
@@ -46,10 +49,10 @@ export class BackupService {
    * Starts a backup that contains every write acknowledged before the call, or with `local` every write this node has applied. Rejects
    * with BACKUP_UNDER_WAY, NODE_STOPPING, NODE_QUARANTINED, NO_LEADER or READ_TIMEOUT.
    */
-  async begin(caller: Caller, consistency: Consistency): Promise<Backup> {
+  async begin(caller: Caller, consistency: Consistency, kind: BackupKind = 'backup'): Promise<Backup> {
     const { blobs, clock, readGate, snapshots } = this.#deps
-    if (this.#count >= BACKUPS_PER_NODE_MAX) throw insiError('BACKUP_UNDER_WAY')
-    this.#count += 1
+    if (this.#counts[kind] >= BACKUPS_PER_NODE_MAX) throw insiError('BACKUP_UNDER_WAY')
+    this.#counts[kind] += 1
     const abortion = new AbortController()
     const signal = AbortSignal.any([abortion.signal, this.#stopping.signal])
     const tooLong = insiError('BACKUP_UNDER_WAY', `The backup took longer than ${BACKUP_DURATION_MS_MAX} ms.`)
@@ -59,20 +62,25 @@ export class BackupService {
     const onEnd = (): void => {
       timer.cancel()
       releaseContent()
-      this.#count -= 1
+      this.#counts[kind] -= 1
       this.#underWay.delete(ended.promise)
       ended.resolve()
     }
     try {
-      const barrier = (): Promise<void> => readGate.enter(caller, consistency, ['value', 'cache'])
+      const barrier = (): Promise<void> =>
+        readGate.enter(caller, consistency, kind === 'base' ? ['value'] : ['value', 'cache'])
       await barrier()
       const origin = this.#usableOrigin()
       releaseContent = blobs.keepContent(() =>
         abortion.abort(insiError('DISK_FULL', 'The disk is too full for a backup')),
       )
-      const snapshot = await snapshots.openSnapshot(barrier)
+      const snapshot = await snapshots.openSnapshot(barrier, kind)
       this.#underWay.add(ended.promise)
-      return new Backup(this.#deps, origin, snapshot, signal, onEnd)
+      // A base must not contain entries from after its time.
+      const createdAt = new Date(
+        kind === 'base' ? Math.max(this.#deps.replicator.clusterTimeMs ?? 0, this.#deps.reader.timeMs) : clock.nowMs(),
+      ).toISOString()
+      return new Backup(this.#deps, { ...origin, createdAt }, snapshot, signal, onEnd)
     } catch (error) {
       onEnd()
       throw error
@@ -111,7 +119,7 @@ export class Backup {
 
   constructor(
     deps: BackupServiceDeps,
-    origin: Origin,
+    origin: Origin & Pick<BackupManifest, 'createdAt'>,
     snapshot: StreamedSnapshot,
     signal: AbortSignal,
     onEnd: () => void,
@@ -125,7 +133,6 @@ export class Backup {
       ...origin,
       insiVersion: deps.version,
       commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : PREVIOUS_RELEASE.commandVersion,
-      createdAt: new Date(deps.clock.nowMs()).toISOString(),
       index: snapshot.index,
       term: snapshot.term,
       lostValueCount: deps.reader.lostValueCount,

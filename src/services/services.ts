@@ -14,6 +14,7 @@ import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
 import { TokenSecret } from './authorization/token-secret.ts'
 import { BackupService } from './backups.ts'
+import type { BackupKind } from './backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './caller.ts'
@@ -33,6 +34,8 @@ import { QuotaMargin } from './fairness/quota-margin.ts'
 import { createKeyValues } from './key-values.ts'
 import { LargeCommits } from './large-commits/large-commits.ts'
 import { LockWaits } from './large-commits/lock-waits.ts'
+import { LogFeed } from './log-feed.ts'
+import type { LogFeedDeps } from './log-feed.ts'
 import { AuditService } from './observe/audit.ts'
 import type { ClusterHistory } from './observe/cluster-history.ts'
 import { HealthService } from './observe/health.ts'
@@ -67,7 +70,8 @@ const WATCHERS_CONNECTION_SHARE = 0.1
 const WATCHERS_PER_NODE_MAX = 1_000
 
 /** `clock` shows the time of this node, not of the cluster. */
-export interface ServicesDeps extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'> {
+export interface ServicesDeps
+  extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'>, Pick<LogFeedDeps, 'appliedEntries'> {
   readonly config: Config
   readonly clusterAdmin: ClusterAdmin
   readonly snapshots: Pick<StateMachine, 'checkFiles' | 'loaded' | 'openSnapshot'>
@@ -133,7 +137,8 @@ export function createServices(given: ServicesDeps) {
 
   const operations = new OperationsService({ clock, channel })
   const backedUp = {
-    openSnapshot: (barrier: () => Promise<void>) => openWholeSnapshot(snapshots, given.cacheState, barrier, locks),
+    openSnapshot: (barrier: () => Promise<void>, kind: BackupKind) =>
+      kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, locks),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
@@ -195,6 +200,7 @@ export function createServices(given: ServicesDeps) {
     audit,
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, snapshots: backedUp }),
+    logFeed: new LogFeed({ ...shared, blobs }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () => overviewOf({ ...reports, cluster, operations, usage, history }),

@@ -53,7 +53,7 @@ export function observeRequests({ clock, logAccess, metrics, nextRequestId, node
     const { caller, endpoint, trace } = ctx.state
     const durationMs = nowMs - startedMs
     const status = ctx.res.statusCode
-    metrics.onRequest(endpoint?.route.name ?? NO_ROUTE, status, durationMs)
+    metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {
       admission.done(endpoint.route, { status, requestId, durationMs, caller, trace }, status >= SERVER_ERROR)
     }

@@ -5,7 +5,7 @@ import type { Timer } from '../../base/clock.ts'
 import { asError, InsiError, messageOf } from '../../base/errors.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Raft } from '../../raft/raft.ts'
-import type { RaftStatus } from '../../raft/types.ts'
+import type { Entry, RaftStatus } from '../../raft/types.ts'
 import { alignLogWithState, assertFresh } from '../membership/bootstrap.ts'
 import { ReplicaAdmin } from '../membership/cluster-admin.ts'
 import { CommandVersions } from '../membership/command-versions.ts'
@@ -139,6 +139,14 @@ export class Replica {
     const passed = this.#reads.barrier(this.#deps.clock.monotonicMs())
     this.#member?.requestTurn()
     return passed
+  }
+
+  /** The first of the applied entries [from, to). Undefined if the log does not have them. */
+  appliedEntries(from: number, to: number, sizeBytesMax: number): readonly Entry[] | undefined {
+    const { log, state } = this.#deps
+    // While a snapshot is being installed, the log may still have entries that were never committed.
+    const isInLog = from < to && log.termAt(state.appliedIndex) === state.appliedTerm
+    return isInLog ? log.entries(from, to, sizeBytesMax) : undefined
   }
 
   get isRepairing(): boolean {

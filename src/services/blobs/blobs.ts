@@ -21,7 +21,7 @@ import { Turns } from '../fairness/turns.ts'
 import { GROUP_BOUNDS, isCertainlyUnchanged, readKeyPage } from '../key-values.ts'
 import type { KeyPage, ListRequest } from '../key-values.ts'
 import { rejectionError } from '../proposer.ts'
-import { isCurrent, contentNameOf } from './blob-storage.ts'
+import { allBlobs, isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
 import { answerHolds } from './content-copies.ts'
 import { ContentExchange, SourceFailed } from './content-exchange.ts'
@@ -223,6 +223,25 @@ export class BlobService {
 
   #isCurrent(blob: OwnedContent): boolean {
     return isCurrent(this.#deps.reader, blob.entityId, blob)
+  }
+
+  /** The content with this ID, even if its blob was just deleted. Ends early if it is gone for good. */
+  async *contentWithId(name: string, sizeBytes: number): AsyncGenerator<Buffer> {
+    const content = { contentId: Buffer.from(name, 'hex'), sizeBytes, entityId: ROOT_ENTITY_ID, key: Buffer.alloc(0) }
+    try {
+      yield* this.#chunksOf(content, 0, sizeBytes)
+    } catch (error) {
+      if (!(error instanceof SourceFailed)) throw error
+      if (!error.isUnsure) return
+      await this.#deps.replicator.readBarrier()
+      for await (const { blob } of allBlobs(this.#deps.reader))
+        if (content.contentId.equals(blob.contentId)) throw error
+    }
+  }
+
+  /** See ContentKeeper.delayRemovals(). */
+  delayRemovals(): void {
+    this.#deps.keeper.delayRemovals()
   }
 
   /** See ContentKeeper.pin(). */

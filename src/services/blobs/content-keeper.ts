@@ -28,6 +28,7 @@ const CHANGE_BYTES = 256
 const REMOVAL_PAUSE_FACTOR = 20
 /** Content that has been missing for less than this is probably arriving. */
 const ARRIVAL_MS = 5_000
+const REMOVAL_DELAY_MS = 60_000
 
 export interface ContentKeeperDeps extends BlobNode {
   readonly repair: ContentRepair
@@ -57,6 +58,9 @@ export class ContentKeeper {
   #isKeeping = false
   /** Monotonic time of the next removal of unclaimed content. */
   #removeAtMs = Number.NEGATIVE_INFINITY
+  /** Old content that the archive of the log may still need, and the monotonic time of its removal. */
+  readonly #delayed = new Map<string, number>()
+  #delaysUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ContentKeeperDeps) {
     this.#deps = deps
@@ -94,6 +98,7 @@ export class ContentKeeper {
       else {
         this.#deletions.delete(place)
         this.#unclaimed.delete(contentNameOf(change.contentId))
+        this.#delayed.delete(contentNameOf(change.contentId))
       }
       if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#missedChanges()
       else this.#follow(change)
@@ -137,6 +142,11 @@ export class ContentKeeper {
     return () => void this.#pins.delete(pin)
   }
 
+  /** For the next minute, the content of deleted and replaced blobs is kept for a minute, unless disk space runs low. */
+  delayRemovals(): void {
+    this.#delaysUntilMs = this.#deps.clock.monotonicMs() + REMOVAL_DELAY_MS
+  }
+
   #missedChanges(): void {
     this.#isUpToDate = false
     this.#isCompared = false
@@ -162,10 +172,17 @@ export class ContentKeeper {
 
   /** Removes the content of a deleted or replaced blob, unless a backup may still need it. */
   async #removeOld(contentId: Uint8Array): Promise<void> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs < this.#delaysUntilMs && this.#delayed.size < CANDIDATES_MAX)
+      this.#delayed.set(contentNameOf(contentId), nowMs + REMOVAL_DELAY_MS)
+    else await this.#removeUnlessPinned(contentNameOf(contentId))
+  }
+
+  async #removeUnlessPinned(contentId: string): Promise<void> {
     if (this.#pins.size > 0) {
-      this.#unclaimed.set(contentNameOf(contentId), 0)
+      this.#unclaimed.set(contentId, 0)
       this.#isKeeping = true
-    } else await this.#deps.files.remove(contentNameOf(contentId))
+    } else await this.#deps.files.remove(contentId)
   }
 
   /** The blob may have changed while its content was being copied. */
@@ -183,6 +200,11 @@ export class ContentKeeper {
     this.#do(async () => {
       this.#isUpkeepDue = false
       const { clock, replicator } = this.#deps
+      for (const [contentId, atMs] of this.#delayed) {
+        if (clock.monotonicMs() < atMs && replicator.status().diskRoom === 'ample') break
+        this.#delayed.delete(contentId)
+        await this.#removeUnlessPinned(contentId)
+      }
       this.#isKeeping &&= this.#pins.size > 0
       if (this.#isKeeping && replicator.status().diskRoom !== 'ample') for (const onShort of this.#pins) onShort()
       if (clock.monotonicMs() >= this.#sweepAtMs) await this.#sweep()
