@@ -33,6 +33,10 @@ export interface Archive {
   read(name: string): Promise<Readable>
   /** All clusters' complete backups with a name from backupName(), oldest first. */
   list(): Promise<readonly StoredBackup[]>
+  /** The names of all objects, whatever they contain. */
+  names(): Promise<readonly string[]>
+  /** A place inside this one. It does not have to exist yet. */
+  folder(name: string): Archive
   /** Succeeds even if the backup does not exist. */
   remove(name: string): Promise<void>
 }
@@ -42,10 +46,12 @@ export class ArchiveError extends Error {
   override readonly name = 'ArchiveError'
 }
 
+export const shortClusterId = (clusterId: string): string => clusterId.slice(0, CLUSTER_CHARS)
+
 /** `insi-0ea36cf1-20261123T091500Z.insi`. */
 export function backupName({ clusterId, createdAt }: Pick<BackupManifest, 'clusterId' | 'createdAt'>): string {
   const time = createdAt.replace(/\.\d+Z$/, 'Z').replaceAll(/[-:]/g, '')
-  return `insi-${clusterId.slice(0, CLUSTER_CHARS)}-${time}.insi`
+  return `insi-${shortClusterId(clusterId)}-${time}.insi`
 }
 
 /** Null if the name is not from backupName(). Such files are not ours and are left alone. */

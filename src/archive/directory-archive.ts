@@ -21,6 +21,8 @@ const PARTIAL = /^\.insi-.*\.partial$/
 
 export class DirectoryArchive implements Archive {
   readonly #directory: string
+  /** Reading a large directory takes too long for every write. */
+  #cleanedAtMs = 0
 
   constructor(directory: string) {
     this.#directory = directory
@@ -82,6 +84,17 @@ export class DirectoryArchive implements Archive {
     })
   }
 
+  names(): Promise<readonly string[]> {
+    return wrapErrors(
+      `${this.#directory} cannot be read`,
+      async () => (await readdir(this.#directory).catch(missingAsUndefined)) ?? [],
+    )
+  }
+
+  folder(name: string): Archive {
+    return new DirectoryArchive(path.join(this.#directory, name))
+  }
+
   async remove(name: string): Promise<void> {
     return wrapErrors(`${this.#directory} cannot be written to`, async () => {
       await rm(path.join(this.#directory, name), { force: true })
@@ -89,6 +102,8 @@ export class DirectoryArchive implements Archive {
   }
 
   async #removeStale(): Promise<void> {
+    if (systemClock.nowMs() - this.#cleanedAtMs < PARTIAL_AGE_MAX_MS) return
+    this.#cleanedAtMs = systemClock.nowMs()
     for (const name of (await readdir(this.#directory)).filter((found) => PARTIAL.test(found))) {
       const file = path.join(this.#directory, name)
       const { mtimeMs } = await stat(file).catch(() => ({ mtimeMs: Number.POSITIVE_INFINITY }))

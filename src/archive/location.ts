@@ -5,6 +5,7 @@ import type { Readable } from 'node:stream'
 import { ArchiveError } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
 import { DirectoryArchive } from './directory-archive.ts'
+import { LOG_FOLDER, pruneLog } from './log-catalog.ts'
 
 const S3 = 's3://'
 /** Distinguishes an object from a prefix. */
@@ -79,7 +80,7 @@ export function newestBackup(backups: readonly StoredBackup[], place: string, cl
   return newest
 }
 
-/** Removes the oldest backups of `cluster`, and keeps the newest `keep`. Returns the names of the removed ones. */
+/** Removes the oldest backups of `cluster` with their archived log, and keeps the newest `keep`. Returns the names of the removed ones. */
 export async function removeSurplus(
   archive: Archive,
   backups: readonly StoredBackup[],
@@ -88,10 +89,12 @@ export async function removeSurplus(
   const own = backups.filter((backup) => backup.cluster === cluster)
   const surplus = own.slice(0, Math.max(0, own.length - keep)).map(({ name }) => name)
   for (const name of surplus) await archive.remove(name)
+  const oldest = own[surplus.length]
+  if (surplus.length > 0 && oldest) await pruneLog(archive.folder(LOG_FOLDER), cluster, Date.parse(oldest.createdAt))
   return surplus
 }
 
 /** `cluster` is a complete cluster ID or the beginning of one. Names contain only the beginning. */
-function matches(backup: StoredBackup, cluster: string): boolean {
+export function matches(backup: Pick<StoredBackup, 'cluster'>, cluster: string): boolean {
   return cluster !== '' && (backup.cluster.startsWith(cluster) || cluster.startsWith(backup.cluster))
 }

@@ -117,10 +117,26 @@ export class S3Archive implements Archive {
     })
   }
 
-  list(): Promise<readonly StoredBackup[]> {
+  async list(): Promise<readonly StoredBackup[]> {
+    const found = [...(await this.#sizes())].flatMap(([name, sizeBytes]) => {
+      const named = parseBackupName(name)
+      return named === null ? [] : { ...named, sizeBytes }
+    })
+    return found.toSorted(byAge)
+  }
+
+  async names(): Promise<readonly string[]> {
+    return [...(await this.#sizes()).keys()]
+  }
+
+  folder(name: string): Archive {
+    return new S3Archive(this.#sdk, this.#client, { ...this.#place, prefix: `${this.#place.prefix}${name}/` })
+  }
+
+  #sizes(): Promise<Map<string, number>> {
     const { bucket, prefix } = this.#place
     return this.#wrapErrors('cannot be read', async () => {
-      const found: StoredBackup[] = []
+      const found = new Map<string, number>()
       const pages = this.#sdk.paginateListObjectsV2(
         { client: this.#client },
         { Bucket: bucket, Prefix: prefix, Delimiter: '/' },
@@ -132,12 +148,9 @@ export class S3Archive implements Archive {
             'the response does not list the bucket. Check AWS_ENDPOINT_URL_S3 and AWS_S3_ADDRESSING_STYLE',
           )
         }
-        for (const { Key = '', Size = 0 } of Contents) {
-          const named = parseBackupName(Key.slice(prefix.length))
-          if (named !== null) found.push({ ...named, sizeBytes: Size })
-        }
+        for (const { Key = '', Size = 0 } of Contents) found.set(Key.slice(prefix.length), Size)
       }
-      return found.toSorted(byAge)
+      return found
     })
   }
 

@@ -1,0 +1,76 @@
+// The objects of an archived log. Their names say which periods can be restored. See docs/architecture/log-archive.md.
+import type { Archive } from './archive.ts'
+
+export const LOG_FOLDER = 'log'
+/** An archive that is further behind is not being written. */
+export const LAG_MS_MAX = 60_000
+const REQUESTS_AT_ONCE = 8
+const NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,15})\.(base|log|[0-9a-f]{32})$/
+
+export interface LogObject {
+  /** The first characters of the cluster ID. */
+  readonly cluster: string
+  /** A segment has the entries with after < index <= through. For other objects, both are the same. */
+  readonly after: number
+  readonly through: number
+  readonly timeMs: number
+  /** `base`, `log` for a segment, or the content ID of a blob. */
+  readonly kind: string
+}
+
+/** A time without gaps. `end` is its last object. */
+export interface Period {
+  readonly bases: readonly [LogObject, ...LogObject[]]
+  readonly segments: readonly LogObject[]
+  readonly end: LogObject
+}
+
+export const objectName = ({ after, cluster, kind, through, timeMs }: LogObject): string =>
+  `${cluster}-${after}-${through}-${timeMs}.${kind}`
+
+/** The objects in the folder of the log, oldest first. */
+export async function listLog(folder: Archive): Promise<LogObject[]> {
+  const objects = (await folder.names()).flatMap((name) => {
+    const [, cluster, after, through, timeMs, kind = ''] = NAME.exec(name) ?? []
+    if (cluster === undefined) return []
+    return { cluster, after: Number(after), through: Number(through), timeMs: Number(timeMs), kind }
+  })
+  return objects.sort((a, b) => a.after - b.after || a.through - b.through || a.timeMs - b.timeMs)
+}
+
+/** What can be restored of a cluster, oldest first. Segments overlap if they were stored twice. */
+export function periodsOf(objects: readonly LogObject[], cluster: string): Period[] {
+  const runs: { bases: LogObject[]; segments: LogObject[]; end: LogObject }[] = []
+  for (const object of objects) {
+    if (object.cluster !== cluster || !['base', 'log'].includes(object.kind)) continue
+    let run = runs.at(-1)
+    if (run === undefined || object.after > run.end.through) runs.push((run = { bases: [], segments: [], end: object }))
+    run[object.kind === 'base' ? 'bases' : 'segments'].push(object)
+    if ((object.through - run.end.through || object.timeMs - run.end.timeMs) > 0) run.end = object
+  }
+  return runs.flatMap(({ bases: [first, ...more], ...run }) =>
+    first ? { ...run, bases: [first, ...more] as const } : [],
+  )
+}
+
+/** Removes what is only needed to restore times before `timeMs`. */
+export async function pruneLog(folder: Archive, cluster: string, timeMs: number): Promise<void> {
+  const own = (await listLog(folder)).filter((object) => object.cluster === cluster)
+  const base = own.findLast((object) => object.kind === 'base' && object.timeMs <= timeMs)
+  if (base === undefined) return
+  const old = own.filter((object) => object.through <= base.through && object.timeMs < base.timeMs)
+  // Bases go first, so that an interruption leaves no period that lacks its files.
+  for (const isBase of [true, false]) {
+    const names = old.filter(({ kind }) => (kind === 'base') === isBase).map(objectName)
+    await severalAtOnce(names, (name) => folder.remove(name))
+  }
+}
+
+/** Stops after the first error, when no request is running anymore. */
+export async function severalAtOnce<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += REQUESTS_AT_ONCE) {
+    const running = items.slice(at, at + REQUESTS_AT_ONCE).map(work)
+    await Promise.allSettled(running)
+    await Promise.all(running)
+  }
+}
