@@ -4,6 +4,7 @@
 // repair:  the same for a lone node when something would be lost, so that an operator has to confirm it.
 // recover: chooses one node after the quorum was lost, and turns it into a new cluster.
 // restore: fills an empty directory from a backup. A drill does this to check the backup.
+// replay:  makes a backup of an earlier point in time from an archived log.
 export { freeSpace, isCuredByStart, openData } from './open-data.ts'
 export { isSound, repairNode } from './repair-node.ts'
 export type { Repair } from './repair-node.ts'
@@ -14,3 +15,6 @@ export { describeDisk, recoverNode } from './recover-node.ts'
 export type { Recovery } from './recover-node.ts'
 export { restoreNode, restoredNode } from './restore-node.ts'
 export { drillRestore } from './restore-drill.ts'
+export { planReplay } from './replay-plan.ts'
+export type { RestorePoint } from './replay-plan.ts'
+export { replayLog } from './replay-log.ts'

@@ -44,6 +44,8 @@ interface Flags {
   readonly ready?: boolean
   readonly confirm?: string
   readonly cluster?: string
+  readonly at?: number
+  readonly before?: number
   readonly maxAge?: number
   readonly directory?: string
   readonly json?: boolean
@@ -52,6 +54,7 @@ interface Flags {
 
 const SOURCE = 'a backup file, a directory or s3://BUCKET/PREFIX/ (uses the newest backup), or - for stdin'
 const CLUSTER = 'the first characters of a cluster ID, if the directory has backups of several clusters'
+const TEMPORARY = 'where to create the temporary directory'
 
 const EXAMPLES = `
 Examples:
@@ -118,6 +121,12 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .option('--log-format <format>', 'auto, json or pretty', settingOf('logging.format', '--log-format'))
     .addOption(new Option('--supervised').hideHelp())
     .action(async (flags: Flags) => setExitCode(await runServer(flags, program)))
+  const at = new Option('--at <time>', 'use the archived log up to this time, such as 2026-11-23T09:15:00Z').argParser(
+    parseTime,
+  )
+  const before = new Option('--before <id>', 'use the archived log up to this record of the audit log')
+    .argParser(parseId)
+    .conflicts('at')
   program.hook('preSubcommand', endBySignals)
   /** Runs a command with its own flags and those of insid, and exits with the code that it returns. */
   const exitWith = (run: (flags: Flags, source: string) => Promise<number>) =>
@@ -160,14 +169,29 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .description('restore a backup as a new cluster, into the empty data directory of a stopped node')
     .argument('<source>', SOURCE, parsePath)
     .option('--cluster <id>', CLUSTER)
+    .addOption(at)
+    .addOption(before)
+    .option('--directory <path>', TEMPORARY, parsePath)
     .action(exitWith(runRestore))
+  program
+    .command('replay')
+    .description('make a backup of an earlier point in time from the archived log')
+    .argument('<source>', 'the directory with the backups, or s3://BUCKET/PREFIX/', parsePath)
+    .argument('<file>', 'the backup to write', parsePath)
+    .addOption(at)
+    .addOption(before)
+    .option('--cluster <id>', CLUSTER)
+    .option('--directory <path>', TEMPORARY, parsePath)
+    .action(async (source: string, file: string, flags: Flags) =>
+      setExitCode(await (await import('./restore.ts')).replay(source, file, flags)),
+    )
   program
     .command('verify-backup')
     .description('test that a backup can be restored, using a temporary directory')
     .argument('<source>', SOURCE, parsePath)
     .option('--cluster <id>', CLUSTER)
     .option('--max-age <duration>', 'fail if the backup is older than this, for example 26h', parseAge)
-    .option('--directory <path>', 'where to create the temporary directory', parsePath)
+    .option('--directory <path>', TEMPORARY, parsePath)
     .option('--json', 'print the result as JSON')
     .action(exitWith(async (flags, source) => (await import('./restore.ts')).verifyBackup(source, flags)))
   program
@@ -262,7 +286,7 @@ async function runRestore(flags: Flags, source: string): Promise<number> {
   return onNode(flags, async (node) => {
     const { restore } = await import('./restore.ts')
     // Data without a secret seems to be older than this feature, so the secret must exist first.
-    return restore({ ...node, loaded: await withOwnSecret(node.loaded) }, source, flags.cluster ?? null)
+    return restore({ ...node, loaded: await withOwnSecret(node.loaded) }, source, flags)
   })
 }
 
@@ -290,6 +314,19 @@ function parsePath(text: string): string {
   } catch (error) {
     throw new InvalidArgumentError(messageOf(error))
   }
+}
+
+function parseTime(text: string): number {
+  const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
+  const timeMs = Date.parse(text)
+  // Date.parse() takes February 30 for a day in March.
+  if (day !== undefined && !Number.isNaN(timeMs) && new Date(day).toISOString().startsWith(day)) return timeMs
+  throw new InvalidArgumentError('Use a time with its zone, such as 2026-11-23T09:15:00Z or 2026-11-23T10:15:00+01:00.')
+}
+
+function parseId(text: string): number {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Use an ID that insic --root audit shows.')
 }
 
 function parseAge(text: string): number {

@@ -1,13 +1,15 @@
-// `insid restore` and `insid verify-backup`: restore a backup, as a new cluster with a single node or as a test that affects no node.
+// `insid restore`, `replay` and `verify-backup`: restore a backup as a new cluster, make one from an archived log, or test one.
 import { tmpdir } from 'node:os'
 import { addAbortSignal } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import { ArchiveError } from '../../archive/archive.ts'
-import { decompressed } from '../../archive/compression.ts'
+import { compressor, decompressed } from '../../archive/compression.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
-import { openSource } from '../../archive/location.ts'
+import { openLocation, openSource } from '../../archive/location.ts'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
-import { restoreNode, restoredNode, drillRestore } from '../../recovery/recovery.ts'
+import { restoreNode, restoredNode, drillRestore, planReplay, replayLog } from '../../recovery/recovery.ts'
+import type { RestorePoint } from '../../recovery/recovery.ts'
 import { stopRequested } from '../program.ts'
 import { complain, nextSteps } from './stopped-node.ts'
 import type { StoppedNode } from './stopped-node.ts'
@@ -16,12 +18,15 @@ import type { StoppedNode } from './stopped-node.ts'
  * `source` is the location as entered by the user. `cluster` is needed if it has backups of several clusters. Returns the exit code, which is
  * 0 if the node can be started.
  */
-export async function restore(stopped: StoppedNode, source: string, cluster: string | null): Promise<number> {
+export async function restore(stopped: StoppedNode, source: string, flags: SourceFlags): Promise<number> {
   const target = restoredNode(stopped.loaded.config, stopped.nodeId)
+  const point = pointOf(flags)
+  const use = async (backup: IncomingBackup) => ({ backup, restored: await restoreNode(target, backup) })
   try {
-    const found = await openSource(source, cluster)
-    const backup = await IncomingBackup.begin(decompressed(await found.open()))
-    const restored = await restoreNode(target, backup)
+    const found = point === null ? await openSource(source, flags.cluster ?? null) : { name: 'the archived log', point }
+    const { backup, restored } = await ('point' in found
+      ? replayLog(await planReplay(source, flags.cluster ?? null, found.point), scratchOf(flags), use)
+      : use(await IncomingBackup.begin(decompressed(await found.open()))))
     const { manifest } = backup
     const reason = 'or the original cluster will keep running next to the new one'
     process.stdout
@@ -41,6 +46,55 @@ API keys that were deleted or replaced since then work again. Delete leaked ones
   }
 }
 
+interface SourceFlags {
+  readonly cluster?: string
+  readonly directory?: string
+  /** In milliseconds since the epoch. */
+  readonly at?: number
+  readonly before?: number
+}
+
+function pointOf({ at, before }: SourceFlags): RestorePoint | null {
+  return at === undefined ? (before === undefined ? null : { beforeId: before }) : { timeMs: at }
+}
+
+/** Where temporary files go, and a signal that leaves time to remove them. */
+function scratchOf({ directory = tmpdir() }: SourceFlags) {
+  const interruption = new AbortController()
+  void stopRequested(() => process.exit(1)).then(() => interruption.abort())
+  return { directory, signal: interruption.signal }
+}
+
+/** Writes a backup of an earlier point in time. Returns the exit code. */
+export async function replay(source: string, destination: string, flags: SourceFlags): Promise<number> {
+  try {
+    const [point, target] = [pointOf(flags), await openLocation(destination)]
+    if (point === null) throw new ArchiveError('choose a point in time with --at or --before')
+    if (target.type === 'stdio' || target.name === null)
+      throw new ArchiveError(`${destination} is not the name of a file`)
+    const { archive, name } = target
+    await replayLog(
+      await planReplay(source, flags.cluster ?? null, point),
+      scratchOf(flags),
+      async (backup, { lostFiles, sizeBytes }) => {
+        await archive.write(
+          name,
+          (file) => pipeline(backup.bytes(), compressor(), file),
+          async () => sizeBytes,
+        )
+        process.stdout.write(
+          `Backup:  ${name}\nTime:    ${backup.manifest.createdAt}\nEntry:   ${backup.manifest.index}\n`,
+        )
+        if (lostFiles.length > 0) process.stdout.write(`Warning: ${lostFilesText(lostFiles)}.\n`)
+      },
+    )
+    return 0
+  } catch (error) {
+    process.stderr.write(`insid: ${messageOf(error)}\n`)
+    return 1
+  }
+}
+
 interface VerifyFlags {
   readonly cluster?: string
   /** In milliseconds. */
@@ -52,15 +106,13 @@ interface VerifyFlags {
 /** Returns the exit code, which is 0 if the backup is complete, can be restored and is recent enough. */
 export async function verifyBackup(source: string, flags: VerifyFlags): Promise<number> {
   const startedMs = systemClock.monotonicMs()
-  const interruption = new AbortController()
-  void stopRequested(() => process.exit(1)).then(() => interruption.abort())
-  const { signal } = interruption
+  const { directory, signal } = scratchOf(flags)
   try {
     const found = await openSource(source, flags.cluster ?? null)
     const backup = await IncomingBackup.begin(decompressed(addAbortSignal(signal, await found.open())))
     const { manifest } = backup
     assertYoung(Date.parse(manifest.createdAt), flags.maxAge ?? null)
-    const content = await drillRestore(backup, flags.directory ?? tmpdir(), signal)
+    const content = await drillRestore(backup, directory, signal)
     const durationMs = Math.round(systemClock.monotonicMs() - startedMs)
     const { clusterId, createdAt, index, insiVersion } = manifest
     const records = backup.recordCount

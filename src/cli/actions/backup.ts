@@ -1,13 +1,15 @@
 // The commands for backups: make one of the whole cluster without downtime, list and delete them, and restore an entity from one.
 import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
+import { finished, pipeline } from 'node:stream/promises'
 import { ArchiveError, backupName, parseBackupName } from '../../archive/archive.ts'
 import type { Archive, StoredBackup } from '../../archive/archive.ts'
 import { compressor, decompressed } from '../../archive/compression.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
 import { newestBackup, openLocation, openSource, removeSurplus } from '../../archive/location.ts'
 import type { Location, Source } from '../../archive/location.ts'
+import { LOG_FOLDER, listLog, periodsOf } from '../../archive/log-catalog.ts'
 import { systemClock } from '../../base/clock.ts'
 import { durationText } from '../../base/duration-text.ts'
 import { messageOf, InsiError } from '../../base/errors.ts'
@@ -26,6 +28,7 @@ import type { Line, Output } from '../output.ts'
 
 const BYTES_PER_MIB = 2 ** 20
 const MS_PER_SECOND = 1_000
+const DISCARD_MS_MAX = 5_000
 
 interface Running {
   readonly signal: AbortSignal
@@ -50,20 +53,23 @@ export async function backup(context: CommandContext): Promise<void> {
   const keep = keepFlag(context, location)
   const signal = context.interruption()
   const made = await tellBackupFailure(async () => {
-    const http = context.http()
-    const estimateBytes = (): Promise<number> =>
-      http.ask(OVERVIEW, {}).then(
-        ({ entities }) => entities.diskBytes + entities.memoryBytes,
-        () => 0,
-      )
-    const body = await new Cluster(http).backup({ signal })
-    return store(body, location, { signal, output: context.output, estimateBytes })
+    const body = await new Cluster(context.http()).backup({ signal })
+    return store(body, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
   })
   const removed = await prune(made.name, location, keep)
   const result = { ...made, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
   const lines = linesOf(result)
   if (location.type === 'stdio') for (const line of lines) context.output.complain(line)
   else context.result(lines, jsonOf(result))
+}
+
+/** The size of the cluster's data, or 0 if it is unknown. */
+export async function estimateBytes(context: CommandContext): Promise<number> {
+  const overview = await context
+    .http()
+    .ask(OVERVIEW, {})
+    .catch(() => null)
+  return overview === null ? 0 : overview.entities.diskBytes + overview.entities.memoryBytes
 }
 
 /** Null: all of them. */
@@ -204,6 +210,14 @@ export async function backups(context: CommandContext): Promise<void> {
     size_bytes: sizeBytes,
   }))
   context.result(orRemark(linesOfAll(found, nowMs), `${place} has no backups.`), json)
+  if (context.format === 'json') return
+  const objects = await tellBackupFailure(() => listLog(archive.folder(LOG_FOLDER)), 'the log was not listed')
+  for (const cluster of new Set(objects.map((object) => object.cluster))) {
+    for (const { bases, end } of periodsOf(objects, cluster)) {
+      const [from, to] = [bases[0], end].map(({ timeMs }) => new Date(timeMs).toISOString())
+      context.output.print(`The log of ${cluster} can restore ${from} to ${to}`)
+    }
+  }
 }
 
 export async function pruneBackups(context: CommandContext): Promise<void> {
@@ -221,7 +235,7 @@ export async function pruneBackups(context: CommandContext): Promise<void> {
   context.result(orRemark(lines, 'Nothing to remove.'), { removed })
 }
 
-async function archiveAt(place: string, outcome: string): Promise<Archive> {
+export async function archiveAt(place: string, outcome: string): Promise<Archive> {
   const location = await tellBackupFailure(() => openLocation(place), outcome)
   if (location.type === 'archive' && location.name === null) return location.archive
   throw invalidArgument(`${place} is not a directory. Give the directory that contains the backups.`)
@@ -238,13 +252,23 @@ function linesOfAll(found: readonly StoredBackup[], nowMs: number): string[] {
 const ageSeconds = (createdAt: string, nowMs: number): number =>
   Math.max(0, Math.round((nowMs - Date.parse(createdAt)) / MS_PER_SECOND))
 
-const NOT_RESTORED = 'nothing was restored'
+export const NOT_RESTORED = 'nothing was restored'
 
-export async function restoreEntity(context: CommandContext): Promise<void> {
-  const [entity, place] = [argument(context, 0), argument(context, 1)]
-  const as = textFlag(context, 'as')
-  const source = await tellBackupFailure(() => openSource(place, textFlag(context, 'cluster') ?? null), NOT_RESTORED)
-  if (as === undefined && context.flags.yes !== true) await confirm(context, entity, source)
+export async function restoreFromBackup(context: CommandContext): Promise<void> {
+  const source = await tellBackupFailure(
+    () => openSource(argument(context, 1), textFlag(context, 'cluster') ?? null),
+    NOT_RESTORED,
+  )
+  await confirmRestore(
+    context,
+    async () => `the backup from ${await timeOf(source)}. Everything written since then is lost`,
+  )
+  await restoreFrom(context, source)
+}
+
+/** Returns the name of the restored entity. */
+export async function restoreFrom(context: CommandContext, source: Source): Promise<string> {
+  const [entity, as] = [argument(context, 0), textFlag(context, 'as')]
   const signal = context.interruption()
   let sentBytes = 0
   const stream = async function* (): AsyncGenerator<Uint8Array> {
@@ -265,16 +289,28 @@ export async function restoreEntity(context: CommandContext): Promise<void> {
       ),
   )
   context.result(restoredLines(restored), ENTITY_RESTORE.output.toWire(restored))
+  return restored.name
 }
 
-/** Opens the backup to show the user how old it is. */
-async function confirm({ output, input }: CommandContext, entity: string, source: Source): Promise<void> {
-  if (!input.isTerminal || source.name === STDIO) {
+/** Asks before a restore in place. `describe` says what replaces the data. */
+export async function confirmRestore(context: CommandContext, describe: () => Promise<string>): Promise<void> {
+  const { flags, input, output } = context
+  if (textFlag(context, 'as') !== undefined || flags.yes === true) return
+  const [entity, isPiped] = [argument(context, 0), argument(context, 1) === STDIO]
+  if (!input.isTerminal || isPiped) {
+    // `kubectl exec -i` hangs if its input is not read.
+    if (isPiped && !input.isTerminal)
+      await finished(Readable.from(input.chunks(AbortSignal.timeout(DISCARD_MS_MAX))).resume()).catch(() => {})
     throw new CommandFailure([
       `Error: this would replace the data of ${entity}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
     ])
   }
-  const createdAt = await tellBackupFailure(async () => {
+  output.complain(`This replaces the data of ${entity} with ${await describe()}. Type yes to confirm:`)
+  if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${NOT_RESTORED}.`])
+}
+
+function timeOf(source: Source): Promise<string> {
+  return tellBackupFailure(async () => {
     const file = await source.open()
     try {
       return (await IncomingBackup.begin(decompressed(file))).manifest.createdAt
@@ -282,10 +318,6 @@ async function confirm({ output, input }: CommandContext, entity: string, source
       file.destroy()
     }
   }, NOT_RESTORED)
-  output.complain(
-    `This replaces the data of ${entity} with the backup from ${createdAt}. Everything written since then is lost. Type yes to confirm:`,
-  )
-  if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${NOT_RESTORED}.`])
 }
 
 function restoredLines(restored: RestoredEntity): Line[] {

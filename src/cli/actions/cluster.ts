@@ -38,8 +38,8 @@ export async function status(context: CommandContext): Promise<void> {
 }
 
 const ROLLBACKS = {
-  kept: 'is possible until the upgrade is confirmed',
-  possible: 'is possible, but the next write can end that',
+  kept: 'is possible while any node runs it or has keepFormatsOf',
+  possible: 'is possible, but the next write can end that (see keepFormatsOf)',
   impossible: 'is no longer possible',
 }
 

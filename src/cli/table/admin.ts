@@ -103,6 +103,8 @@ export const KEY_COMMANDS = commandsOf('root', {
     ],
     flags: [
       flag('--as <name>', 'Restore it as a new entity with this name.'),
+      flag('--at <time>', 'Restore this time from the archived log, such as 2026-11-23T09:15:00Z.'),
+      flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
       flag('--into <uuid>', 'Key UUID of the entity to replace, if it differs from the one in the backup.'),
       flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),
       flag('--yes', 'Do not ask for confirmation.'),
@@ -113,8 +115,9 @@ export const KEY_COMMANDS = commandsOf('root', {
       'insic --root entity restore shop /var/backups/insi/ --as shop-yesterday':
         'to look something up, or to copy some keys back',
       'insic --root entity restore shop s3://backups/insi/': 'asks, then replaces the data of shop',
+      'insic --root entity restore shop s3://backups/insi/ --before 1234': 'undoes a flush',
     },
-    load: async () => (await import('../actions/backup.ts')).restoreEntity,
+    load: async () => (await import('../actions/log-archive.ts')).restoreEntity,
   },
 })
 

@@ -125,6 +125,14 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     },
     load: async () => (await import('../actions/backup.ts')).backup,
   },
+  'cluster archive': {
+    summary: 'Keep copying the log to the backups, so that you can restore any point in time.',
+    details: 'Runs until it is stopped, and retries after errors. The next run continues where this one ended.',
+    args: [PLACE],
+    failure: 'Archiving the log failed',
+    examples: { 'insic --root cluster archive /backups/': 'writes to /backups/log/ every five seconds' },
+    load: async () => (await import('../actions/log-archive.ts')).archiveLog,
+  },
   'cluster backups': {
     summary: 'List the backups in a directory or bucket, newest last.',
     details:
@@ -220,7 +228,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
     load: async () => (await import('../actions/observing.ts')).requests,
   },
   audit: {
-    summary: 'Show who changed API keys, limits or cluster members, or ran delete-range.',
+    summary: 'Show who changed API keys, limits or cluster members, or flushed a database.',
     details:
       'The newest change comes first. With -o json, also prints the IDs of the keys and requests. See "Audit log" in docs/API.md.',
     flags: [
