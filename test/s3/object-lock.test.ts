@@ -6,65 +6,26 @@ import {
   PutObjectLockConfigurationCommand,
   S3Client,
 } from '@aws-sdk/client-s3'
-import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import dns from 'node:dns'
-import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import type { Archive } from '../../src/archive/archive.ts'
 import { openLocation, removeSurplus } from '../../src/archive/location.ts'
-import { eventually } from '../support/eventually.ts'
-import { freePorts } from '../support/connections/ports.ts'
+import { DOMAIN, startMinio } from '../support/connections/minio.ts'
+import type { Minio } from '../support/connections/minio.ts'
 
-const DOMAIN = 'storage.test'
 const START_TIMEOUT_MS = 30_000
 const NAMES = ['insi-0ea36cf1-20261121T031500Z.insi', 'insi-0ea36cf1-20261122T031500Z.insi'] as const
 
 const { lookup } = dns
-let directory: string
-let server: ChildProcess
+let server: Minio
 let client: S3Client
 
 beforeAll(async () => {
-  const [port = 0, consolePort = 0] = await freePorts(2)
-  directory = await mkdtemp(path.join(tmpdir(), 'insi-s3-'))
-  const credentials = { accessKeyId: 'insi-test', secretAccessKey: 'insi-test-secret' }
-  server = spawn(
-    'minio',
-    ['server', '--address', `127.0.0.1:${port}`, '--console-address', `127.0.0.1:${consolePort}`, directory],
-    {
-      stdio: 'ignore',
-      env: {
-        PATH: process.env['PATH'],
-        HOME: directory,
-        MINIO_ROOT_USER: credentials.accessKeyId,
-        MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
-        MINIO_DOMAIN: DOMAIN,
-        MINIO_UPDATE: 'off',
-      },
-    },
-  )
-  const failed = once(server, 'error').then(([error]) => {
-    throw new Error("These tests need the program minio on the PATH, for example from conda-forge's minio-server", {
-      cause: error,
-    })
-  })
-  const endpoint = `http://127.0.0.1:${port}`
-  const isReady = () =>
-    fetch(`${endpoint}/minio/health/ready`).then(
-      ({ ok }) => (ok ? true : undefined),
-      () => undefined,
-    )
-  await Promise.race([failed, eventually('the server is ready', isReady)])
-  process.env['AWS_ACCESS_KEY_ID'] = credentials.accessKeyId
-  process.env['AWS_SECRET_ACCESS_KEY'] = credentials.secretAccessKey
-  process.env['AWS_REGION'] = 'us-east-1'
-  process.env['AWS_ENDPOINT_URL_S3'] = endpoint
+  server = await startMinio()
+  Object.assign(process.env, server.environment)
   client = new S3Client({ forcePathStyle: true })
   await client.send(new CreateBucketCommand({ Bucket: 'locked', ObjectLockEnabledForBucket: true }))
   const DefaultRetention = { Mode: 'COMPLIANCE', Days: 1 } as const
@@ -74,9 +35,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   client.destroy()
-  server.kill()
-  await once(server, 'exit')
-  await rm(directory, { recursive: true })
+  await server.stop()
 })
 
 async function archiveOf(place: string): Promise<Archive> {
