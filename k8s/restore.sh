@@ -10,20 +10,22 @@ usage="k8s/restore.sh [options] SOURCE: create a new cluster from a backup
   --env-from SECRET      Secret with AWS_ACCESS_KEY_ID and so on, if SOURCE is s3://...
   --give-up CLUSTER      ID of the previous cluster in this release, if it is lost for good
   --cluster CLUSTER      first characters of a cluster ID, if SOURCE has backups of several clusters
+  --at TIME              use the archived log up to this time, such as 2026-11-23T09:15:00Z
+  --before ID            use the archived log up to this record of the audit log
   --timeout SECONDS      time limit for the restore (default 3600)
 Install the release first, with replicaCount=0 and the instance secret of the previous cluster. Needs kubectl.
 Examples:
   k8s/restore.sh --claim insi-backups .                       the newest backup in the claim
   k8s/restore.sh --claim insi-backups insi-0ea36cf1-20261123T031500Z.insi
   k8s/restore.sh --env-from s3 s3://backups/insi/"
-namespace=insi release=insi claim='' env_from='' give_up='' cluster='' timeout=3600 source=
+namespace=insi release=insi claim='' env_from='' give_up='' cluster='' at='' before='' timeout=3600 source=
 mark=insi.io/restored=unfinished
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
 
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) echo "$usage"; exit 0 ;;
-    -n | --namespace | --release | --claim | --env-from | --give-up | --cluster | --timeout)
+    -n | --namespace | --release | --claim | --env-from | --give-up | --cluster | --at | --before | --timeout)
       [ $# -ge 2 ] || refuse "$1 takes a value"
       case $1 in
         --release) release=$2 ;;
@@ -31,6 +33,8 @@ while [ $# -gt 0 ]; do
         --env-from) env_from=$2 ;;
         --give-up) give_up=$2 ;;
         --cluster) cluster=$2 ;;
+        --at) at=$2 ;;
+        --before) before=$2 ;;
         --timeout) timeout=$2 ;;
         *) namespace=$2 ;;
       esac
@@ -41,7 +45,7 @@ while [ $# -gt 0 ]; do
 done
 [ -n "$source" ] || refuse "SOURCE is missing"
 [[ $timeout =~ ^[0-9]+$ ]] || refuse "--timeout must be a number of seconds"
-[[ $source$cluster != *[\"\\]* ]] || refuse "names cannot contain quotes or backslashes"
+[[ $source$cluster$at$before != *[\"\\]* ]] || refuse "names cannot contain quotes or backslashes"
 if [[ $source == s3://* ]]; then
   [ -z "$claim" ] || refuse "--claim cannot be combined with s3://"
 else
@@ -90,6 +94,13 @@ mount='' volume='' from=''
 if [ -n "$claim" ]; then
   mount='{"name": "backups", "mountPath": "/backups", "readOnly": true}'
   volume="{\"name\": \"backups\", \"persistentVolumeClaim\": {\"claimName\": \"$claim\", \"readOnly\": true}}"
+fi
+[ -z "$at" ] || words+=", \"--at\", \"$at\""
+[ -z "$before" ] || words+=", \"--before\", \"$before\""
+if [ -n "$at$before" ]; then
+  words+=', "--directory", "/replay"'
+  mount+=${mount:+, }'{"name": "replay", "mountPath": "/replay"}'
+  volume+=${volume:+, }'{"name": "replay", "emptyDir": {}}'
 fi
 [ -z "$env_from" ] || from="[{\"secretRef\": {\"name\": \"$env_from\"}}]"
 pod=$set-restore

@@ -325,6 +325,10 @@ export const CHART_VALUES: ValueTree = {
   ),
   backup: group('Backups with a CronJob, RELEASE-backup (see docs/BACKUP.md).', {
     enabled: boolean(false, 'Create the CronJob.'),
+    archiveLog: boolean(
+      false,
+      'Also archive the log, so that you can restore any point in time. Needs as much space again as the backups, plus all writes since the oldest one.',
+    ),
     schedule: string(
       '15 3 * * *',
       'Schedule in cron format. If it is less frequent than once a day, add InsiBackupTooOld to monitoring.alerts.disabled.',

@@ -189,6 +189,9 @@ reconciler:
 backup:
   # Create the CronJob.
   enabled: false
+  # Also archive the log, so that you can restore any point in time. Needs as much space again as the backups, plus
+  # all writes since the oldest one.
+  archiveLog: false
   # Schedule in cron format. If it is less frequent than once a day, add InsiBackupTooOld to
   # monitoring.alerts.disabled.
   schedule: 15 3 * * *

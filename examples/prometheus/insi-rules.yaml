@@ -318,7 +318,7 @@ groups:
   - name: insi-requests
     rules:
       - alert: InsiErrorBudgetFast
-        expr: max(insi:request_errors:ratio_rate1h{namespace="insi",release="insi"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="insi",release="insi"}) > 0.0144 and sum(increase(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[1h])) > 10 or max(insi:redis_errors:ratio_rate1h{namespace="insi",release="insi"}) > 0.0144 and max(insi:redis_errors:ratio_rate5m{namespace="insi",release="insi"}) > 0.0144 and sum(increase(insi_redis_server_errors_total{namespace="insi",pod!=""}[1h])) > 10
+        expr: max(insi:request_errors:ratio_rate1h{namespace="insi",release="insi"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="insi",release="insi"}) > 0.0144 and sum(increase(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[1h])) > 10 or max(insi:redis_errors:ratio_rate1h{namespace="insi",release="insi"}) > 0.0144 and max(insi:redis_errors:ratio_rate5m{namespace="insi",release="insi"}) > 0.0144 and sum(increase(insi_redis_server_errors_total{namespace="insi",pod!=""}[1h])) > 10
         for: 2m
         labels:
           severity: critical
@@ -329,7 +329,7 @@ groups:
           description: At this rate, the monthly error budget will be used up in two days. Check which other alerts are firing.
           runbook: docs/runbooks/InsiErrorBudgetFast.md
       - alert: InsiErrorBudgetSlow
-        expr: max(insi:request_errors:ratio_rate6h{namespace="insi",release="insi"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="insi",release="insi"}) > 0.006 and sum(increase(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[6h])) > 30 or max(insi:redis_errors:ratio_rate6h{namespace="insi",release="insi"}) > 0.006 and max(insi:redis_errors:ratio_rate30m{namespace="insi",release="insi"}) > 0.006 and sum(increase(insi_redis_server_errors_total{namespace="insi",pod!=""}[6h])) > 30
+        expr: max(insi:request_errors:ratio_rate6h{namespace="insi",release="insi"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="insi",release="insi"}) > 0.006 and sum(increase(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[6h])) > 30 or max(insi:redis_errors:ratio_rate6h{namespace="insi",release="insi"}) > 0.006 and max(insi:redis_errors:ratio_rate30m{namespace="insi",release="insi"}) > 0.006 and sum(increase(insi_redis_server_errors_total{namespace="insi",pod!=""}[6h])) > 30
         for: 15m
         labels:
           severity: warning
@@ -473,6 +473,17 @@ groups:
           summary: '{{ $labels.pod }} is missing the files of {{ $value | humanize }} blobs.'
           description: It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.
           runbook: docs/runbooks/InsiBlobsMissing.md
+      - alert: InsiLogArchiveBehind
+        expr: time() - (max(max_over_time(insi_log_archived_timestamp_seconds{namespace="insi",pod!=""}[1d])) > 0) > 120
+        for: 3m
+        labels:
+          severity: warning
+          namespace: insi
+          release: insi
+        annotations:
+          summary: The archive of the log is minutes behind.
+          description: The cluster is not affected, but recent writes cannot be restored. The log of the archiver says why.
+          runbook: docs/runbooks/InsiLogArchiveBehind.md
   - name: insi-reconciler
     rules:
       - alert: InsiBackupTooOld
@@ -489,23 +500,23 @@ groups:
   - name: insi-records
     rules:
       - record: insi:http_requests:rate5m
-        expr: sum by (namespace, pod, status) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*"}[5m]))
+        expr: sum by (namespace, pod, status) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup"}[5m]))
         labels:
           release: insi
       - record: insi:request_errors:ratio_rate5m
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[5m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*"}[5m]))
+        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[5m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup"}[5m]))
         labels:
           release: insi
       - record: insi:request_errors:ratio_rate30m
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[30m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*"}[30m]))
+        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[30m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup"}[30m]))
         labels:
           release: insi
       - record: insi:request_errors:ratio_rate1h
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[1h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*"}[1h]))
+        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[1h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup"}[1h]))
         labels:
           release: insi
       - record: insi:request_errors:ratio_rate6h
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*",status="5xx"}[6h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*"}[6h]))
+        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup",status="5xx"}[6h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="insi",pod!="",route!~"ops[.].*|cluster[.]backup"}[6h]))
         labels:
           release: insi
       - record: insi:request_latency_seconds:p99_5m

@@ -257,4 +257,35 @@ export const DISK_ALERTS: readonly AlertRule[] = [
       },
     ],
   },
+  {
+    name: 'InsiLogArchiveBehind',
+    severity: 'warning',
+    for: '3m',
+    // Nodes forget the time when they restart.
+    expression: `time() - (max(max_over_time(${ours('insi_log_archived_timestamp_seconds')}[1d])) > 0) > 120`,
+    summary: 'The archive of the log is minutes behind.',
+    advice: 'The cluster is not affected, but recent writes cannot be restored. The log of the archiver says why.',
+    companions: ['InsiNoLeader', 'InsiBackupTooOld'],
+    cases: [
+      {
+        when: 'the archiver stops, and the node restarts',
+        series: onNodes('insi_log_archived_timestamp_seconds', ['0 60 120 0x20', '0x23']),
+        pendingAtMinute: 6,
+        atMinute: 15,
+        fires: [{ labels: {}, summary: 'The archive of the log is minutes behind.' }],
+      },
+      {
+        when: 'the archiver continues with another node',
+        series: onNodes('insi_log_archived_timestamp_seconds', ['60x20', growing(60, 20)]),
+        atMinute: 15,
+        fires: [],
+      },
+      {
+        when: 'the log is not archived',
+        series: onNodes('insi_log_archived_timestamp_seconds', ['0x20']),
+        atMinute: 15,
+        fires: [],
+      },
+    ],
+  },
 ]

@@ -2,8 +2,8 @@
 import { ours } from './rule.ts'
 import type { RecordingRule } from './rule.ts'
 
-/** Excludes probes and scrapes. Otherwise, the probes of a node that is not ready would count as failed requests. */
-const OF_USERS = 'route!~"ops[.].*"'
+/** Excludes probes and scrapes. Otherwise, the probes of a node that is not ready would count as failed requests. The constant requests of the archiver would hide failed ones. */
+const OF_USERS = 'route!~"ops[.].*|cluster[.]backup"'
 /** Also excludes streams, which last as long as the client stays connected, membership changes, and Redis commands, which can wait. */
 const ANSWERED_AT_ONCE = 'route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join|redis[.].*"'
 

@@ -303,6 +303,9 @@ backup:
   enabled:
     type: boolean
     default: 'false'
+  archiveLog:
+    type: boolean
+    default: 'false'
   schedule:
     type: string
     default: 15 3 * * *
@@ -401,6 +404,7 @@ monitoring:
           - InsiDeclarationRefused
           - InsiCacheNoLeader
           - InsiCacheEmptied
+          - InsiLogArchiveBehind
       default: '[]'
     runbookBaseUrl:
       type: string

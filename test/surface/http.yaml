@@ -2527,6 +2527,52 @@ routes:
       - BACKUP_UNDER_WAY
       - NODE_STOPPING
       - NODE_QUARANTINED
+  cluster.log:
+    path: /db/api/v1/cluster/log
+    methods:
+      - GET
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    fields:
+      after: integer
+      archived_ms: integer
+    status: '200'
+    response: not JSON
+    errors:
+      - NO_LEADER
+      - READ_TIMEOUT
+  cluster.logBase:
+    path: /db/api/v1/cluster/log/base
+    methods:
+      - GET
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response: not JSON
+    errors:
+      - BACKUP_UNDER_WAY
+      - NO_LEADER
+      - READ_TIMEOUT
+  cluster.logFile:
+    path: /db/api/v1/cluster/log/file
+    methods:
+      - GET
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: content_id, size_bytes
+    fields:
+      content_id: string
+      size_bytes: integer
+    status: '200'
+    response: not JSON
   join:
     path: /db/api/v1/join
     methods:

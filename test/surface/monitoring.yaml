@@ -303,6 +303,9 @@ metrics:
     unit: bytes
     labels:
       part: any
+  insi_log_archived_timestamp_seconds:
+    type: gauge
+    unit: seconds
   insi_scrub_completed_timestamp_seconds:
     type: gauge
     unit: seconds
@@ -589,6 +592,7 @@ alerts:
   InsiDiskStalled: critical
   InsiSnapshotsFail: warning
   InsiBlobsMissing: warning
+  InsiLogArchiveBehind: warning
   InsiReconcilerStalled: warning
   InsiReconcilerAbsent: warning
   InsiReconcilerApiErrors: warning

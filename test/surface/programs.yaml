@@ -389,6 +389,8 @@ insic:
       requires: --root <entity> <backup>
       flags:
         --as: text
+        --at: text
+        --before: text
         --into: text
         --cluster: text
         --yes: no value
@@ -514,6 +516,8 @@ insic:
       requires: --root <destination>
       flags:
         --keep: integer
+    cluster archive:
+      requires: --root <location>
     cluster backups:
       requires: <location>
     cluster prune-backups:
@@ -633,6 +637,16 @@ insid:
       requires: <source>
       flags:
         --cluster: text
+        --at: text
+        --before: text
+        --directory: text
+    replay:
+      requires: <source> <file>
+      flags:
+        --at: text
+        --before: text
+        --cluster: text
+        --directory: text
     verify-backup:
       requires: <source>
       flags:

@@ -19,4 +19,5 @@ networkPolicy:
           team: shop
 backup:
   enabled: true
+  archiveLog: true
   existingClaim: insi-backups

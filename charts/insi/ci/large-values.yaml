@@ -18,6 +18,7 @@ reconciler:
   replicas: 2
 backup:
   enabled: true
+  archiveLog: true
   timeZone: Europe/Zurich
   location: s3://backups/insi/
   envFrom:

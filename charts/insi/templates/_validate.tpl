@@ -18,6 +18,9 @@
 {{- if and .Values.reconciler.enabled (lt (int .Values.pod.terminationGracePeriodSeconds) 30) -}}
 {{- fail "pod.terminationGracePeriodSeconds must be at least 30: when scaling down, a pod waits to be removed from the cluster." -}}
 {{- end -}}
+{{- if and .Values.backup.archiveLog (not .Values.backup.enabled) -}}
+{{- fail "backup.archiveLog stores the log next to the backups: set backup.enabled too." -}}
+{{- end -}}
 {{- if and .Values.backup.location .Values.backup.existingClaim -}}
 {{- fail "backup.location and backup.existingClaim are two places for backups: set only one of them." -}}
 {{- end -}}

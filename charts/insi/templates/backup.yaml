@@ -15,7 +15,29 @@ cluster=${name#insi-}
 insic cluster prune-backups --keep {{ int .Values.backup.keep }} --cluster "${cluster%%-*}" {{ include "insi.backup.place" . }}
 {{- end -}}
 
-{{- /* The fields that both containers of the job share. Arguments: the root, the name, and the template of the script. */ -}}
+{{- define "insi.backup.archive" -}}
+exec insic --config /etc/insi/cluster.yaml --root cluster archive {{ include "insi.backup.place" . }}
+{{- end -}}
+
+{{- /* Arguments: the root, and the size of the temporary directory. */ -}}
+{{- define "insi.backup.volumes" -}}
+{{- with index . 0 -}}
+- name: config
+  configMap:
+    name: {{ include "insi.fullname" . }}
+{{ include "insi.secretVolume" . }}
+- name: scratch
+  emptyDir:
+    sizeLimit: {{ index $ 1 | toYaml }}
+{{- if not .Values.backup.location }}
+- name: backups
+  persistentVolumeClaim:
+    claimName: {{ .Values.backup.existingClaim | toYaml }}
+{{- end }}
+{{- end -}}
+{{- end -}}
+
+{{- /* The fields that all containers share. Arguments: the root, the name, and the template of the script. */ -}}
 {{- define "insi.backup.container" -}}
 {{- $root := index . 0 -}}
 {{- with $root -}}
@@ -102,6 +124,18 @@ spec:
           serviceAccountName: {{ $name }}
           automountServiceAccountToken: false
           {{- include "insi.pod" . | nindent 10 }}
+          {{- if and .Values.backup.archiveLog .Values.backup.existingClaim }}
+          # Most claims can only be used on one machine at a time.
+          affinity:
+            podAffinity:
+              preferredDuringSchedulingIgnoredDuringExecution:
+                - weight: 100
+                  podAffinityTerm:
+                    topologyKey: kubernetes.io/hostname
+                    labelSelector:
+                      matchLabels:
+                        {{- include "insi.selector" (list . "archive") | nindent 24 }}
+          {{- end }}
           {{- if .Values.backup.verify }}
           initContainers:
             {{- include "insi.backup.container" (list . "backup" "insi.backup.make") | nindent 12 }}
@@ -111,20 +145,39 @@ spec:
           containers:
             {{- include "insi.backup.container" (list . "backup" "insi.backup.make") | nindent 12 }}
           {{- end }}
+          # Verification needs as much space as the data of a node takes up.
           volumes:
-            - name: config
-              configMap:
-                name: {{ $name }}
-            {{- include "insi.secretVolume" . | nindent 12 }}
-            # Verification needs as much space as the data of a node takes up.
-            - name: scratch
-              emptyDir:
-                sizeLimit: {{ .Values.persistence.size | toYaml }}
-            {{- if not .Values.backup.location }}
-            - name: backups
-              persistentVolumeClaim:
-                claimName: {{ .Values.backup.existingClaim | toYaml }}
-            {{- end }}
+            {{- include "insi.backup.volumes" (list . .Values.persistence.size) | nindent 12 }}
+{{- if .Values.backup.archiveLog }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-archive
+  namespace: {{ .Release.Namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list . "archive") | nindent 4 }}
+spec:
+  replicas: 1
+  strategy:
+    type: {{ ternary "Recreate" "RollingUpdate" (empty .Values.backup.location) }}
+  selector:
+    matchLabels:
+      {{- include "insi.selector" (list . "archive") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "insi.podLabels" (list . "archive") | nindent 8 }}
+    spec:
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: false
+      {{- include "insi.pod" . | nindent 6 }}
+      containers:
+        {{- include "insi.backup.container" (list . "archive" "insi.backup.archive") | nindent 8 }}
+      # A restore needs space for the data of a node, and for a backup of it.
+      volumes:
+        {{- include "insi.backup.volumes" (list . (include "insi.bytes" .Values.persistence.size | mul 2 | toString)) | nindent 8 }}
+{{- end }}
 {{- end }}
 {{- end -}}
 

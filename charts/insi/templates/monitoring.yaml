@@ -49,6 +49,10 @@ spec:
     {{- $kept = append $kept $rule }}
     {{- else if and (hasPrefix "InsiReconciler" $rule.alert) (not $.Values.reconciler.enabled) }}
     {{- else if not (has $rule.alert $.Values.monitoring.alerts.disabled) }}
+    {{- if and (eq $rule.alert "InsiLogArchiveBehind") $.Values.backup.archiveLog }}
+    {{- /* It also fires if the archive has never been written. */}}
+    {{- $_ := set $rule "expr" (replace "> 0)" ">= 0)" $rule.expr) }}
+    {{- end }}
     {{- $_ := set $rule "labels" (merge (dict "namespace" $.Release.Namespace "release" $name) $rule.labels $.Values.monitoring.alerts.labels) }}
     {{- with $.Values.monitoring.alerts.runbookBaseUrl }}
     {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s.md" (trimSuffix "/" .) $rule.alert) }}

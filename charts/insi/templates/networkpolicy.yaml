@@ -52,6 +52,11 @@ spec:
             matchLabels:
               {{- include "insi.selector" (list . "backup") | nindent 14 }}
         {{- end }}
+        {{- if .Values.backup.archiveLog }}
+        - podSelector:
+            matchLabels:
+              {{- include "insi.selector" (list . "archive") | nindent 14 }}
+        {{- end }}
         {{- with .Values.networkPolicy.administration }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

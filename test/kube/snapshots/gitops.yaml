@@ -65,6 +65,11 @@ spec:
               app.kubernetes.io/name: insi
               app.kubernetes.io/instance: insi
               app.kubernetes.io/component: backup
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: insi
+              app.kubernetes.io/instance: insi
+              app.kubernetes.io/component: archive
     - ports:
         - port: 9090
   egress:
@@ -597,6 +602,113 @@ spec:
       port: 6379
       targetPort: redis
 ---
+# Source: insi/templates/backup.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: insi-archive
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: archive
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+spec:
+  replicas: 1
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: insi
+      app.kubernetes.io/instance: insi
+      app.kubernetes.io/component: archive
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: insi
+        app.kubernetes.io/instance: insi
+        app.kubernetes.io/component: archive
+    spec:
+      serviceAccountName: insi
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: archive
+          image: insi:0.2.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+            readOnlyRootFilesystem: true
+          command: [sh, -euc]
+          args:
+            - |
+              exec insic --config /etc/insi/cluster.yaml --root cluster archive '/backups/'
+          env:
+            - name: INSI_INSTANCE_SECRET_FILE
+              value: /run/insi/secret/instanceSecret
+            # Exists only while the secret is being changed.
+            - name: INSI_PREVIOUS_INSTANCE_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: insi
+                  key: previousInstanceSecret
+                  optional: true
+            - name: INSI_TLS_CERT
+              value: /run/insi/tls/tls.crt
+            - name: INSI_TLS_KEY
+              value: /run/insi/tls/tls.key
+            - name: INSI_CLIENT_SKIP_VERIFY
+              value: 'true'
+          resources:
+            limits:
+              cpu: "1"
+              memory: 512Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/insi
+              readOnly: true
+            - name: secret
+              mountPath: /run/insi/secret
+              readOnly: true
+            - name: scratch
+              mountPath: /tmp
+            - name: backups
+              mountPath: /backups
+      # A restore needs space for the data of a node, and for a backup of it.
+      volumes:
+        - name: config
+          configMap:
+            name: insi
+        - name: secret
+          secret:
+            secretName: insi
+            defaultMode: 0440
+            items:
+              - key: instanceSecret
+                path: instanceSecret
+        - name: scratch
+          emptyDir:
+            sizeLimit: "17179869184"
+        - name: backups
+          persistentVolumeClaim:
+            claimName: insi-backups
+---
 # Source: insi/templates/reconciler.yaml
 apiVersion: apps/v1
 kind: Deployment
@@ -1118,6 +1230,18 @@ spec:
             runAsUser: 65532
             seccompProfile:
               type: RuntimeDefault
+          # Most claims can only be used on one machine at a time.
+          affinity:
+            podAffinity:
+              preferredDuringSchedulingIgnoredDuringExecution:
+                - weight: 100
+                  podAffinityTerm:
+                    topologyKey: kubernetes.io/hostname
+                    labelSelector:
+                      matchLabels:
+                        app.kubernetes.io/name: insi
+                        app.kubernetes.io/instance: insi
+                        app.kubernetes.io/component: archive
           initContainers:
             - name: backup
               image: insi:0.2.0
@@ -1217,6 +1341,7 @@ spec:
                   mountPath: /tmp
                 - name: backups
                   mountPath: /backups
+          # Verification needs as much space as the data of a node takes up.
           volumes:
             - name: config
               configMap:
@@ -1228,7 +1353,6 @@ spec:
                 items:
                   - key: instanceSecret
                     path: instanceSecret
-            # Verification needs as much space as the data of a node takes up.
             - name: scratch
               emptyDir:
                 sizeLimit: 8Gi

@@ -57,6 +57,11 @@ spec:
               app.kubernetes.io/name: insi
               app.kubernetes.io/instance: insi
               app.kubernetes.io/component: backup
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: insi
+              app.kubernetes.io/instance: insi
+              app.kubernetes.io/component: archive
     - ports:
         - port: 9090
   egress:
@@ -583,6 +588,115 @@ spec:
     - name: redis
       port: 6379
       targetPort: redis
+---
+# Source: insi/templates/backup.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: insi-archive
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: archive
+    helm.sh/chart: insi-0.2.0
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+spec:
+  replicas: 1
+  strategy:
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: insi
+      app.kubernetes.io/instance: insi
+      app.kubernetes.io/component: archive
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: insi
+        app.kubernetes.io/instance: insi
+        app.kubernetes.io/component: archive
+        team: blue
+    spec:
+      serviceAccountName: insi
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      imagePullSecrets:
+        - name: pull
+      priorityClassName: system-cluster-critical
+      nodeSelector:
+        disk: fast
+      tolerations:
+        - key: dedicated
+          operator: Exists
+      containers:
+        - name: archive
+          image: registry.example.org/insi@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+            readOnlyRootFilesystem: true
+          command: [sh, -euc]
+          args:
+            - |
+              exec insic --config /etc/insi/cluster.yaml --root cluster archive 's3://backups/insi/'
+          env:
+            - name: INSI_INSTANCE_SECRET_FILE
+              value: /run/insi/secret/instanceSecret
+            # Exists only while the secret is being changed.
+            - name: INSI_PREVIOUS_INSTANCE_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: given
+                  key: previousInstanceSecret
+                  optional: true
+          envFrom:
+            - secretRef:
+                name: s3
+          resources:
+            limits:
+              cpu: "1"
+              memory: 512Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/insi
+              readOnly: true
+            - name: secret
+              mountPath: /run/insi/secret
+              readOnly: true
+            - name: scratch
+              mountPath: /tmp
+      # A restore needs space for the data of a node, and for a backup of it.
+      volumes:
+        - name: config
+          configMap:
+            name: insi
+        - name: secret
+          secret:
+            secretName: given
+            defaultMode: 0440
+            items:
+              - key: instanceSecret
+                path: instanceSecret
+        - name: scratch
+          emptyDir:
+            sizeLimit: "214748364800"
 ---
 # Source: insi/templates/reconciler.yaml
 apiVersion: apps/v1
@@ -1197,6 +1311,7 @@ spec:
                   readOnly: true
                 - name: scratch
                   mountPath: /tmp
+          # Verification needs as much space as the data of a node takes up.
           volumes:
             - name: config
               configMap:
@@ -1208,7 +1323,6 @@ spec:
                 items:
                   - key: instanceSecret
                     path: instanceSecret
-            # Verification needs as much space as the data of a node takes up.
             - name: scratch
               emptyDir:
                 sizeLimit: 100Gi
