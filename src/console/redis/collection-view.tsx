@@ -7,21 +7,11 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import { closeKey } from '../address.ts'
 import type { Place } from '../databases.tsx'
 import { counted, duration, nameText, withLineEndings } from '../format.ts'
-import {
-  Button,
-  FactList,
-  Filter,
-  FormButton,
-  Formatted,
-  LabeledInput,
-  Problem,
-  Table,
-  saveFile,
-  useLoaded,
-} from '../parts.tsx'
+import { Button, FactList, Filter, FormButton, LabeledInput, Problem, Table, saveFile, useLoaded } from '../parts.tsx'
 import { KINDS, PAGE } from './collection-kinds.ts'
 import type { CollectionKind, Member, MemberPage } from './collection-kinds.ts'
 import { bytesOfKey, send, textOf } from './commands.ts'
+import { JobLink, MemberValue } from './job-details.tsx'
 
 /** A search stops after this many pages, and the user can continue it. */
 const SEARCHED_PAGES_MAX = 40
@@ -123,12 +113,16 @@ function Members({ kind, mayWrite, name, place, version }: ViewProps & { readonl
         {members.map((member, at) => (
           <tr key={member.name.length > SHOWN_CHARS_MAX ? at : String(member.name)} class="member">
             <td>
-              {nameText(shortened(member.name))}
+              <JobLink collection={name} id={kind === KINDS.zset && member.name}>
+                {nameText(shortened(member.name))}
+              </JobLink>
               <Downloads reply={member.name} />
             </td>
             {member.value === undefined ? null : (
               <td>
-                <Formatted text={shortened(member.value)} />
+                <JobLink collection={name} id={kind === KINDS.list && member.value}>
+                  <MemberValue text={shortened(member.value)} />
+                </JobLink>
                 <Downloads reply={member.value} />
               </td>
             )}
