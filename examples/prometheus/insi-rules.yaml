@@ -372,6 +372,28 @@ groups:
           summary: '{{ $value | humanize }} requests per second are rejected with 429 by limiter {{ $labels.limiter }}.'
           description: A client is sending more requests than it is allowed to, and ignores the Retry-After header. `insic --root top` shows the tenants with the most requests.
           runbook: docs/runbooks/InsiRateLimited.md
+      - alert: InsiQuotaReached
+        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="insi",pod!="",reason=~"disk|memory|events|subscribers"}[2m])) > 0
+        for: 3m
+        labels:
+          severity: critical
+          namespace: insi
+          release: insi
+        annotations:
+          summary: Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).
+          description: Raise the limit, or let the application delete data. For a tenant of the chart, change `tenants.NAME.limits` in its values.
+          runbook: docs/runbooks/InsiQuotaReached.md
+      - alert: InsiTenantRefused
+        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="insi",pod!="",reason=~"size|time|flush"}[5m])) > 0
+        for: 6m
+        labels:
+          severity: warning
+          namespace: insi
+          release: insi
+        annotations:
+          summary: Requests of {{ $labels.tenant }} keep being refused ({{ $labels.reason }}).
+          description: The log names the route or command. Change the application, or the limit that its error names.
+          runbook: docs/runbooks/InsiTenantRefused.md
       - alert: InsiQuotaNear
         expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="insi",pod!="",resource!="memory"} or (insi_entity_quota_usage_ratio_max{namespace="insi",pod!=""} unless on (pod) insi_cache_evicts{namespace="insi",pod!=""} == 1)) >= 0.9
         for: 15m

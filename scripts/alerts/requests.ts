@@ -1,4 +1,5 @@
 // Alerts about the service level: failed and slow requests, and tenants near their limits.
+import { CURES } from '../../src/services/observe/health.ts'
 import { PROTOCOLS } from './records.ts'
 import type { Protocol } from './records.ts'
 import { growing, lasting, onNodes, onPod, ours, recorded } from './rule.ts'
@@ -51,6 +52,12 @@ const commandTimes = (labels: string): InputSeries[] =>
   histogram('insi_redis_command_duration_seconds', [0.01, 0.1, 0.5, 2.5], 0.5, labels)
 const replicateTimes = (above: number): InputSeries[] =>
   histogram('insi_write_phase_duration_seconds', [0.01, 0.1, 0.25, 1], above, 'phase="replicate"')
+
+/** The alert must wait longer than `window`, so that a short burst does not fire it. */
+const refused = (reasons: string, window: string): string =>
+  `sum by (tenant, reason) (rate(${ours('insi_refusals_total', `reason=~"${reasons}"`)}[${window}])) > 0`
+const refusals = (reason: string, values: string): InputSeries[] =>
+  onNodes('insi_refusals_total', [values], `tenant="shop",reason="${reason}"`)
 
 export const REQUEST_ALERTS: readonly AlertRule[] = [
   {
@@ -244,6 +251,59 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         when: 'a batch job exceeded its limit for five minutes',
         series: onNodes('insi_rate_limited_total', [`0+3000x5 ${lasting(15_000, 30)}`], 'limiter="key",class="data"'),
         atMinute: 12,
+        fires: [],
+      },
+    ],
+  },
+  {
+    name: 'InsiQuotaReached',
+    severity: 'critical',
+    for: '3m',
+    expression: refused('disk|memory|events|subscribers', '2m'),
+    summary: 'Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).',
+    advice: CURES.InsiQuotaReached,
+    companions: ['InsiQuotaNear'],
+    cases: [
+      {
+        when: 'a queue keeps running into its quota',
+        series: refusals('disk', growing(5, 20, 800)),
+        pendingAtMinute: 2,
+        atMinute: 5,
+        fires: [
+          {
+            labels: { tenant: 'shop', reason: 'disk' },
+            summary: 'Requests of shop are refused, because it has reached a quota (disk).',
+          },
+        ],
+      },
+      {
+        when: 'a tenant was at its quota for a moment',
+        series: refusals('disk', `1 ${lasting(90, 14)}`),
+        atMinute: 4,
+        fires: [],
+      },
+      { when: 'a key lacks a permission', series: refusals('permission', growing(5, 20)), atMinute: 10, fires: [] },
+    ],
+  },
+  {
+    name: 'InsiTenantRefused',
+    severity: 'warning',
+    for: '6m',
+    expression: refused('size|time|flush', '5m'),
+    summary: 'Requests of {{ $labels.tenant }} keep being refused ({{ $labels.reason }}).',
+    advice: CURES.InsiTenantRefused,
+    cases: [
+      {
+        when: 'a script is too large each time',
+        series: refusals('size', growing(1, 20, 1)),
+        pendingAtMinute: 4,
+        atMinute: 8,
+        fires: [{ labels: { tenant: 'shop', reason: 'size' }, summary: 'Requests of shop keep being refused (size).' }],
+      },
+      {
+        when: 'someone tried to flush twice',
+        series: refusals('flush', `1 ${lasting(2, 14)}`),
+        atMinute: 7,
         fires: [],
       },
     ],

@@ -90,6 +90,16 @@ const ALL: readonly Panel[] = [
     },
     [`sum by (limiter, class) (${rate(cluster('insi_rate_limited_total'))})`, '{{limiter}} {{class}}'],
   ),
+  graph(
+    24,
+    'Refusals',
+    {
+      description: 'HTTP requests and Redis commands that a quota, a limit or a missing permission has refused.',
+      unit: 'reqps',
+      min: 0,
+    },
+    [`sum by (tenant, reason) (${rate(cluster('insi_refusals_total'))})`, '{{tenant}}: {{reason}}'],
+  ),
 ]
 
 const LARGEST: readonly Panel[] = [

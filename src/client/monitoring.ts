@@ -37,7 +37,10 @@ interface KindLoad {
   readonly p50Ms: number | undefined
   readonly p99Ms: number | undefined
 }
-export type TotalLoad = Readonly<Record<(typeof KINDS)[number], KindLoad>> & { readonly errorsPerSecond: number }
+export type TotalLoad = Readonly<Record<(typeof KINDS)[number], KindLoad>> & {
+  readonly errorsPerSecond: number
+  readonly refusedPerSecond: number
+}
 
 /** The load in each step of `stepMs`, by its start time, oldest first. Steps in which no node was running are missing. */
 export function totalLoad(nodes: readonly NodeRequests[], stepMs = LOAD_STEP_MS): ReadonlyMap<number, TotalLoad> {
@@ -68,6 +71,7 @@ function sumOf(loads: NodeRequests['load']): TotalLoad {
     writes: kindOf('writes'),
     other: kindOf('other'),
     errorsPerSecond: perSecond(total(errors)),
+    refusedPerSecond: perSecond(total(loads.map(({ refused }) => refused ?? 0))),
   }
 }
 
@@ -101,3 +105,7 @@ export function sizeText(sizeBytes: number): string {
   }
   return `${unit === 0 ? rest : rest.toFixed(1)} ${UNITS[unit]}`
 }
+
+/** For someone who changes the limits of a declared entity. */
+export const declaredLimitsText = (name: string): string =>
+  `If the Helm value tenants.${name}.limits or entities.${name}.limits in cluster.yaml has the same limit, it is set back within 30 s. Change it there.`

@@ -5,7 +5,7 @@ import { OVERVIEW } from '../contract/node-routes.ts'
 import type { Overview } from '../contract/node-routes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { ClusterStep } from '../client/cluster.ts'
-import { number, time } from './format.ts'
+import { nameText, number, time } from './format.ts'
 import {
   FactList,
   Problem,
@@ -30,6 +30,7 @@ const POLL_INTERVAL_MS = 2_000
 const STATES = {
   ok: ['good', 'All nodes are working.'],
   attention: ['warn', 'All nodes are working, but something needs your attention.'],
+  refusing: ['warn', 'Requests were refused recently, although no node has failed.'],
   degraded: ['warn', 'A node is unavailable. Everything still works.'],
   no_spare: ['warn', 'All nodes are working, but if one fails, nothing can be written. Add a node.'],
   full: ['bad', 'The disks are full. You can still read and delete data.'],
@@ -42,7 +43,8 @@ export function ClusterPage() {
   if (value === undefined) return <Problem error={error} />
   const { cluster, history, problems } = value
   const state = cluster?.state ?? 'no_quorum'
-  const shown = state === 'ok' && problems.length > 0 ? 'attention' : state === 'degraded' ? weaknessOf(cluster) : state
+  const concern = problems.some(({ check }) => check === 'tenants') ? 'refusing' : 'attention'
+  const shown = state === 'ok' && problems.length > 0 ? concern : state === 'degraded' ? weaknessOf(cluster) : state
   const [className, text] = error === undefined ? STATES[shown] : (['bad', 'This node does not respond.'] as const)
   return (
     <>
@@ -77,11 +79,11 @@ function weaknessOf(cluster: ClusterStatus | null): keyof typeof STATES {
 
 function Problems({ problems }: Pick<Overview, 'problems'>) {
   return problems.map(({ check, cure, nodeId, runbook, since, text }) => (
-    <p key={`${nodeId} ${check} ${runbook || text}`} class="problem">
+    <p key={`${nodeId} ${check} ${check === 'tenants' ? text : runbook || text}`} class="problem">
       <strong>
         {nodeId}, {check}:
       </strong>{' '}
-      {text}
+      {check === 'tenants' ? nameText(text) : text}
       {since === null ? '' : ` (since ${time(since)})`}
       <small>{inline(cure)}</small>
       {runbook !== '' && <RunbookLink name={runbook} />}

@@ -1,7 +1,7 @@
 // Lists entities with their usage. Root can create, limit, restore and delete them here.
 import { useState } from 'preact/hooks'
 import type { EntityInsight } from '../contract/insight-routes.ts'
-import { sizeText } from '../client/monitoring.ts'
+import { sizeText, declaredLimitsText } from '../client/monitoring.ts'
 import { KEY_ID_CHARS } from '../contract/limits.ts'
 import type { RestoredEntity } from '../contract/entity-routes.ts'
 import { ClientError } from '../client/errors.ts'
@@ -146,7 +146,7 @@ function EntityRow({ entity, onChange }: EntityProps) {
   )
 }
 
-function Limits({ entity: { name, token, usage }, onChange }: EntityProps) {
+function Limits({ entity: { declared, name, token, usage }, onChange }: EntityProps) {
   const save = async (field: (name: string) => string): Promise<void> => {
     const limits = LIMIT_FIELDS.map(([resource, , unit]) => {
       const text = field(resource)
@@ -157,6 +157,7 @@ function Limits({ entity: { name, token, usage }, onChange }: EntityProps) {
   }
   return (
     <FormButton label="Limits" class="small secondary outline" title={`Limits of ${name}`} submit="Save" action={save}>
+      {declared ? <p class="problem">{declaredLimitsText(nameText(name))}</p> : null}
       {LIMIT_FIELDS.map(([resource, title, unit]) => {
         const limit = usage.limits[resource]
         const shown = limit === null ? '' : String(limit / unit)

@@ -12,6 +12,7 @@ import { http } from './session.ts'
 const RATES: readonly ChartLine<TotalLoad>[] = [
   // Below the others, because it is usually 0.
   { label: 'Errors', color: '--bad', valueOf: ({ errorsPerSecond }) => errorsPerSecond },
+  { label: 'Refused', color: '--bad', isDashed: true, valueOf: ({ refusedPerSecond }) => refusedPerSecond },
   { label: 'Reads', color: '--line-1', valueOf: ({ reads }) => reads.perSecond },
   { label: 'Writes', color: '--line-2', valueOf: ({ writes }) => writes.perSecond },
   { label: 'Other', color: '--line-3', valueOf: ({ other }) => other.perSecond },
@@ -68,7 +69,7 @@ function SlowRequests({ requests }: { readonly requests: readonly NodeSlowReques
           <td>{nameText(request.entity ?? '–')}</td>
           <td>{number(Math.round(request.durationMs))} ms</td>
           <td>{longestPhases(request)}</td>
-          <td>{request.status}</td>
+          <td>{request.error ?? request.status}</td>
           <td>{request.nodeId}</td>
           <td>{request.requestId}</td>
         </tr>
@@ -90,7 +91,7 @@ interface ChartLine<Point> {
   /** A CSS variable. */
   readonly color: string
   readonly isDashed?: boolean
-  /** Undefined if there is no value. The line continues at the next one. */
+  /** Undefined if there is no value. The line then has a gap. */
   readonly valueOf: (point: Point) => number | undefined
 }
 
@@ -112,6 +113,13 @@ const TIMES: UPlot.Axis = {
   incrs: [60, 300, 600, 1200],
   values: (_chart, splits) =>
     splits.map((seconds) => new Date(seconds * 1000).toLocaleTimeString(undefined, { timeStyle: 'short' })),
+}
+
+/** A value between two gaps has no line, so it gets a dot. */
+function lonePoints({ data }: UPlot, line: number): number[] {
+  const values = Array.from<number | null | undefined>(data[line] ?? [])
+  const has = (at: number): boolean => typeof values[at] === 'number'
+  return [...values.keys()].filter((at) => has(at) && !has(at - 1) && !has(at + 1))
 }
 
 function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
@@ -145,7 +153,7 @@ function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
             stroke: colorOf(color),
             width: 2,
             dash: isDashed ? DASHES : [],
-            points: { show: false },
+            points: { show: false, filter: lonePoints, fill: colorOf(color) },
           })),
         ],
       },
@@ -164,7 +172,7 @@ function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
     const values = lines.map(({ valueOf }) =>
       timesMs.map((timeMs) => {
         const point = points.get(timeMs)
-        return point === undefined ? null : valueOf(point)
+        return point === undefined ? null : (valueOf(point) ?? null)
       }),
     )
     chart.current?.setData([timesMs.map((timeMs) => timeMs / 1000), ...values])

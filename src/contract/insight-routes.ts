@@ -10,6 +10,8 @@ import {
   nullable,
   nullableList,
   object,
+  boolean,
+  optional,
   choice,
   quantity,
   string,
@@ -26,6 +28,8 @@ export const ENTITY = object({
   keyUuid: string('<uuid>'),
   /** `restoring`: it cannot be used yet. */
   status: choice('active', 'deleting', 'restoring'),
+  /** True if the chart, the configuration or admin/api/ensure has declared it. */
+  declared: optional(boolean()),
   /** While the entity is being deleted, this is the usage of the remaining data. */
   usage: object({ usage: USAGE, limits: named('max_limits', object(STORAGE_LIMITS)) }),
 })

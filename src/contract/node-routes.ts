@@ -14,6 +14,7 @@ import {
   named,
   nullable,
   object,
+  optional,
   choice,
   quantity,
   string,
@@ -101,6 +102,7 @@ const LOAD = object({
   reads: absentOrNull(LATENCY),
   writes: absentOrNull(LATENCY),
   other: absentOrNull(LATENCY),
+  refused: optional(count()),
 })
 export type Load = ValueOf<typeof LOAD>
 const SLOW_REQUEST = object({
@@ -109,6 +111,8 @@ const SLOW_REQUEST = object({
   route: string('value.set'),
   entity: nullable(string('myapp')),
   status: count(200),
+  /** The first word of the error of a Redis command. */
+  error: optional(string('OOM')),
   requestId: string('8f14e45f-1'),
   durationMs: quantity,
   phasesMs: mapOf(quantity),
@@ -131,6 +135,7 @@ export const REQUESTS = route('node', ROOT, {
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
     'streams. `other` covers routes that neither read nor write data, and the content of blobs. `slowest` has up to 50 reads and writes that took ' +
     'at least 100 ms. For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
+    '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
     '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',
 })
 

@@ -295,6 +295,11 @@ export const TENANT_SERIES = seriesTable({
     labels: ['resource'],
     help: 'Usage of the entity closest to its limit, by resource. 1 means that the limit is reached.',
   },
+  insi_refusals_total: {
+    unit: 'requests',
+    labels: ['tenant', 'reason'],
+    help: 'HTTP requests and Redis commands that were refused, by the name of the tenant. The reason is a quota (`disk`, `memory`, `events`, `subscribers`), `size`, `time`, `flush`, `permission`, `rate` or `capacity`. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
+  },
   insi_entities_near_quota: {
     unit: 'count',
     labels: ['resource'],

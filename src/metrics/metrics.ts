@@ -84,7 +84,7 @@ export class Metrics {
     this.#routes.onRequest(route, status, durationMs)
   }
 
-  /** All metrics except those of individual entities, in the Prometheus text format. Its size does not grow with the number of entities. */
+  /** All metrics except those of individual entities, in the Prometheus text format. Its size is limited, however many entities there are. */
   async text(): Promise<string> {
     this.replica.takeOver()
     this.#series.gauge('insi_http_requests_in_flight').set(this.#inFlightCount)
@@ -113,6 +113,8 @@ function writeReadings(series: NodeRegistry, readings: Readings): void {
       for (const [labels, value] of values) gauge.set(labels, value === null ? Number.NaN : Number(value))
     } else {
       const counter = series.counter(name as Parameters<typeof series.counter>[0])
+      // Tenants come and go. Other counters can have labels that are counted elsewhere.
+      if (name === 'insi_refusals_total') counter.reset()
       for (const [labels, value] of values) {
         counter.remove(labels)
         counter.inc(labels, Number(value))

@@ -204,6 +204,7 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
     insi_entities_events: sums.events,
     insi_entities_subscribers: sums.subscribers,
     insi_entity_quota_usage_ratio_max: by('resource', ratioMax),
+    insi_refusals_total: services.refusals.recent.map(({ count, reason, tenant }) => [{ tenant, reason }, count]),
     insi_entities_near_quota: by('resource', nearQuotaCount),
   }
 }

@@ -64,11 +64,11 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
     },
 
     /** Counts a request that has been answered, or `count` similar ones, and remembers it if it was slow. */
-    done(route: Route, request: Omit<DoneRequest, 'route'>, isError: boolean, count = 1): void {
+    done(route: Route, request: Omit<DoneRequest, 'route'>, isError: boolean, count = 1, name = route.name): void {
       const kind = RULES.get(route)?.load ?? null
       if (kind === null) return
       load.count(kind, request.durationMs, isError, count)
-      if (kind !== 'other') slowRequests.note(route.name, request)
+      if (kind !== 'other') slowRequests.note(name, request)
     },
   }
 }

@@ -443,3 +443,25 @@ test('a key that is not text can be found in its database, opened and deleted', 
   await shows(page, 'Deleted')
   expect([await store.count(''), await insi.values.count('job')]).toEqual([0, 1])
 })
+
+test('a failed job is one click away, with its time and the lines of its stack trace', async () => {
+  const stack = 'Error: no paper\n    at print (worker.js:1)'
+  await insi.redis(['ZADD', 'bull:mail:failed', Date.UTC(2031, 5, 15), '7'])
+  await insi.redis(['HSET', 'bull:mail:7', 'stacktrace', JSON.stringify([stack])])
+  const page = await opened('#page=values&key=bull:mail:failed')
+  await shows(page, '2031')
+  await page.run("document.querySelector('.member a').click()")
+  await shows(page, stack)
+})
+
+test('the cluster page names a tenant at its quota, and says what to do', async () => {
+  const small = await root.entities.ensure('small', { limits: { diskBytes: 1 } })
+  await expect(root.withKey(small.key).redis(['RPUSH', 'jobs', 'job'])).rejects.toThrow('OOM')
+  const page = await opened('#page=cluster', cluster.rootKey)
+  await shows(page, 'requests of small were refused, because its disk quota is full')
+  expect(await text(page)).not.toContain('All nodes are working')
+  await page.run(
+    "[...document.querySelectorAll('.problem')].find((one) => one.innerText.includes('of small')).querySelector('button').click()",
+  )
+  await shows(page, 'tenants.shop.limits.disk')
+})

@@ -270,3 +270,14 @@ test('only root lifts the protection against flushing, which holds for Redis, sc
   await protect('off')
   expect([await redis.send('FLUSHALL'), await shop.values.get('k')]).toEqual(['OK', undefined])
 })
+
+test('set-limits warns that a declaration may undo it', async () => {
+  const warningFor = async ({ key }: { key: string }) =>
+    (
+      await run(['--private', urlOf('private'), '--root', 'api', 'set-limits', key, '--disk', '5'], {
+        INSI_INSTANCE_SECRET: SECRET,
+      })
+    ).stderr
+  expect(await warningFor(await root.entities.ensure('shop'))).toContain('tenants.shop.limits')
+  expect(await warningFor(await root.entities.create('blog'))).not.toContain('Warning')
+})

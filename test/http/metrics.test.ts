@@ -136,11 +136,11 @@ test('a scrape blocks the event loop for less than 20 ms, however much there is 
   await node.stop()
 })
 
-test('no series or label identifies an entity, and no series is in both lists', () => {
+test('only refusals identify an entity, and no series is in both lists', () => {
   for (const [name, { labels }] of Object.entries(SERIES)) {
     expect([name, labels.filter((label: string) => ['entity', 'key', 'token', 'tenant'].includes(label))]).toEqual([
       name,
-      [],
+      name === 'insi_refusals_total' ? ['tenant'] : [],
     ])
     expect(Object.hasOwn(ENTITY_SERIES, name)).toBe(false)
   }

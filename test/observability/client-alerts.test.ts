@@ -4,6 +4,7 @@ import { renderRules } from '../../scripts/generate-chart-rules.ts'
 import { delay, systemClock } from '../../src/base/clock.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { eventually } from '../support/eventually.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { withNames } from './alert-rules.ts'
@@ -34,7 +35,7 @@ async function startCluster([release, { command, route }]: [string, (typeof CLUS
   const { http } = node
   http.metrics.readFrom(metricsSourcesOf(http))
   const token = await http.createKey()
-  const client = await node.connect(token)
+
   http.replicator.propose = async () => {
     await delay(systemClock, FAILURE_AFTER_MS)
     throw insiError('NO_LEADER')
@@ -42,6 +43,11 @@ async function startCluster([release, { command, route }]: [string, (typeof CLUS
   const body = route === 'set' ? { key: 'a', value: '1' } : { key: 'a' }
   const request = () => http.call('public', `/db/api/v1/${route}`, { token, body })
   const commands = Array.from({ length: AT_ONCE }, () => command.split(' '))
+  // A failure closes its connection.
+  const send = async () => {
+    const client = await node.connect(token)
+    await client.sendAll(commands).finally(() => client.close())
+  }
   const { groups } = parse(withNames(shortened(renderRules('kubernetes'), FACTOR), release)) as {
     groups: { name: string }[]
   }
@@ -50,7 +56,7 @@ async function startCluster([release, { command, route }]: [string, (typeof CLUS
       .filter(({ name }) => ['insi-requests', 'insi-records'].includes(name))
       .map((group) => ({ ...group, name: `${group.name}-${release}` })),
     target: { address: `127.0.0.1:${http.port('ops')}`, labels: { namespace: 'insi', pod: `${release}-0` } },
-    use: () => Promise.all([client.sendAll(commands), ...commands.map(request)]),
+    use: () => Promise.all([send(), ...commands.map(request)]),
   }
 }
 
@@ -74,4 +80,40 @@ test('a cluster that fails only for Redis clients fires the same alerts as one t
     { timeoutMs: FIRING_TIMEOUT_MS },
   )
   expect(await prometheus.value('sum(insi_redis_commands_total{pod="careless-0",result="error"})')).toBeGreaterThan(0)
+})
+
+test('alerts name the tenant whose commands are refused, and end when they work again', async () => {
+  const node = await RedisNode.start()
+  started.push(node)
+  const { http } = node
+  http.metrics.readFrom(metricsSourcesOf(http))
+  const body = { key_name: 'shop', limits: { bytes_on_disk: 1 }, flush_protection: true }
+  const { key } = (await http.call('private', '/db/api/v1/admin/api/ensure', { token: ROOT_KEY, body })).json() as {
+    key: string
+  }
+  const client = await node.connect(key)
+  const prometheus = await Prometheus.start({
+    rules: withNames(shortened(renderRules('kubernetes'), FACTOR), 'insi'),
+    jobs: [
+      {
+        name: 'insi',
+        targets: [{ address: `127.0.0.1:${http.port('ops')}`, labels: { namespace: 'insi', pod: 'insi-0' } }],
+      },
+    ],
+  })
+  started.push(prometheus)
+  const fires = (...expected: string[]) =>
+    eventually(
+      'the alerts change',
+      async () => {
+        await client.sendAll([['RPUSH', 'jobs', 'job'], ['FLUSHALL']])
+        const named = (await prometheus.firing()).filter(({ labels }) => labels['tenant'] === 'shop')
+        expect(named.map(({ labels }) => `${labels['alertname']} ${labels['reason']}`).toSorted()).toEqual(expected)
+        return true
+      },
+      { timeoutMs: FIRING_TIMEOUT_MS },
+    )
+  await fires('InsiQuotaReached disk', 'InsiTenantRefused flush')
+  await http.services.limits.set(key, { diskBytes: null })
+  await fires('InsiTenantRefused flush')
 })

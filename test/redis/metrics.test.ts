@@ -2,15 +2,17 @@
 import { SLOW_REQUEST_MS_MIN } from '../../src/services/observe/request-history.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
+import { RecordingLog } from '../support/memory/recording-log.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 
 let node: RedisNode
 let client: RedisClient
 let token: string
+let log: RecordingLog
 
 async function start(config = ''): Promise<void> {
-  node = await RedisNode.start({ config })
+  node = await RedisNode.start({ config, log: (log = new RecordingLog()) })
   node.http.metrics.readFrom(metricsSourcesOf(node.http))
   token = await node.http.createKey('shop')
   client = await node.connect(token)
@@ -119,4 +121,93 @@ test('slow commands have a request ID and phases, and all phases from the second
     expect(requestId).toMatch(/^redis-1-\d+-SET$/)
     expect(phasesMs['write']).toBeGreaterThanOrEqual(SLOW_REQUEST_MS_MIN)
   }
+  await services.limits.set(token, { diskBytes: 1 })
+  await client.line('APPEND a more')
+  expect(services.slowRequests.slowest).toContainEqual(
+    expect.objectContaining({ route: 'APPEND', status: 400, error: 'OOM' }),
+  )
+  const entry = [2, expect.any(Number), expect.any(Number), ['APPEND'], expect.stringContaining('127.0.0.1'), '']
+  expect(await (await node.connect()).line('SLOWLOG GET')).toEqual([])
+  expect(await sendLines('SLOWLOG GET 1', 'SLOWLOG LEN', 'SLOWLOG RESET', 'SLOWLOG GET -1')).toEqual([
+    [entry],
+    3,
+    'OK',
+    [],
+  ])
+})
+
+test('a refusal is counted once, whichever way it arrives, and the log and the overview name its tenant', async () => {
+  await start('entityDefaults: { disk: 10 }\nlimits: { valueSizeMax: 1000 }')
+  const post = (path: string, body: object) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
+  const set = { key: 'a', value: 'confidential'.repeat(9) }
+  const ways = [
+    () => client.send('EVAL', 'redis.pcall("SET", "a", ARGV[1])', 0, set.value),
+    () => sendLines(`SET a ${set.value}`),
+    () => sendLines(`RPUSH a ${set.value}`),
+    () => sendLines('MULTI', `SET a ${set.value}`, 'EXEC'),
+    () => post('set', set),
+    () => post('batch', { operations: [{ op: 'set', ...set }] }),
+    () => post('txn', { then: [{ op: 'set', ...set }] }),
+    () => node.http.call('public', '/', { token, body: ['SET', 'a', set.value] }),
+  ]
+  for (const [at, write] of ways.entries()) {
+    await write()
+    expect(await sumOf('insi_refusals_total{tenant="shop",reason="disk"')).toBe(at + 1)
+  }
+  await client.send('EVAL', 'redis.call("SET", "a", string.rep("x", 2000))', 0)
+  await client.send('EVAL', 'return string.rep("x", 2^29)', 0)
+  await sendLines('NONSENSE takes too long', 'GET')
+  expect([await sumOf('insi_refusals_total.*"size"'), await sumOf('insi_refusals_total')]).toEqual([2, ways.length + 2])
+  expect(log.lines.filter(({ message }) => message.includes('are refused'))).toMatchObject(
+    ['disk', 'size'].map((reason) => ({ level: 'warn', fields: { entity: 'shop', reason, route: 'EVAL' } })),
+  )
+  expect(JSON.stringify(log.lines)).not.toContain('confidential')
+  expect((await node.http.services.overview()).problems).toContainEqual(
+    expect.objectContaining({ text: expect.stringContaining('shop'), runbook: 'InsiQuotaReached' }),
+  )
+})
+
+test('the number of series for refusals is limited, and they end', async () => {
+  await start()
+  const { clock, refusals } = node.http.services
+  for (let entityId = 2; entityId < 27; entityId += 1) {
+    await node.http.createKey(`"tenant" ${entityId}`)
+    refusals.note({ entityId }, 'rate', 'value.get')
+  }
+  refusals.note({ entityId: 1 }, 'disk', 'value.set')
+  expect([
+    refusals.recent.length,
+    await sumOf('insi_refusals_total.*others'),
+    await sumOf('insi_refusals_total.*shop'),
+  ]).toEqual([22, 5, 1])
+  const laterMs = clock.nowMs() + 15 * 60_000
+  clock.nowMs = () => laterMs
+  expect([refusals.problems(), await sumOf('insi_refusals_total')]).toEqual([[], 0])
+})
+
+test("INFO has the statistics of the tenant's own commands, for keys that may manage it", async () => {
+  await start()
+  await sendLines('SET a text', 'INCR a', 'GET', 'GET a', 'LPUSH a 1', 'NONSENSE', 'CLIENT ID')
+  const text = String(await client.line('INFO commandstats errorstats')).replaceAll(
+    /usec=\d+,usec_per_call=\d+\.\d\d,/g,
+    '',
+  )
+  expect(text.split('\r\n')).toEqual(
+    expect.arrayContaining([
+      'cmdstat_get:calls=1,rejected_calls=1,failed_calls=0',
+      'cmdstat_lpush:calls=1,rejected_calls=0,failed_calls=1',
+      'cmdstat_client|id:calls=1,rejected_calls=0,failed_calls=0',
+      'errorstat_ERR:count=3',
+      'errorstat_WRONGTYPE:count=1',
+    ]),
+  )
+  expect(await client.line('INFO')).not.toContain('cmdstat')
+  const made = await node.http.call('public', '/db/api/v1/keys/create', {
+    token,
+    body: { name: 'reader', permissions: ['read'] },
+  })
+  const reader = await node.connect((made.json() as { key: string }).key)
+  for (const other of [reader, await node.connect()])
+    expect(await other.line('INFO all')).not.toMatch(/cmdstat_get|errorstat_/)
+  expect(String(await reader.line('SLOWLOG GET'))).toContain('NOPERM')
 })

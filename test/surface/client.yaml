@@ -2145,6 +2145,7 @@ insi/client:
       - active
       - deleting
       - restoring
+    declared?: boolean
     key: string
     dataScopeUuid: string
     usage:

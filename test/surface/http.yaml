@@ -1857,6 +1857,7 @@ routes:
           - active
           - deleting
           - restoring
+        declared?: boolean
         usage:
           usage:
             bytes_on_disk: integer
@@ -1899,6 +1900,7 @@ routes:
               - active
               - deleting
               - restoring
+            declared?: boolean
             usage:
               usage:
                 bytes_on_disk: integer
@@ -1934,6 +1936,7 @@ routes:
           - active
           - deleting
           - restoring
+        declared?: boolean
         usage:
           usage:
             bytes_on_disk: integer
@@ -2763,12 +2766,14 @@ routes:
                 errors: integer
                 p50_ms: number
                 p99_ms: number
+              refused?: integer
           slowest:
             array of:
               time: string
               route: string
               entity: string or null
               status: integer
+              error?: string
               request_id: string
               duration_ms: number
               phases_ms:

@@ -391,6 +391,12 @@ metrics:
     unit: ratio
     labels:
       resource: any
+  insi_refusals_total:
+    type: counter
+    unit: requests
+    labels:
+      tenant: any
+      reason: any
   insi_entities_near_quota:
     type: gauge
     unit: count
@@ -583,6 +589,8 @@ alerts:
   InsiLatencyHigh: warning
   InsiReplicationSlow: warning
   InsiRateLimited: warning
+  InsiQuotaReached: critical
+  InsiTenantRefused: warning
   InsiQuotaNear: warning
   InsiDiskLow: warning
   InsiDiskFull: critical

@@ -187,6 +187,7 @@ commands:
   TIME: 1 words
   ROLE: 1 words
   WAIT: 3 words
+  SLOWLOG: 2 or more words
   READONLY: 1 words
   READWRITE: 1 words
   SENTINEL: 2 or more words

@@ -34,7 +34,7 @@ SENTINEL GET-MASTER-ADDR-BY-NAME a; SENTINEL MASTER a; SENTINEL MASTERS; SENTINE
 
 /** Their replies depend on the time, on chance, or on the connection. */
 const CHANGING =
-  'XINFO CONSUMERS $x g; RANDOMKEY; TIME; INFO; HELLO; CLIENT ID; CLIENT INFO; CLIENT LIST; PUBSUB NUMPAT'
+  'XINFO CONSUMERS $x g; RANDOMKEY; TIME; INFO; SLOWLOG GET; SLOWLOG LEN; SLOWLOG RESET; HELLO; CLIENT ID; CLIENT INFO; CLIENT LIST; PUBSUB NUMPAT'
 
 const commandsIn = (text: string): string[][] => text.split(';').map((line) => line.trim().split(' '))
 

@@ -383,6 +383,28 @@ groups:
           summary: '{{ $value | humanize }} requests per second are rejected with 429 by limiter {{ $labels.limiter }}.'
           description: A client is sending more requests than it is allowed to, and ignores the Retry-After header. `insic --root top` shows the tenants with the most requests.
           runbook: docs/runbooks/InsiRateLimited.md
+      - alert: InsiQuotaReached
+        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"disk|memory|events|subscribers"}[2m])) > 0
+        for: 3m
+        labels:
+          severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).
+          description: Raise the limit, or let the application delete data. For a tenant of the chart, change `tenants.NAME.limits` in its values.
+          runbook: docs/runbooks/InsiQuotaReached.md
+      - alert: InsiTenantRefused
+        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"size|time|flush"}[5m])) > 0
+        for: 6m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: Requests of {{ $labels.tenant }} keep being refused ({{ $labels.reason }}).
+          description: The log names the route or command. Change the application, or the limit that its error names.
+          runbook: docs/runbooks/InsiTenantRefused.md
       - alert: InsiQuotaNear
         expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",resource!="memory"} or (insi_entity_quota_usage_ratio_max{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} unless on (pod) insi_cache_evicts{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} == 1)) >= 0.9
         for: 15m

@@ -1,6 +1,7 @@
 // admin ops, admin insight, api limits and api set-limits: shows what entities use, and changes their limits.
 import { LimitsClient } from '../../client/entities.ts'
 import { Insight } from '../../client/insight.ts'
+import { declaredLimitsText } from '../../client/monitoring.ts'
 import { USAGE_AND_LIMITS } from '../../contract/entity-routes.ts'
 import type { Limits, UsageAndLimits } from '../../contract/entity-routes.ts'
 import { ENTITY, INSIGHT } from '../../contract/insight-routes.ts'
@@ -122,6 +123,12 @@ export async function showLimits(context: CommandContext): Promise<void> {
 export async function setLimits(context: CommandContext): Promise<void> {
   const limits = limitFlags(context)
   await new LimitsClient(context.http()).set(argument(context, 0), limits)
+  const entity = await new Insight(context.http()).entity(argument(context, 0)).catch(() => null)
+  if (entity?.declared)
+    context.output.complain({
+      text: `Warning: This tenant is declared. ${declaredLimitsText(singleLine(entity.name))}`,
+      color: 'yellow',
+    })
   succeed(context)
 }
 

@@ -30,7 +30,13 @@ function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: numb
   if (found.length === 0) return ['No read or write took longer than 100 ms.']
   const lines = found.map((request) => {
     const { durationMs, entity, nodeId, requestId, route, status, time } = request
-    const fields = [time.slice(...CLOCK_TIME_SECONDS), String(Math.round(durationMs)), nodeId, route, String(status)]
+    const fields = [
+      time.slice(...CLOCK_TIME_SECONDS),
+      String(Math.round(durationMs)),
+      nodeId,
+      route,
+      request.error ?? String(status),
+    ]
     // Tenants choose these names.
     return [...fields, singleLine(entity ?? '-'), requestId, longestPhases(request)]
   })
@@ -46,13 +52,16 @@ function loadLines(nodes: readonly NodeRequests[], space: string): Line[] {
   const columns = (first: string, ...rest: readonly string[]): string =>
     [first.padEnd(5), ...rest.map((text) => text.padStart(8))].join(space)
   const ms = (value: number | undefined): string => (value === undefined ? '-' : String(value))
-  const rows = [...totalLoad(nodes, STEP_MS)].map(([timeMs, { errorsPerSecond, other, reads, writes }]): Line => {
+  const loads = [...totalLoad(nodes, STEP_MS)]
+  const hasRefusals = loads.some(([, { refusedPerSecond }]) => refusedPerSecond > 0)
+  const last = (text: string): string => (hasRefusals ? space + text.padStart(9) : '')
+  const rows = loads.map(([timeMs, { errorsPerSecond, other, reads, refusedPerSecond, writes }]): Line => {
     const rates = [reads.perSecond, writes.perSecond, other.perSecond, errorsPerSecond].map((rate) => rate.toFixed(1))
     const time = new Date(timeMs).toISOString().slice(...CLOCK_TIME)
-    const text = columns(time, ...rates, ms(reads.p99Ms), ms(writes.p99Ms))
-    return errorsPerSecond > 0 ? { text, color: 'yellow' } : text
+    const text = columns(time, ...rates, ms(reads.p99Ms), ms(writes.p99Ms)) + last(refusedPerSecond.toFixed(1))
+    return errorsPerSecond + refusedPerSecond > 0 ? { text, color: 'yellow' } : text
   })
-  const head = columns('UTC', 'READS/S', 'WRITES/S', 'OTHER/S', 'ERRORS/S', 'READ MS', 'WRITE MS')
+  const head = columns('UTC', 'READS/S', 'WRITES/S', 'OTHER/S', 'ERRORS/S', 'READ MS', 'WRITE MS') + last('REFUSED/S')
   return [{ text: head, color: 'cyan' }, ...rows]
 }
 

@@ -5,6 +5,7 @@ import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { reasonOf } from '../../services/observe/refusals.ts'
 import { sendError } from '../answers.ts'
 import type { HttpDeps, Middleware } from '../context.ts'
 import { refuseStream } from '../event-stream.ts'
@@ -27,7 +28,7 @@ const DETAIL_HEADERS: Partial<Record<ErrorCode, Readonly<Record<string, string>>
 /** Retry-After value if the node is temporarily unable to serve the request. */
 const UNAVAILABLE_RETRY_SECONDS = '1'
 
-export function errors({ clock, log }: HttpDeps): Middleware {
+export function errors({ clock, log, services }: HttpDeps): Middleware {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
   return async (ctx, next) => {
     try {
@@ -39,15 +40,17 @@ export function errors({ clock, log }: HttpDeps): Middleware {
         return
       }
       const { status, headers, code, message } = errorAnswer(error)
+      const { caller, endpoint, requestId } = ctx.state
+      if (caller !== null && endpoint !== null)
+        services.refusals.note(caller, reasonOf(code), endpoint.route.name, requestId)
       const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null
       if (skipped !== null) {
-        const { requestId, endpoint } = ctx.state
         const fields = { requestId, route: endpoint?.route.name, err: error }
         log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
       }
       if (refuseStream(ctx, code, message)) return
-      const more = ctx.state.endpoint?.route.commands === true ? { error: message } : {}
-      sendError(ctx, status, errorBody(code, message, ctx.state.requestId, more), headers)
+      const more = endpoint?.route.commands === true ? { error: message } : {}
+      sendError(ctx, status, errorBody(code, message, requestId, more), headers)
     }
   }
 }

@@ -8,6 +8,7 @@ import type { OPERATION_RESULT } from '../../contract/transaction-routes.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/caller.ts'
 import { rejectionText } from '../../services/key-values.ts'
+import { reasonOf } from '../../services/observe/refusals.ts'
 import type { ParsedOperation } from '../../services/operation-commands.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
@@ -26,6 +27,8 @@ export function transactionHandlers({ services }: HttpDeps): Handlers {
         if (operations.length === 0) throw insiError('MISSING_FIELD', BATCH.missing('operations'))
         await limit(services.admission, caller, operations)
         const results = await transactions.batch(caller, operations, signal)
+        for (const one of results)
+          if (!one.ok) services.refusals.note(caller, reasonOf(one.code), TRANSACTIONS.batch.name)
         return { results: results.map((result, at) => resultOf(result, operations[at])) }
       },
       BATCH,

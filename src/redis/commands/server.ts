@@ -16,6 +16,7 @@ import type { RedisConnection } from '../session/connection.ts'
 import { routeOf } from './access.ts'
 import { acting, family, planned, served } from './command.ts'
 import type { Commands } from './command.ts'
+import { SLOWLOG, commandFacts, errorFacts } from './statistics.ts'
 
 const MS_PER_SECOND = 1_000
 
@@ -38,6 +39,7 @@ export const SERVER_COMMANDS: Commands = {
     if (integerOf(timeout) < 0) throw new RedisError('ERR timeout is negative')
     out.integer(deps.replicator.channel.voters.count > 1 ? 1 : 0)
   }),
+  SLOWLOG,
   // Every node serves reads and writes.
   READONLY: acting(1, () => {}),
   READWRITE: acting(1, () => {}),
@@ -122,6 +124,8 @@ const SECTIONS: Readonly<Record<string, (connection: RedisConnection, caller: Ca
     connected_slaves: 0,
     insi_applied_index: deps.replicator.status().appliedIndex,
   }),
+  Commandstats: ({ tenant }, caller) => usageFor(caller, commandFacts(tenant.stats)),
+  Errorstats: ({ tenant }, caller) => usageFor(caller, errorFacts(tenant.stats)),
   Cluster: () => ({ cluster_enabled: 0 }),
   Keyspace: keyspaceOf,
 }
@@ -129,10 +133,11 @@ const SECTIONS: Readonly<Record<string, (connection: RedisConnection, caller: Ca
 async function info(connection: RedisConnection, [, ...names]: readonly Buffer[]): Promise<void> {
   const caller = await connection.authenticated()
   const wanted = new Set(names.map(word))
-  const isAll = wanted.size === 0 || ['ALL', 'DEFAULT', 'EVERYTHING'].some((name) => wanted.has(name))
+  const isAll = wanted.has('ALL') || wanted.has('EVERYTHING')
+  const isDefault = wanted.size === 0 || wanted.has('DEFAULT')
   const sections: string[] = []
   for (const [name, factsOf] of Object.entries(SECTIONS)) {
-    if (!isAll && !wanted.has(name.toUpperCase())) continue
+    if (!isAll && !(isDefault && name !== 'Commandstats') && !wanted.has(name.toUpperCase())) continue
     const facts = Object.entries(await factsOf(connection, caller))
     const lines = facts.map(([fact, value]) => (value === undefined ? '' : `${fact}:${value}\r\n`))
     sections.push(`# ${name}\r\n${lines.join('')}`)

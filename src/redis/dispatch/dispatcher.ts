@@ -7,7 +7,7 @@ import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
-import { NO_AUTH, RedisError, errorReplyText, isServerError, isTemporary, isUnavailable } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, errorReplyText, isTemporary, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
@@ -97,7 +97,7 @@ export class Dispatcher implements Dispatching {
       out.status('QUEUED')
     } catch (error) {
       if (isQueued) transaction.break()
-      if (isServerError(error)) connection.deps.metrics.onServerError()
+      this.#meter.countRejected(named, asError(error))
       this.#refuse(args, error)
     }
   }
@@ -172,7 +172,7 @@ export class Dispatcher implements Dispatching {
       ? list(storedListsOf(connection, access), request.args, connection.out)
       : serve?.(connection, request.args))
     this.#answerCount += 1
-    this.#meter.count(request, false)
+    this.#meter.count(request)
   }
 
   get #errand(): Errand {
@@ -197,9 +197,9 @@ export class Dispatcher implements Dispatching {
         this.#isSilent = true
         this.#connection.quit()
       } else this.#refuse(request.args, error)
-      return this.#meter.count(request, true, error)
+      return this.#meter.count(request, asError(error))
     }
-    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply))
+    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply) ? reply : undefined)
   }
 
   #refuse([name, number]: Args, error: unknown): void {

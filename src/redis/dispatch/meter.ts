@@ -1,11 +1,34 @@
-// Adds the commands of a connection to the metrics, the load of the node, its slow requests and its log.
+// Adds the commands of a connection to the metrics, the load of the node, its slow requests, its log, and the tenant's statistics.
+import { InsiError } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
+import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import { reasonOf } from '../../services/observe/refusals.ts'
+import type { RefusalReason } from '../../services/observe/refusals.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
-import { isServerError } from '../protocol/errors.ts'
+import type { TableEntry } from '../commands/command.ts'
+import { isArityMet } from '../protocol/arguments.ts'
+import { errorReplyText, isServerError, isTemporary } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
+
+/** The limits that have no error code. Only their texts arrive from other nodes. */
+const REASONS_BY_TEXT: readonly (readonly [RegExp, RefusalReason])[] = [
+  [/^NOPERM /, 'permission'],
+  [/^ERR [a-z ]+ takes too long/, 'time'],
+  [/^ERR (the command (needs too much|has too many)|more than \d+ keys|a command can wait for at most)/, 'size'],
+  [/^ERR the rate limit/, 'rate'],
+]
+/** Enough of an encoded error to classify it. */
+const ERROR_START_BYTES = 80
+
+/** `status` is what HTTP would respond with, and `word` begins the reply. */
+interface Failure {
+  readonly status: number
+  readonly word: string
+}
 
 export class Meter {
   readonly #connection: RedisConnection
@@ -16,7 +39,7 @@ export class Meter {
   #durationMs = 0
   #wasSlow = false
   #trace: RequestTrace | null = null
-  /** The first of the commands with the same rules that have just succeeded together. They are noted as one. */
+  /** The first of the commands with the same name that have just succeeded together. They are noted as one. */
   #succeeded: Request | null = null
   #succeededCount = 0
 
@@ -49,46 +72,72 @@ export class Meter {
     return runTraced(this.#trace, work)
   }
 
-  /** Call end() after the last command. An error that is already encoded has no `failure`. */
-  count(request: Request, isFailed: boolean, failure?: unknown): void {
-    const { clock, log, metrics } = this.#connection.deps
-    const { name } = request.command
-    if (failure !== undefined || request.rules !== this.#succeeded?.rules) this.end()
-    this.#durationMs = clock.monotonicMs() - this.#startedMs
-    metrics.onCommand(name, isFailed ? 'error' : 'ok', this.#durationMs, this.#connection.hasWaited)
-    if (failure === undefined || !isServerError(failure)) {
-      this.#succeeded ??= request
-      this.#succeededCount += 1
-      return
-    }
-    metrics.onServerError()
-    const skipped = this.#failures.take(clock.monotonicMs())
-    if (skipped !== null)
-      log.warn({ requestId: this.#requestIdOf(name), command: name, err: failure, skipped }, 'command failed')
-    this.#note(request, true, 1)
+  /** Call end() after the last command. `error` can be encoded. */
+  count(request: Request, error?: Error | Buffer): void {
+    const { deps, hasWaited, tenant } = this.#connection
+    const { command } = request
+    if (error !== undefined || command !== this.#succeeded?.command) this.end()
+    this.#durationMs = deps.clock.monotonicMs() - this.#startedMs
+    deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
+    if (error !== undefined)
+      return this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, request.args)))
+    tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
+    this.#succeeded ??= request
+    this.#succeededCount += 1
+  }
+
+  /** For a command that has failed before it was prepared. It may be unknown. */
+  countRejected(command: TableEntry | undefined, error: Error): void {
+    this.#countError(command, error, true)
   }
 
   end(): void {
-    if (this.#succeeded !== null) this.#note(this.#succeeded, false, this.#succeededCount)
+    if (this.#succeeded !== null) this.#note(this.#succeeded, this.#succeededCount)
     this.#succeeded = null
     this.#succeededCount = 0
   }
 
-  #note({ command, rules }: Request, isError: boolean, count: number): void {
+  #countError(command: TableEntry | undefined, error: Error | Buffer, isRejected: boolean): Failure {
+    const connection = this.#connection
+    const { clock, log, metrics, services } = connection.deps
+    const { fullName = 'unknown', name = 'UNKNOWN' } = command ?? {}
+    const requestId = this.#requestIdOf(name)
+    const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
+    const code = error instanceof InsiError ? error.code : ''
+    const reason = reasonOf(code) ?? REASONS_BY_TEXT.find(([pattern]) => pattern.test(text))?.[1]
+    const isLoading = isTemporary(error) && !connection.memory.isForRequest
+    const word = isLoading ? 'LOADING' : (/^[A-Z]{1,32}(?=\s|$)/.exec(text)?.[0] ?? 'ERR')
+    if (connection.isLoggedIn) {
+      const { stats } = connection.tenant
+      stats.countError(word)
+      if (command !== undefined)
+        stats.countCall(fullName, isRejected || reason ? 'rejected' : 'failed', this.#durationMs)
+      services.refusals.note(connection.caller, reason, fullName.toUpperCase(), requestId)
+    }
+    const isOwnFault = !Buffer.isBuffer(error) && isServerError(error)
+    if (isOwnFault) {
+      metrics.onServerError()
+      const skipped = isRejected ? null : this.#failures.take(clock.monotonicMs())
+      if (skipped !== null) log.warn({ requestId, command: name, err: error, skipped }, 'command failed')
+    }
+    return { status: isErrorCode(code) ? ERRORS[code].status : isOwnFault ? 500 : 400, word }
+  }
+
+  #note({ command: { fullName, name }, rules: own }: Request, count: number, failure?: Failure): void {
+    // A transaction that has run is noted with its commands.
+    const rules = own ?? (failure !== undefined && name === 'EXEC' ? TRANSACTIONS.txn : null)
     if (rules === null) return
     const { caller, deps } = this.#connection
-    const [durationMs, limiter] = [this.#durationMs, this.#admittedMs - this.#startedMs]
+    const [durationMs, status] = [this.#durationMs, failure?.status ?? 200]
+    const done = { status, requestId: '', durationMs, caller, trace: null }
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
-    const trace = this.#wasSlow
-      ? (this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) })
-      : null
-    const requestId = this.#wasSlow ? this.#requestIdOf(command.name) : ''
-    deps.services.admission.done(
-      rules,
-      { status: isError ? 500 : 200, requestId, durationMs, caller, trace },
-      isError,
-      count,
-    )
+    if (!this.#wasSlow) return deps.services.admission.done(rules, done, status >= 500, count)
+    const limiter = this.#admittedMs - this.#startedMs
+    const trace = this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) }
+    const slow = { ...done, requestId: this.#requestIdOf(name), trace, ...(failure && { error: failure.word }) }
+    deps.services.admission.done(rules, slow, status >= 500, count, fullName.toUpperCase())
+    const { address, name: clientName, tenant } = this.#connection
+    tenant.stats.addSlow({ timeMs: deps.clock.nowMs(), durationMs, fullName, address, clientName })
   }
 
   #requestIdOf(name: string): string {

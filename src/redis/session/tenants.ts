@@ -3,9 +3,12 @@ import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
+import { CommandStats } from './command-stats.ts'
 
 /** Tenants whose figures are remembered although they have no connections. */
 const IDLE_TENANTS_MAX = 10_000
+/** This many entries of statistics count as another tenant. */
+const STATS_PER_TENANT = 8
 const CONNECTIONS_SHARE_MAX = 0.9
 /** Counting reads every key, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
 const COUNT_REUSE_FACTOR = 50
@@ -20,6 +23,7 @@ interface KeyCount {
 
 export class Tenant<Connection> {
   readonly connections = new Set<Connection>()
+  readonly stats = new CommandStats()
   connectionCount = 0
   commandCount = 0
   hitCount = 0
@@ -49,7 +53,10 @@ export class Tenant<Connection> {
 
 export class Tenants<Connection> {
   readonly #connected = new Map<EntityId, Tenant<Connection>>()
-  readonly #idle = new RecentMap<EntityId, Tenant<Connection>>(IDLE_TENANTS_MAX)
+  readonly #idle = new RecentMap<EntityId, Tenant<Connection>>(
+    IDLE_TENANTS_MAX,
+    (_, { stats }) => 1 + Math.floor(stats.size / STATS_PER_TENANT),
+  )
 
   connectionsOf(entityId: EntityId): Iterable<Connection> {
     return this.#connected.get(entityId)?.connections ?? []

@@ -4,6 +4,7 @@ import type { EntityInsight, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITIES_PER_PAGE_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
 import type { Caller } from '../caller.ts'
 import { aliasTokens } from '../entities/api-keys.ts'
@@ -19,6 +20,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       scopeUuid,
       keyUuid,
       status,
+      ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && { declared: true }),
       usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
     }
   }

@@ -6,6 +6,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Parts } from '../parts.ts'
 import { CachedQueues } from './cached-queues.ts'
 import type { HealthService } from './health.ts'
+import { Refusals } from './refusals.ts'
 import { LoadHistory, SlowRequests } from './request-history.ts'
 
 const REPORT_WAIT_MS = 500
@@ -24,6 +25,7 @@ export function createReports(deps: ReportsDeps) {
   const load = new LoadHistory(clock)
   const slowRequests = new SlowRequests(deps)
   const cachedQueues = new CachedQueues(deps)
+  const refusals = new Refusals(deps, load)
   const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
     nodeId: replicator.status().nodeId,
     ...(await machineLoad()),
@@ -32,10 +34,11 @@ export function createReports(deps: ReportsDeps) {
   }))
   const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,
-    problems: [...health.problems(), ...cachedQueues.problems()],
+    problems: [...health.problems(), ...refusals.problems(), ...cachedQueues.problems()],
   }))
   return {
     cachedQueues,
+    refusals,
     /** Must be notified of each request. */
     load,
     /** Must be notified of each data read and write. */

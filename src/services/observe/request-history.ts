@@ -27,6 +27,7 @@ export class LoadHistory {
   readonly #startedMs: number
   /** A ring in which each step replaces the one from an hour before. */
   readonly #counts = new Uint32Array(STEPS * LOAD_KINDS.length * CELLS)
+  readonly #refused = new Uint32Array(STEPS)
   /** The step stored at each position in the ring. */
   readonly #steps = new Float64Array(STEPS)
 
@@ -42,6 +43,12 @@ export class LoadHistory {
     if (isError) this.#increase(start + BUCKETS, count)
   }
 
+  countRefused(): void {
+    const step = Math.floor(this.#clock.nowMs() / LOAD_STEP_MS)
+    this.#startOf(step, 'other')
+    this.#refused[step % STEPS] = (this.#refused[step % STEPS] ?? 0) + 1
+  }
+
   /** The completed steps since the node started, oldest first. */
   steps(): Load[] {
     const nowMs = this.#clock.nowMs()
@@ -53,7 +60,14 @@ export class LoadHistory {
       const [reads = null, writes = null, other = null] = LOAD_KINDS.map((kind) =>
         this.#steps[step % STEPS] === step ? this.#summaryOf(this.#startOf(step, kind)) : null,
       )
-      return { time: new Date(step * LOAD_STEP_MS).toISOString(), reads, writes, other }
+      const refused = this.#steps[step % STEPS] === step ? (this.#refused[step % STEPS] ?? 0) : 0
+      return {
+        time: new Date(step * LOAD_STEP_MS).toISOString(),
+        reads,
+        writes,
+        other,
+        ...(refused > 0 && { refused }),
+      }
     })
   }
 
@@ -67,6 +81,7 @@ export class LoadHistory {
     const start = place * LOAD_KINDS.length * CELLS
     if (this.#steps[place] !== step) {
       this.#steps[place] = step
+      this.#refused[place] = 0
       this.#counts.fill(0, start, start + LOAD_KINDS.length * CELLS)
     }
     return start + LOAD_KINDS.indexOf(kind) * CELLS
@@ -90,7 +105,7 @@ const SLOW_REQUESTS_MAX = 50
 export const SLOW_REQUEST_MS_MIN = 100
 const CHECK_INTERVAL_MS = 1_000
 
-export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'requestId' | 'durationMs'> {
+export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'error' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
   readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }

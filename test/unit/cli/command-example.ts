@@ -6,6 +6,7 @@ export interface CommandExample {
   readonly answer?: ScriptedAnswer
   /** Route and fields of the request. Absent if no request is sent. */
   readonly sent?: readonly [route: string, fields: Record<string, unknown>]
+  readonly sentNext?: CommandExample['sent']
   readonly stdout: string
   readonly stderr?: string
   readonly json: unknown

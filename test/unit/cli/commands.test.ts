@@ -33,7 +33,7 @@ describe.each(EXAMPLES.map((example) => [example.words.join(' '), example] as co
       path.replace('/db/api/v1/', ''),
       { ...query, ...(body as object | undefined) },
     ])
-    expect(requests).toEqual(sent === undefined ? [] : [sent])
+    expect(requests).toEqual([sent, example.sentNext].filter((one) => one !== undefined))
   })
 
   test('prints one line of JSON and nothing else with -o json', async () => {

@@ -113,6 +113,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
       'admin/limits/set',
       { api_key: TENANT, limits: { bytes_on_disk: 5, bytes_in_memory: -7, rate_per_second_data_limit: 0 } },
     ],
+    sentNext: ['admin/insight/entity', { root_api_key: TENANT }],
     ...OK,
   },
   {

@@ -1,0 +1,58 @@
+// What the commands of one tenant have done on this node. It has no keys or values.
+
+/** Scripts can make up kinds of errors. Further ones count as ERR. */
+const ERROR_KINDS_MAX = 32
+const SLOW_COMMANDS_MAX = 128
+
+interface Calls {
+  count: number
+  durationMs: number
+  /** Refused by a limit, or before they ran. They are not in `count`. */
+  rejectedCount: number
+  failedCount: number
+}
+
+interface SlowCommand {
+  readonly id: number
+  readonly timeMs: number
+  readonly durationMs: number
+  readonly fullName: string
+  readonly address: string
+  readonly clientName: string
+}
+
+export class CommandStats {
+  /** By the full name of the command. */
+  readonly calls = new Map<string, Calls>()
+  /** By the first word of the error. */
+  readonly errors = new Map<string, number>()
+  /** The newest first. */
+  readonly slow: SlowCommand[] = []
+  #slowCount = 0
+
+  get size(): number {
+    return this.calls.size + this.errors.size + this.slow.length
+  }
+
+  countCall(fullName: string, result: 'ok' | 'failed' | 'rejected', durationMs: number): void {
+    let calls = this.calls.get(fullName)
+    if (calls === undefined)
+      this.calls.set(fullName, (calls = { count: 0, durationMs: 0, rejectedCount: 0, failedCount: 0 }))
+    if (result === 'failed') calls.failedCount += 1
+    if (result === 'rejected') calls.rejectedCount += 1
+    else {
+      calls.count += 1
+      calls.durationMs += durationMs
+    }
+  }
+
+  countError(word: string): void {
+    const kind = this.errors.has(word) || this.errors.size < ERROR_KINDS_MAX ? word : 'ERR'
+    this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1)
+  }
+
+  addSlow(command: Omit<SlowCommand, 'id'>): void {
+    if (this.slow.unshift({ ...command, id: this.#slowCount }) > SLOW_COMMANDS_MAX) this.slow.pop()
+    this.#slowCount += 1
+  }
+}
