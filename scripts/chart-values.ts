@@ -155,7 +155,8 @@ export const PARENT_VALUES = {
   enabled: { type: 'boolean', description: 'For `condition: insi.enabled` in a parent chart.' },
   global: {
     type: 'object',
-    description: 'Values of a parent chart. This chart uses imageRegistry, imagePullSecrets and storageClass.',
+    description:
+      'Values of a parent chart. This chart uses imageRegistry, imagePullSecrets, defaultStorageClass, storageClass and compatibility.openshift.adaptSecurityContext.',
   },
 }
 
@@ -398,6 +399,10 @@ export const CHART_VALUES: ValueTree = {
   ),
   networkPolicy: group('Controls who can connect to the pods. The Raft port is open only to the other nodes.', {
     enabled: boolean(true, 'Create the NetworkPolicy.'),
+    serviceMesh: boolean(
+      false,
+      'Allow the traffic of Istio or Linkerd: their tunnels, and all outgoing connections. The lists below do not apply to traffic in a tunnel.',
+    ),
     clients: list(
       'Peers that may connect to the public port, in the format of the from field of a NetworkPolicy. Empty: everyone.',
     ),
@@ -409,10 +414,7 @@ export const CHART_VALUES: ValueTree = {
     'Name of the StatefulSet and the service, and prefix of all other names. Empty: derived from the release name. It cannot be changed after the first install.',
     { pattern: '^$|^[a-z]([-a-z0-9]*[a-z0-9])?$', maxLength: 40 },
   ),
-  ignoreGlobal: boolean(
-    false,
-    'Do not use global.imageRegistry, global.imagePullSecrets and global.storageClass of a parent chart.',
-  ),
+  ignoreGlobal: boolean(false, 'Do not use the global values of a parent chart.'),
   commonLabels: strings('Labels for all objects and pods.'),
   objectPatches: field(
     {

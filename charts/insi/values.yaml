@@ -253,6 +253,9 @@ monitoring:
 networkPolicy:
   # Create the NetworkPolicy.
   enabled: true
+  # Allow the traffic of Istio or Linkerd: their tunnels, and all outgoing connections. The lists below do not apply
+  # to traffic in a tunnel.
+  serviceMesh: false
   # Peers that may connect to the public port, in the format of the from field of a NetworkPolicy. Empty: everyone.
   clients: []
   # Peers that may connect to the private port, in addition to the nodes. Empty: none.
@@ -264,7 +267,7 @@ networkPolicy:
 # cannot be changed after the first install.
 fullnameOverride: ''
 
-# Do not use global.imageRegistry, global.imagePullSecrets and global.storageClass of a parent chart.
+# Do not use the global values of a parent chart.
 ignoreGlobal: false
 
 # Labels for all objects and pods.

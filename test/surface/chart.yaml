@@ -405,6 +405,8 @@ monitoring:
           - InsiCacheNoLeader
           - InsiCacheEmptied
           - InsiLogArchiveBehind
+          - InsiQuotaReached
+          - InsiTenantRefused
       default: '[]'
     runbookBaseUrl:
       type: string
@@ -425,6 +427,9 @@ networkPolicy:
   enabled:
     type: boolean
     default: 'true'
+  serviceMesh:
+    type: boolean
+    default: 'false'
   clients:
     type: array of object
     default: '[]'

@@ -118,7 +118,9 @@ describe('options and chart values', () => {
     const assigned = (lines: RegExp) => (text: string) =>
       matches(text, lines).flatMap((line) => matches(line, /(?<=--set(-\w+)? '?)[a-z][\w.-]*(?=[=[])/g))
     expect(unknown(assigned(/\bhelm .*/g), (name) => isIn(VALUES, name))).toEqual([])
-    expect(unknown(assigned(/.+/g), (name) => isIn(ALL, name))).toEqual([])
+    // Global values have no default, so they are not recorded.
+    const globals = ['global.compatibility.openshift.adaptSecurityContext']
+    expect(unknown(assigned(/.+/g), (name) => isIn([...ALL, ...globals], name))).toEqual([])
   })
 })
 

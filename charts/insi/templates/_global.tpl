@@ -22,7 +22,8 @@
 {{- if hasKey .spec "storageClassName" }}{{ .spec.storageClassName | default "-" }}{{ end -}}
 {{- end -}}
 {{- else -}}
-{{- (include "insi.global" . | fromJson).storageClass | default "" -}}
+{{- $global := include "insi.global" . | fromJson -}}
+{{- $global.storageClass | default $global.defaultStorageClass | default "" -}}
 {{- end -}}
 {{- end -}}
 
@@ -33,4 +34,17 @@
 {{- $secrets = append $secrets (ternary . (dict "name" (toString .)) (kindIs "map" .)) -}}
 {{- end -}}
 {{- uniq $secrets | toYaml -}}
+{{- end -}}
+
+{{- /* pod.securityContext, without the IDs if OpenShift assigns them. With auto, nodes that already run with a user ID keep it. */ -}}
+{{- define "insi.podSecurityContext" -}}
+{{- $mode := (((include "insi.global" . | fromJson).compatibility).openshift).adaptSecurityContext | toString -}}
+{{- $adapts := eq $mode "force" -}}
+{{- if and (eq $mode "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1") -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "insi.fullname" .) -}}
+{{- $adapts = not (dig "spec" "template" "spec" "securityContext" "runAsUser" "" $running) -}}
+{{- end -}}
+{{- $context := .Values.pod.securityContext -}}
+{{- if $adapts }}{{ $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}{{ end -}}
+{{- toYaml $context -}}
 {{- end -}}

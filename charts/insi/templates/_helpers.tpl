@@ -139,7 +139,7 @@ app.kubernetes.io/part-of: insi
 {{- define "insi.pod" -}}
 enableServiceLinks: false
 securityContext:
-  {{- toYaml .Values.pod.securityContext | nindent 2 }}
+  {{- include "insi.podSecurityContext" . | nindent 2 }}
 {{- with include "insi.pullSecrets" . | fromYamlArray }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}

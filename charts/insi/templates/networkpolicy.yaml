@@ -1,3 +1,16 @@
+{{- define "insi.meshIngress" -}}
+{{- if .Values.networkPolicy.serviceMesh }}
+    # The tunnels of Istio's ambient mode and of Linkerd.
+    - ports:
+        - port: 15008
+        - port: 4143
+    # In ambient mode, the probes of the kubelet come from these addresses.
+    - from:
+        - ipBlock: { cidr: 169.254.7.127/32 }
+        - ipBlock: { cidr: 'fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128' }
+{{- end }}
+{{- end -}}
+
 {{- define "insi.objects.networkpolicy" -}}
 {{- if .Values.networkPolicy.enabled }}
 {{- $ports := include "insi.ports" . | fromYaml }}
@@ -66,7 +79,12 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- include "insi.meshIngress" . }}
   egress:
+    {{- if .Values.networkPolicy.serviceMesh }}
+    # The chart does not know where the control plane of the mesh is.
+    - {}
+    {{- end }}
     # DNS. Many network plug-ins check the port of the DNS pods, which is 5353 on OpenShift, 8053 on Gardener and 1053 in vcluster.
     - ports:
         {{- range $port := list 53 5353 8053 1053 }}

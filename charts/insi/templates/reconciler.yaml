@@ -238,6 +238,7 @@ spec:
   ingress:
     - ports:
         - port: 9090
+    {{- include "insi.meshIngress" . }}
 {{- end }}
 {{- end }}
 {{- end -}}

@@ -1,5 +1,6 @@
 // Tests that the rendered chart also works where Kubernetes or the tool that applies it is stricter than `helm install` on a test cluster.
 import { parseAllDocuments } from 'yaml'
+import { configOf } from '../../support/nodes/config-of.ts'
 import { render, requireHelm } from '../support/cluster-tools.ts'
 
 requireHelm()
@@ -67,4 +68,56 @@ test('no object contains a key twice if two values set the same label, because F
   expect(teams).toEqual(new Set(['commonLabels', 'monitoring.labels', 'monitoring.dashboards.labels']))
   const set = documents.find((document) => document.get('kind') === 'StatefulSet')
   expect(set?.getIn(['spec', 'template', 'metadata', 'labels', 'team'])).toBe('pod.labels')
+})
+
+test('a service mesh gets its tunnels and its control plane only if it is asked for', async () => {
+  const mesh = ['networkPolicy.serviceMesh=true']
+  expect((await render(mesh)).match(/port: 15008/g)).toHaveLength(2)
+  expect((await fieldsNamed('egress', mesh))[0]).toContainEqual({})
+  expect(await render([])).not.toContain('15008')
+})
+
+test("a parent chart's default storage class and OpenShift option apply", async () => {
+  expect(await fieldsNamed('storageClassName', ['global.defaultStorageClass=fast'])).toEqual(['fast'])
+  const option = 'global.compatibility.openshift.adaptSecurityContext'
+  expect(await render([...BACKUP, `${option}=force`])).not.toContain('65532')
+  expect(await render([`${option}=auto`], ['--api-versions', 'security.openshift.io/v1'])).not.toContain('65532')
+  expect(await render([`${option}=auto`])).toContain('runAsUser: 65532')
+})
+
+test('the notes show the quotas, and warn about those that the nodes cannot hold', async () => {
+  // `helm template` does not print the notes.
+  const object = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: 'notes' },
+    data: { notes: '{{ include "insi.quotaNotes" . | b64enc }}' },
+  }
+  const notesOf = async (...values: string[]): Promise<string> =>
+    atob(
+      /notes: ['"]?([\w+/=]+)/.exec(
+        await render(values, ['--set-json', `extraObjects=${JSON.stringify([object])}`]),
+      )?.[1] ?? '',
+    )
+  const { diskBytes, memoryBytes } = configOf().entityDefaults
+  expect(await notesOf()).toMatch(
+    new RegExp(`default +disk ${diskBytes! / 2 ** 30}Gi, cache ${memoryBytes! / 2 ** 20}Mi$`),
+  )
+  expect(
+    await notesOf('tenants.a.limits.disk=4Gi', 'tenants.b.limits.memory=8Gi', 'config.entityDefaults.disk=3GiB'),
+  ).toMatch(/disk quotas allow 7Gi, but disks of 8Gi.*memory quotas allow 8Gi, but pods of 2Gi/s)
+  expect(await notesOf('tenants.a.limits.disk=unlimited', 'tenants.a.limits.memory=0')).toContain(
+    'disk unlimited, cache 0 (WARNING',
+  )
+})
+
+test('the protection and the overlap of a tenant reach the reconciler', async () => {
+  const [list] = await fieldsNamed('tenants.json', [
+    'tenants.a.flushProtection=false',
+    'tenants.a.keyOverlap=0s',
+    'tenants.b.keyOverlap=2h',
+  ])
+  expect(JSON.parse(String(list))).toMatchObject({
+    tenants: [{ flushProtection: false, keyOverlapMs: 0 }, { keyOverlapMs: 7_200_000 }],
+  })
 })
