@@ -188,7 +188,7 @@ test('the number of series for refusals is limited, and they end', async () => {
 test("INFO has the statistics of the tenant's own commands, for keys that may manage it", async () => {
   await start()
   await sendLines('SET a text', 'INCR a', 'GET', 'GET a', 'LPUSH a 1', 'NONSENSE', 'CLIENT ID')
-  const text = String(await client.line('INFO commandstats errorstats')).replaceAll(
+  const text = ((await client.line('INFO commandstats errorstats')) as string).replaceAll(
     /usec=\d+,usec_per_call=\d+\.\d\d,/g,
     '',
   )
@@ -209,5 +209,5 @@ test("INFO has the statistics of the tenant's own commands, for keys that may ma
   const reader = await node.connect((made.json() as { key: string }).key)
   for (const other of [reader, await node.connect()])
     expect(await other.line('INFO all')).not.toMatch(/cmdstat_get|errorstat_/)
-  expect(String(await reader.line('SLOWLOG GET'))).toContain('NOPERM')
+  expect(await reader.line('SLOWLOG GET')).toMatchObject({ message: expect.stringMatching(/^NOPERM/) })
 })
