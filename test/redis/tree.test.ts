@@ -36,7 +36,7 @@ class StoredTree implements PageStore {
     const { head, pages } = encodeState(collection.state ?? this.state, this, () => Buffer.alloc(12))
     for (const [number, bytes] of pages) {
       if (bytes === null) expect(this.pages.delete(number)).toBe(true)
-      else this.pages.set(number, bytes)
+      else this.pages.set(number, Buffer.from(bytes, 'latin1'))
     }
     this.state = decodeState(head)
     return pages.size

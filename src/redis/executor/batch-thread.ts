@@ -14,7 +14,8 @@ const { answers, kind, signal, store } = workerData as ThreadData
 let lua = new Lua()
 const garbage = kind === 'large' ? new Garbage() : null
 
-function onProgress(sizeBytes: number): void {
+function onProgress(sizeBytes: number | null): void {
+  if (sizeBytes === null) return garbage?.onIdle()
   signal[1] = sizeBytes / 1024
   garbage?.onProgress(sizeBytes)
 }

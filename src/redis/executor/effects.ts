@@ -69,17 +69,19 @@ export function recordsOf(
     if (before !== undefined) addedBytes[space] -= key.length + sizeBytes
     // The old pages are only removed later, so it has to be a clear gain, like that of a trim.
     if (!keepsPages) addedBytes[space] -= pagesBytes / 2
-    for (const [number, page] of encoded?.pages ?? [])
+    for (const [number, page] of encoded?.pages ?? []) {
+      encoded?.pages.delete(number)
       add(
         {
           space,
           key: pageKeyOf(encoded?.id as Buffer, number),
           isDeleted: page === null,
-          value: page,
+          value: page === null ? null : Buffer.from(page, 'latin1'),
           ...plain,
         },
         encoded?.removedBytes.get(number) ?? 0,
       )
+    }
   }
   return addedBytes
 }

@@ -27,6 +27,8 @@ import type { Overlay } from './overlay.ts'
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
 
+const [OUTCOME_BYTES, LENGTH_BYTES_MAX] = [32, 5]
+
 interface JobParts {
   readonly batch: Batch
   readonly job: Job
@@ -60,7 +62,9 @@ export class JobRun {
     overlay.prepare(job.watched)
     if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
     if (this.#outcome.flushedBits !== 0) this.#outcome.flushedAfter = this.#parts.batch.appliedIndex
-    return outcomeFormat.encode(this.#outcome)
+    const sizeBytes = (this.#outcome.replies ?? []).reduce((sum, { length }) => sum + length + LENGTH_BYTES_MAX, 0)
+    overlay.noteCopy(sizeBytes)
+    return outcomeFormat.encode(this.#outcome, OUTCOME_BYTES + sizeBytes)
   }
 
   #replies(): Buffer[] {
@@ -79,6 +83,7 @@ export class JobRun {
         out.error(textOf(error))
       }
       sizeBytes += out.sizeBytes
+      this.#parts.overlay.noteCopy(out.sizeBytes)
       if (sizeBytes <= replyBytesMax) return out.take()
       throw tooMuchToCopy(sizeBytes, replyBytesMax)
     })

@@ -55,6 +55,7 @@ export class Overlay {
   #readBytes = 0
   #cachedBytes = 0
   #workBytes = 0
+  #copiedBytes = 0
   #commitBytes = 0
   #visitCount = 0
   /** Grows with each change. */
@@ -198,8 +199,7 @@ export class Overlay {
       newId,
       (record, beforeBytes) => {
         parts?.[record.space].add(record, beforeBytes)
-        this.#workBytes += RECORD_BYTES + (record.value?.length ?? 0)
-        this.onProgress?.(this.#workBytes + this.#changedBytes)
+        this.noteCopy(RECORD_BYTES + (record.value?.length ?? 0))
         if (parts === null) changes.push(record)
         else if (changes.length < NAMED_KEYS_MAX && !isPageKey(record.key)) changes.push({ ...record, value: null })
       },
@@ -254,6 +254,12 @@ export class Overlay {
     this.countRead(sizeBytes)
   }
 
+  /** Reports work that no limit counts, but that leaves garbage. */
+  noteCopy(sizeBytes: number): void {
+    this.#copiedBytes += sizeBytes
+    this.onProgress?.(this.#copiedBytes + this.#workBytes + this.#changedBytes)
+  }
+
   countRead(sizeBytes: number): void {
     this.#readBytes += sizeBytes
     this.#check()
@@ -294,7 +300,7 @@ export class Overlay {
     const changeCount = this.#changes.size + this.#events.length
     const changedBytes = this.#changedBytes
     const usedBytes = this.#readBytes + (isLarge ? changedBytes : 0)
-    this.onProgress?.(this.#workBytes + changedBytes)
+    this.noteCopy(0)
     if (usedBytes > memoryBytesMax) throw tooMuchMemory(usedBytes, memoryBytesMax)
     if (this.#workBytes > this.batch.room.usedBytesMax) throw new NoRoom()
     if (this.#commitBytes > changedBytesMax || (!isLarge && Math.max(this.#reads.size, changeCount) > keyCountMax))

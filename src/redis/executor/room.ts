@@ -1,6 +1,6 @@
 // How much a batch can use. Clients only meet the limits of a huge job, because a job that exceeds the others runs again with the next size.
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
-import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
 import { MIB } from '../lua/lua-stack.ts'
 import type { Room } from './formats.ts'
 
@@ -24,6 +24,9 @@ export const ENTRY_ROOM: Room = {
   replyBytesMax: 4 * MIB,
   partRecordsMax: 0,
 }
+
+/** Other tenants would notice the time that a larger log entry takes. */
+const BRIEF_CHANGES_BYTES_MAX = 1.5 * MIB
 
 /** A read on the client's node can return this much, however small the heap is. */
 const LOCAL_REPLY_BYTES_MIN = 65 * MIB
@@ -51,5 +54,5 @@ export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number
   if (size === 'huge') return largeRoom(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
   if (size === 'large') return largeRoom(ENTRY_ROOM.memoryBytesMax, ENTRY_ROOM.memoryBytesMax)
   if (isLocal) return { ...ENTRY_ROOM, replyBytesMax: ENTRY_ROOM.memoryBytesMax / 2 }
-  return canLock ? { ...ENTRY_ROOM, ...THRESHOLDS, changedBytesMax: 2 * OPERATIONS_BYTES_MAX } : ENTRY_ROOM
+  return canLock ? { ...ENTRY_ROOM, ...THRESHOLDS, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_ROOM
 }

@@ -5,6 +5,7 @@ import { scriptMemory } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { NoRoom } from '../protocol/errors.ts'
 import { answerFormat, batchFormat, decodeJobs, effectsFormat, failedOutcome, questionFormat } from './formats.ts'
+import type { Effects } from './formats.ts'
 import { JobRun } from './job-run.ts'
 import { Ended, Overlay } from './overlay.ts'
 import { RecordFinder } from './record-finder.ts'
@@ -18,13 +19,22 @@ const EFFECTS_BYTES = 1024
 const SEED_STEP = 65_537
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
-export function runBatch(
+export function runBatch(...args: Parameters<typeof effectsOf>): Buffer {
+  const [effects, onProgress] = [effectsOf(...args), args[4]]
+  const pieces = [...effects.outcomes, ...effects.staged.map(({ parts }) => parts)].flat()
+  const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  onProgress?.(null)
+  return effectsFormat.encode(effects, EFFECTS_BYTES + Math.ceil(1.01 * sizeBytes))
+}
+
+function effectsOf(
   lua: Lua,
   encoded: Buffer,
   ask: (question: Buffer) => Buffer,
   readValue?: ReadValue,
-  onProgress?: Overlay['onProgress'],
-): Buffer {
+  /** Gets null when the overlay is no longer needed. */
+  onProgress?: (sizeBytes: number | null) => void,
+): Effects {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
   lua.replyBytesMax = batch.room.replyBytesMax
@@ -72,10 +82,5 @@ export function runBatch(
       if (isCut || isFull()) break all
     }
   }
-  const effects = overlay.effects(batch.events)
-  const sizeBytes = effects.staged.flatMap(({ parts }) => parts).reduce((sum, { length }) => sum + length, replyBytes)
-  return effectsFormat.encode(
-    { outcomes, hasNoRoom, ...counts, ...effects },
-    EFFECTS_BYTES + Math.ceil(1.01 * sizeBytes),
-  )
+  return { outcomes, hasNoRoom, ...counts, ...overlay.effects(batch.events) }
 }

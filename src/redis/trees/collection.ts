@@ -69,8 +69,8 @@ export function decodeState(head: Buffer): CollectionState {
 export interface EncodedState {
   readonly head: Buffer
   readonly id: Buffer | null
-  /** Those that have changed. Null if one is deleted. */
-  readonly pages: ReadonlyMap<number, Buffer | null>
+  /** Those that have changed. Null if one is deleted. Their text shares memory with the members. */
+  readonly pages: Map<number, string | null>
   /** The sizes of those that are deleted or replaced. */
   readonly removedBytes: ReadonlyMap<number, number>
   /** How much more the pages count toward the quota. */
@@ -78,7 +78,7 @@ export interface EncodedState {
 }
 
 export function encodeState(state: CollectionState, store: PageStore, newId: () => Buffer): EncodedState {
-  const pages = new Map<number, Buffer | null>()
+  const pages = new Map<number, string | null>()
   const removedBytes = new Map<number, number>()
   let { id, nextPage } = state
   let addedBytes = 0
@@ -92,7 +92,7 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
   }
   const add = (text: string, page = 0): number => {
     const number = page === 0 ? (nextPage += 1) - 1 : page
-    pages.set(number, Buffer.from(text, 'latin1'))
+    pages.set(number, text)
     addedBytes += PAGE_KEY_BYTES + text.length
     return number
   }

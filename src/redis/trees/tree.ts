@@ -11,6 +11,8 @@ const NODE_BYTES_MIN = NODE_BYTES_MAX / 4
 const ROOT_BYTES_MAX = 32 * 1024
 /** So that long keys cannot make the tree high. */
 const SPLIT_CHILDREN_MIN = 4
+/** A leaf with few entries can be larger, because a page for each job of a queue would take longer to store. */
+const [FEW_ENTRIES_MAX, FEW_ENTRIES_BYTES_MAX] = [4, 4 * NODE_BYTES_MAX]
 /** A range reads ahead by this multiple of the entries that it has read so far. */
 const READ_AHEAD_FACTOR = 4
 /** A search takes about as long as looking at this many entries. */
@@ -281,8 +283,8 @@ const childrenOf = ({ nodes }: Pieces, firstPage: number): Child[] =>
 /** Queues grow at their ends. Splitting off only the new entry leaves full nodes behind. */
 function split(node: Node, { isFirst, isLast }: Ends): Pieces {
   const { isLeaf, items, keys, sizeBytes } = node
-  if (sizeBytes <= NODE_BYTES_MAX || items.length < (isLeaf ? 2 : SPLIT_CHILDREN_MIN))
-    return { nodes: [node], keys: [] }
+  const bytesMax = isLeaf && items.length <= FEW_ENTRIES_MAX ? FEW_ENTRIES_BYTES_MAX : NODE_BYTES_MAX
+  if (sizeBytes <= bytesMax || items.length < (isLeaf ? 2 : SPLIT_CHILDREN_MIN)) return { nodes: [node], keys: [] }
   const at = isFirst ? 1 : isLast ? items.length - 1 : middleOf(node)
   const rightKeys = keys.slice(at)
   const bound = isLeaf ? boundBetween(keys[at - 1] ?? '', keys[at] ?? '') : (keys[at] ?? '')
