@@ -14,6 +14,8 @@ const TITLES: Readonly<Record<string, string>> = {
   set: 'Sets',
   'sorted-set': 'Sorted sets',
   stream: 'Streams',
+  hyperloglog: 'HyperLogLog',
+  geo: 'Geo',
   generic: 'Keys',
   transactions: 'Transactions',
   scripting: 'Scripts',

@@ -84,7 +84,78 @@ export class RandomCollectionCommands {
     const amount = any('1', '-1', '100', '255', '-129', '9223372036854775807')
     const unit = maybe(any('BYTE', 'bit'))
     const timeout = rarely(any('-1', 'x'), any('0', '0.5'))
+    const [sketch, places] = [
+      rarely(any('list1', 'a'), any('seen1', 'seen2', 'seen3')),
+      any('places', 'places', 'spots'),
+    ]
+    const elements = () =>
+      Array.from({ length: random.int(8) === 0 ? 1_000 : random.int(3) }, () =>
+        String(random.int(1e5)).repeat(1 + random.int(4)),
+      )
+    const degrees =
+      (middle: number, spread: number): Part =>
+      () =>
+        (middle + (random.int(1e6) / 5e5 - 1) * spread).toFixed(6)
+    const point = rarely(
+      any(all('181', '0'), all('1', 'x')),
+      any(
+        all(degrees(13, 1), degrees(38, 1)),
+        all(degrees(0, 179), degrees(0, 60)),
+        all(any(degrees(179.4, 0.5), degrees(-179.4, 0.5)), degrees(60, 1)),
+      ),
+    )
+    const [length, unitOfLength] = [
+      rarely(any('-1', 'x'), any('0', '50', '200', '900')),
+      rarely('x', any('km', 'km', 'MI', 'm', 'ft')),
+    ]
+    const area = all(
+      any(all('FROMMEMBER', member), all('FROMLONLAT', point)),
+      any(all('BYRADIUS', length), all('BYBOX', length, length)),
+      unitOfLength,
+    )
+    // The order comes twice, because the last word can be left out.
+    const nearest = all(any('ASC', 'desc'), maybe('COUNT', count), 'ASC')
+    const details = maybe(some(any('WITHDIST', 'WITHHASH', 'withcoord', 'DESC')))
+    const sorted = all(maybe('DESC'), limit, maybe(some('GET', any('#', '*', 'hash*->a', 'none'))))
+
     this.#templates = [
+      [any(all('PFADD', sketch, elements), all(any('PFCOUNT', 'PFCOUNT', 'PFMERGE'), some(sketch)))],
+      ['GEOADD', 'places', maybe(some(any('NX', 'xx', 'CH', 'CH'))), some(point, member)],
+      [
+        any(
+          all(any('GEOPOS', 'GEOHASH'), places, some(member)),
+          all('GEODIST', places, member, member, maybe(unitOfLength)),
+        ),
+      ],
+      [any(all('GEOSEARCH', places, area, nearest, details), all('GEOSEARCHSTORE', 'spots', places, area, nearest))],
+      [
+        any(
+          all(any('GEORADIUS', 'GEORADIUS_RO'), places, point),
+          all(any('GEORADIUSBYMEMBER', 'GEORADIUSBYMEMBER_RO'), places, member),
+        ),
+        length,
+        unitOfLength,
+        nearest,
+        details,
+        maybe('STORE', 'spots'),
+      ],
+      [
+        any('SORT', 'SORT_RO'),
+        any(
+          all(any(list, set, zset, 'numbers'), any(all(), 'ALPHA', all('BY', 'hash*->1'))),
+          all(any('words', 'sorted'), 'BY', 'none'),
+        ),
+        sorted,
+        maybe('STORE', 'sorted'),
+      ],
+      [
+        any(
+          all('HSET', 'small', some(member, member)),
+          all('HDEL', 'small', member),
+          all('HINCRBY', 'small', member, '0'),
+        ),
+      ],
+      [any(all(any('HGETALL', 'HKEYS', 'HVALS'), 'small'), all('HSCAN', 'small', '0', maybe('MATCH', '1*')))],
       [any('LPUSH', 'RPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX'), list, some(member)],
       [any('LPOP', 'RPOP'), list, maybe(count)],
       [any('LRANGE', 'LRANGE', 'LTRIM'), list, index, index],

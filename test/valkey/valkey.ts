@@ -7,9 +7,13 @@ import { eventually } from '../support/eventually.ts'
 
 export async function startValkey() {
   const port = (await freePorts(1))[0]!
-  const child = spawn('valkey-server', ['--port', String(port), '--bind', '127.0.0.1', '--save', ''], {
-    stdio: 'ignore',
-  })
+  const child = spawn(
+    'valkey-server',
+    ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--locale-collate', 'C'],
+    {
+      stdio: 'ignore',
+    },
+  )
   await once(child, 'spawn')
   ;(await eventually('Valkey has started', () => RedisClient.open(port))).close()
   return { port, child }

@@ -23,7 +23,7 @@ export interface Call {
   /** Throws WRONGTYPE. */
   string(name: string, start?: number, end?: number): Buffer | undefined
   /** Null deletes the key. */
-  setString(name: string, value: Buffer | null): void
+  setString(name: string, value: Buffer | null, how?: { readonly keepsTtl: boolean }): void
   /** Like SETRANGE. */
   setRange(name: string, offset: number, value: Buffer): void
   /** Returns whether it has copied the key. `number` is that of the target's database. */

@@ -32,6 +32,8 @@ type Flag =
   | 'not-over-http'
   /** Workers take or finish jobs with it, so it can use the margin above a quota. All pops can. */
   | 'for-workers'
+  /** It reads keys that it does not name. */
+  | 'finds-keys'
 
 /** What a client waits for if the reply to its command is null. */
 export interface Wait {

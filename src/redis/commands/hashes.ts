@@ -1,4 +1,4 @@
-// The commands for hashes. The tree has the fields as keys.
+// The commands for hashes.
 import { addDecimals } from '../../base/decimals.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { NOT_A_FLOAT } from '../protocol/errors.ts'
@@ -6,7 +6,8 @@ import type { Tree } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
-import { deleteAll, keysIn, replyRandom, scan } from './members.ts'
+import { Hash } from './hash.ts'
+import { keysIn, replyRandom, scan } from './members.ts'
 import { bigIntegerOf, fail, floatOf, pairsOf } from './options.ts'
 
 const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
@@ -14,8 +15,7 @@ const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
 /** Returns the number of new fields. */
 function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): number {
   const pairs = pairsOf(name, texts)
-  const hash = hashOf(call, key)
-  return pairs.filter(([field, value]) => hash.set(field, value) === undefined).length
+  return new Hash(call, key).set(pairs)
 }
 
 export const HASH_COMMANDS: Commands = {
@@ -27,16 +27,16 @@ export const HASH_COMMANDS: Commands = {
   HSETNX: command(4, 'set', (call, [key, field = '', value = '']) => {
     const hash = hashOf(call, key)
     const isNew = hash.get(field) === undefined
-    if (isNew) hash.set(field, value)
+    if (isNew) new Hash(call, key).set([[field, value]])
     call.out.integer(Number(isNew))
   }),
-  HDEL: command(-3, 'delete', (call, [key, ...fields]) => call.out.integer(deleteAll(hashOf(call, key), fields))),
+  HDEL: command(-3, 'delete', (call, [key, ...fields]) => call.out.integer(new Hash(call, key).delete(fields))),
   HINCRBY: command(4, 'cas', (call, [key, field = '', by]) => {
     const delta = bigIntegerOf(by)
     const hash = hashOf(call, key)
     const sum = bigIntegerOf(hash.get(field) ?? '0', 'ERR hash value is not an integer') + delta
     if (!isInt64(sum)) fail('ERR increment or decrement would overflow')
-    hash.set(field, String(sum))
+    new Hash(call, key).set([[field, String(sum)]])
     call.out.integer(sum)
   }),
   HINCRBYFLOAT: command(4, 'cas', (call, [key, field = '', by = '']) => {
@@ -44,7 +44,7 @@ export const HASH_COMMANDS: Commands = {
     const delta = addDecimals('0', by) === undefined ? fail(NOT_A_FLOAT) : by
     const hash = hashOf(call, key)
     const sum = addDecimals(hash.get(field) ?? '0', delta) ?? fail('ERR hash value is not a float')
-    hash.set(field, sum)
+    new Hash(call, key).set([[field, sum]])
     call.text(sum)
   }),
 
@@ -58,12 +58,14 @@ export const HASH_COMMANDS: Commands = {
   ),
   HSTRLEN: command(3, 'get', (call, [key, field = '']) => call.out.integer(hashOf(call, key).get(field)?.length ?? 0)),
   HLEN: command(2, 'get', (call, [key]) => call.out.integer(hashOf(call, key).count)),
-  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(hashOf(call, key).range()))),
-  HVALS: command(2, 'get', (call, [key]) => call.texts(Array.from(hashOf(call, key).range(), ([, value]) => value))),
+  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(new Hash(call, key).entries()))),
+  HVALS: command(2, 'get', (call, [key]) =>
+    call.texts(Array.from(new Hash(call, key).entries(), ([, value]) => value)),
+  ),
   HGETALL: command(2, 'get', (call, [key]) => {
-    const hash = hashOf(call, key)
-    call.out.map(hash.count)
-    for (const entry of hash.range()) for (const text of entry) call.text(text)
+    const hash = new Hash(call, key)
+    call.out.map(hash.fields.count)
+    for (const entry of hash.entries()) for (const text of entry) call.text(text)
   }),
   HRANDFIELD: command(-2, 'get', (call, [key, ...options]) =>
     replyRandom(call, options, () => hashOf(call, key), { option: 'WITHVALUES', write: (value) => call.text(value) }),
@@ -74,6 +76,7 @@ export const HASH_COMMANDS: Commands = {
       options,
       () => hashOf(call, key),
       (entry) => entry,
+      (entries) => new Hash(call, key).inOrder(entries),
     ),
   ),
 }

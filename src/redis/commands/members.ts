@@ -26,6 +26,7 @@ export function scan(
   [cursorText, ...options]: readonly string[],
   open: () => Tree,
   textsOf: (entry: Entry) => readonly string[],
+  inOrder = (entries: Entry[]): Entry[] => entries,
 ): void {
   if (!/^\+?\d{1,20}$/.test(cursorText ?? '')) fail('ERR invalid cursor')
   const tree = open()
@@ -54,7 +55,11 @@ export function scan(
   const [matches, effort] = [globOf(pattern), { left: REDIS_PATTERN_EFFORT_MAX }]
   call.out.array(2)
   call.text(String(next === undefined ? 0 : call.cursorAt(boundBetween(entries.at(-1)?.[0] ?? '', next[0]))))
-  call.texts(entries.filter(([member]) => matches(member, effort)).flatMap(textsOf))
+  call.texts(
+    inOrder(entries)
+      .filter(([member]) => matches(member, effort))
+      .flatMap(textsOf),
+  )
 }
 
 /** With a negative count, entries can be repeated. */

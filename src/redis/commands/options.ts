@@ -64,6 +64,10 @@ export function pairsOf<Text>(command: string, texts: readonly Text[]): [Text, T
 export const countedKeys = ([count, ...others]: readonly string[]): string[] =>
   others.slice(0, Math.max(0, Number(count) || 0))
 
+/** The key after the last STORE or STOREDIST, if there is one. */
+export const storeTargetIn = (options: readonly string[]): string[] =>
+  options.filter((_, at) => /^STORE(DIST)?$/.test(upper(options[at - 1]))).slice(-1)
+
 /** The arguments of LMPOP and ZMPOP. */
 export function popOptionsOf<End extends string>(args: readonly string[], ...ends: readonly End[]) {
   const keyCount = atLeast(1, args[0], 'ERR numkeys should be greater than 0')

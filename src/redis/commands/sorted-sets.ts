@@ -40,13 +40,13 @@ function replyScored(call: Call, all: readonly Scored[], withScores: boolean, is
   else call.texts(all.map(([member]) => member))
 }
 
-function store(call: Call, key: string, all: readonly Scored[]): void {
+export function storeScored(call: Call, key: string, all: readonly Scored[]): void {
   const set = new SortedSet(call.replace(key, 'zset'))
   for (const one of all) set.set(...one)
   call.out.integer(set.count)
 }
 
-function add(call: Call, [key, ...args]: readonly string[]): void {
+export function addScored(call: Call, [key, ...args]: readonly string[]): void {
   const start = args.findIndex((one) => !ADD_OPTIONS.has(upper(one)))
   if (start === -1 || (args.length - start) % 2 !== 0) fail()
   const options = new Set(args.slice(0, start).map(upper))
@@ -133,7 +133,7 @@ function range(call: Call, args: readonly string[], fixed?: { by: By; isReversed
   const from = isReversed ? end - offset - count : start + offset
   const found = count <= 0 ? [] : [...set.range(from, from + count, isReversed)]
   if (target === undefined) replyScored(call, found, withScores)
-  else store(call, target, found)
+  else storeScored(call, target, found)
 }
 
 const rangeCommand = (by: By, isReversed: boolean): Command =>
@@ -277,7 +277,7 @@ function combine(call: Call, operation: Operation, args: readonly string[], targ
       score === otherScore ? (member < otherMember ? -1 : 1) : score - otherScore,
   )
   if (target === undefined) replyScored(call, found, withScores)
-  else store(call, target, found)
+  else storeScored(call, target, found)
 }
 
 const combineCommands = (operation: Operation): Commands => ({
@@ -294,8 +294,8 @@ function remove(call: Call, [key, ...members]: readonly string[]): void {
 }
 
 export const SORTED_SET_COMMANDS: Commands = {
-  ZADD: command(-4, 'set', add),
-  ZINCRBY: command(4, 'cas', (call, [key = '', ...args]) => add(call, [key, 'INCR', ...args])),
+  ZADD: command(-4, 'set', addScored),
+  ZINCRBY: command(4, 'cas', (call, [key = '', ...args]) => addScored(call, [key, 'INCR', ...args])),
   ZREM: command(-3, 'delete', remove, FOR_WORKERS),
   ZREMRANGEBYRANK: countCommand('RANK', 'delete'),
   ZREMRANGEBYSCORE: countCommand('BYSCORE', 'delete'),

@@ -5,7 +5,9 @@ import { BIT_COMMANDS } from './bits.ts'
 import type { Command, Commands, TableEntry } from './command.ts'
 import { CONNECTION_COMMANDS } from './connections.ts'
 import { describing } from './descriptions.ts'
+import { GEO_COMMANDS } from './geo/commands.ts'
 import { HASH_COMMANDS } from './hashes.ts'
+import { HYPERLOGLOG_COMMANDS } from './hyperloglog/commands.ts'
 import { KEY_LIST_COMMANDS } from './key-lists.ts'
 import { KEY_COMMANDS } from './keys.ts'
 import { LIST_COMMANDS } from './lists.ts'
@@ -15,6 +17,7 @@ import { SCRIPT_COMMANDS } from './scripts.ts'
 import { SENTINEL } from './sentinel.ts'
 import { SERVER_COMMANDS } from './server.ts'
 import { SET_COMMANDS } from './sets.ts'
+import { SORT_COMMANDS } from './sort.ts'
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts'
 import { STREAM_COMMANDS } from './streams/entry-commands.ts'
 import { STREAM_GROUP_COMMANDS } from './streams/group-commands.ts'
@@ -34,7 +37,9 @@ const GROUPS: Readonly<Record<string, Commands>> = {
   set: SET_COMMANDS,
   'sorted-set': SORTED_SET_COMMANDS,
   stream: { ...STREAM_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS },
-  generic: { ...KEY_COMMANDS, ...KEY_LIST_COMMANDS },
+  hyperloglog: HYPERLOGLOG_COMMANDS,
+  geo: GEO_COMMANDS,
+  generic: { ...KEY_COMMANDS, ...SORT_COMMANDS, ...KEY_LIST_COMMANDS },
   transactions: TRANSACTION_COMMANDS,
   scripting: SCRIPT_COMMANDS,
   pubsub: PUBSUB_COMMANDS,

@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { isPageKey } from '../../state/collection-records.ts'
 import type { Entries } from '../../state/state-reader.ts'
+import { hasFlag } from '../commands/command.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { foundAt } from '../executor/attempt.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
@@ -50,6 +51,8 @@ export class BriefReads {
 
   /** Null if there is no time left for the command. */
   run({ args, command, context }: Request): Buffer | Error | null {
+    // A lease of the cache only covers the keys that are named.
+    if (hasFlag(command, 'finds-keys')) return null
     const out = new ReplyWriter()
     out.version = this.#connection.out.version
     try {

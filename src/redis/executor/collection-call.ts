@@ -116,10 +116,12 @@ export class CollectionCall implements Call {
     return content && stringOf(this.#parts.overlay, this.#parts.context.space, content, start, end)
   }
 
-  setString(name: string, payload: Buffer | null): void {
+  setString(name: string, payload: Buffer | null, { keepsTtl } = { keepsTtl: false }): void {
     const { context, overlay } = this.#parts
     const [key, { space }] = [this.#keyOf(name), context]
-    if (payload !== null) storeString(overlay, { key, space }, payload, this.#standardExpiry)
+    checkValueSize(payload?.length ?? 0, context.valueBytesMax)
+    const kept = keepsTtl ? this.#contentOf(key) : undefined
+    if (payload !== null) storeString(overlay, { key, space }, payload, kept?.expiresAtMs ?? this.#standardExpiry)
     else if (overlay.exists(space, key)) overlay.delete(space, key)
   }
 
@@ -173,7 +175,9 @@ export class CollectionCall implements Call {
     const { context, overlay } = this.#parts
     const state = content?.collection
     const collection = new Collection(state ?? emptyState(type), state !== undefined, overlay.pagesOf(context.space))
-    this.#opened.set(name, { key, type, collection, expiresAtMs: content?.expiresAtMs ?? this.#standardExpiry })
+    const opened = { key, type, collection, expiresAtMs: content?.expiresAtMs ?? this.#standardExpiry }
+    // SORT can read the key that it is replacing.
+    if (content === undefined || !this.#opened.has(name)) this.#opened.set(name, opened)
     return collection
   }
 

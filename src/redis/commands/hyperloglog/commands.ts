@@ -1,0 +1,39 @@
+// The commands that estimate the number of different elements.
+import type { Call } from '../call.ts'
+import { command } from '../command.ts'
+import type { Commands, More } from '../command.ts'
+import { Sketch } from './sketch.ts'
+
+const ALL: More = { keys: [1, -1, 1] }
+
+function unionOf(call: Call, keys: readonly string[]): Sketch {
+  const sketch = new Sketch()
+  for (const key of new Set(keys)) {
+    const stored = call.string(key)
+    if (stored !== undefined) sketch.merge(stored)
+  }
+  return sketch
+}
+
+function store(call: Call, key: string, sketch: Sketch): void {
+  call.setString(key, sketch.encode(), { keepsTtl: true })
+}
+
+export const HYPERLOGLOG_COMMANDS: Commands = {
+  PFADD: command(-2, 'set', (call, [key = '', ...elements]) => {
+    const sketch = unionOf(call, [key])
+    const isChanged = elements.map((one) => sketch.add(one)).includes(true) || call.typeOf(key) === 'none'
+    if (isChanged) store(call, key, sketch)
+    call.out.integer(Number(isChanged))
+  }),
+  PFCOUNT: command(-2, 'get', (call, keys) => call.out.integer(unionOf(call, keys).count), ALL),
+  PFMERGE: command(
+    -2,
+    'cas',
+    (call, keys) => {
+      store(call, keys[0] ?? '', unionOf(call, keys))
+      call.out.status('OK')
+    },
+    ALL,
+  ),
+}
