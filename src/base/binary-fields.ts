@@ -74,10 +74,7 @@ export function choice<const Name extends string>(names: readonly Name[]): Field
 }
 
 /** A field that was added to the end of a struct in a later release. See above. */
-export function added<Value extends number | string | boolean | null>(
-  field: Field<Value>,
-  absent: Value,
-): Field<Value> {
+export function added<Value>(field: Field<Value>, absent: Value & (number | string | boolean | null)): Field<Value> {
   return { ...field, absent: { value: absent }, isOpenEnded: true }
 }
 

@@ -2,6 +2,7 @@
 import { must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
 import type { Entry } from '../raft/types.ts'
+import { noticeIn } from '../state/apply/notices.ts'
 import { tryTxn } from '../state/apply/transactions.ts'
 import type { TriedTxn } from '../state/apply/transactions.ts'
 import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
@@ -17,7 +18,7 @@ import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
 import type { EntityTable } from '../state/tables/entity-table.ts'
-import { PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
+import { NOTICE_PREFIX, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
@@ -176,7 +177,8 @@ export class CacheMachine extends StateMachine {
       for (const op of ops) {
         const key = op.key as Buffer
         const lock = key[0] === PREFIXES.lock ? tables.locks.get(entityIdOfKey(key)) : null
-        if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
+        if (key[0] === NOTICE_PREFIX) changes.add(noticeIn(key))
+        else if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
         else if (!isPage(key)) changed.push(this.#noteAbsorbed(op))
         if (lock !== null && tables.locks.get(entityIdOfKey(key)).splitRevision > lock.splitRevision)
           changes.add({ type: 'split', entityId: entityIdOfKey(key) })

@@ -107,7 +107,8 @@ export class RedisServer {
     let patternCount = 0
     for (const { subscriptions } of this.#deps.tenants.connectionsOf(entityId)) {
       patternCount += subscriptions.patterns.size
-      for (const name of subscriptions.channels.keys()) channels.set(name, (channels.get(name) ?? 0) + 1)
+      for (const name of [...subscriptions.channels.keys(), ...subscriptions.shards.keys()])
+        channels.set(name, (channels.get(name) ?? 0) + 1)
     }
     return { channels: Object.fromEntries(channels), patternCount }
   }

@@ -20,6 +20,7 @@ export type StoreOperation =
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
   | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
   | ({ readonly op: 'put'; readonly space: Space; readonly key: Buffer } & Put)
+  | { readonly op: 'notice'; readonly space: Space; readonly key: Buffer; readonly event: string }
   | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
 
 /** Parameters of operation `Op`. */
@@ -80,6 +81,8 @@ export function createCommandOf(
         const { expiresAtMs, isCollection, isFree, keepsPages, value } = operation
         return { type: 'kv.put', ...writeTarget, value, expiresAtMs, isCollection, keepsPages, isFree }
       }
+      case 'notice':
+        return { type: 'kv.notice', ...target, event: operation.event }
       case 'receipt':
         return { type: 'kv.receipt', ...target, sequence: operation.sequence, value: operation.value }
       case 'count': {

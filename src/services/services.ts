@@ -55,6 +55,7 @@ import type { RateObserver } from './rates/limiter.ts'
 import { ReadGate } from './read-gate.ts'
 import { Scrubber } from './scrubber.ts'
 import { StateClock } from './state-clock.ts'
+import { KeyFeed } from './streams/key-feed.ts'
 import { KeyWaiters } from './streams/key-waiters.ts'
 import { MissingKeys } from './streams/missing-keys.ts'
 import { StreamPlaces } from './streams/stream-places.ts'
@@ -153,11 +154,16 @@ export function createServices(given: ServicesDeps) {
   const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherPlaces)
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
+  const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
   cacheGroup.setListener({
     onArrived: (changes) => missingKeys.onApplied('cache', changes),
-    onApplied: (changes) => [cacheWatches, waiters].forEach((listener) => listener.onApplied(changes)),
+    onApplied: (changes) => {
+      for (const listener of [cacheWatches, waiters]) listener.onApplied(changes)
+      for (const feed of [keyNotices, keyWrites]) feed.onApplied('cache', changes)
+    },
     onMoved: () => {
       waiters.wakeAll()
+      keyWrites.onMissed('cache')
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
   })
@@ -226,6 +232,8 @@ export function createServices(given: ServicesDeps) {
     },
     waiters,
     missingKeys,
+    keyNotices,
+    keyWrites,
     margin: new QuotaMargin(shared),
     events,
     /** The node starts and stops it. */
@@ -235,7 +243,7 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        missingKeys.onApplied('value', changes)
+        for (const listener of [missingKeys, keyNotices, keyWrites]) listener.onApplied('value', changes)
         for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length === 0) return

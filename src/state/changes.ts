@@ -41,6 +41,14 @@ export type Change =
       /** The content that was deleted or replaced. */
       readonly previousId: Uint8Array | null
     }
+  /** For keyspace notifications. See key-events.ts. */
+  | {
+      readonly type: 'notice'
+      readonly entityId: EntityId
+      readonly space: Space
+      readonly key: Buffer
+      readonly event: string
+    }
   /** The writes of the entity in this batch include a part of a large command, whose other parts have other revisions. */
   | { readonly type: 'split'; readonly entityId: EntityId }
   /** All subscription slots of the entity were revoked. */

@@ -53,6 +53,8 @@ export const PREFIXES = {
 
 /** Reserved for keys that are never stored. See cache/replication/replies.ts. */
 export const REPLIES_PREFIX = 0x16
+/** The same. See state/apply/notices.ts. */
+export const NOTICE_PREFIX = 0x18
 
 export type RecordKind = keyof typeof PREFIXES
 

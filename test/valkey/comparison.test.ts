@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { encoded } from '../support/connections/redis-client.ts'
+import { RedisClient, encoded } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -18,7 +18,7 @@ const REPLIES = Number(process.env['REPLIES'] ?? 20_000)
 const ROUNDS_PER_SEED = 200
 const END = 'end-of-replies'
 /** Messages can arrive before or after any reply. */
-const MESSAGE = /[*>][34]\r\n\$\d\r\np?message\r\n[^]*?published\r\n/g
+const MESSAGE = /[*>][34]\r\n\$\d\r\n[ps]?message\r\n[^]*?published\r\n/g
 
 class Connection {
   readonly socket: Socket
@@ -32,6 +32,7 @@ class Connection {
   /** Resolves with all replies as they were sent. */
   async send(commands: readonly Command[]): Promise<string> {
     this.socket.write(Buffer.concat([...commands, ['PING', END]].map(encoded)))
+
     while (!this.#text.includes(`${END}\r\n`)) await once(this.socket, 'data')
     const [replies = '', rest = ''] = this.#text.split(`${END}\r\n`)
     this.#text = rest
@@ -63,12 +64,43 @@ afterAll(async () => {
   await node.stop()
 })
 
+const NOTIFY_FLAGS = ['', 'KEAn', 'EA', 'Kglz', 'Eg$sht']
+
+/** Collects keyspace notifications. */
+async function listen(port: number, flags: string, key?: string) {
+  const [writer, listener] = [await RedisClient.open(port, key), await RedisClient.open(port, key)]
+  expect(await writer.send('CONFIG', 'SET', 'notify-keyspace-events', flags)).toBe('OK')
+  await listener.line('PSUBSCRIBE __key*')
+  const textOf = (message: unknown = []): string => (message as string[]).slice(2).join(' ')
+  return {
+    /** Those since the last call. The cache has its own order. */
+    async take(): Promise<string> {
+      if (flags === '') return ''
+      await writer.sendAll([
+        ['SET', END, ''],
+        ['DEL', END],
+      ])
+
+      const last = flags.includes('E') ? `:del ${END}` : `:${END} del`
+      while (!textOf(listener.others.at(-1)).endsWith(last)) await once(listener.socket, 'data')
+      const found = listener.others
+        .splice(0)
+        .map(textOf)
+        .filter((one) => !one.includes(END))
+      return String([...found.filter((one) => one.includes('@1_')), ...found.filter((one) => !one.includes('@1_'))])
+    },
+    close: () => [writer, listener].forEach((one) => one.close()),
+  }
+}
+
 /** Resolves with the number of commands. */
 async function compare(seed: number): Promise<number> {
   const pairs = Array.from(
     { length: CONNECTION_COUNT },
     () => [new Connection(node.port), new Connection(valkeyPort)] as const,
   )
+  const flags = NOTIFY_FLAGS[seed % NOTIFY_FLAGS.length]!
+  const listeners = [await listen(node.port, flags, ROOT_KEY), await listen(valkeyPort, flags)]
   let count = 0
   try {
     for (const [at, [ours, theirs]] of pairs.entries()) {
@@ -77,7 +109,8 @@ async function compare(seed: number): Promise<number> {
     }
     const random = new RandomCommands(seed)
     for (let round = 0; round < ROUNDS_PER_SEED; round += 1) {
-      for (const { commands, connection } of random.next()) {
+      const steps = random.next()
+      for (const { commands, connection } of steps) {
         const [ours, theirs] = await Promise.all(
           pairs[connection]!.map(async (one) => comparable(await one.send(commands))),
         )
@@ -86,11 +119,15 @@ async function compare(seed: number): Promise<number> {
           throw new Error(JSON.stringify({ ...sent, insi: ours?.join(' '), valkey: theirs?.join(' ') }, null, 2))
         count += commands.length
       }
+      const [insi, valkey] = await Promise.all(listeners.map((one) => one.take()))
+      if (insi !== valkey)
+        throw new Error(JSON.stringify({ seed, round, steps: JSON.stringify(steps), insi, valkey }, null, 2))
     }
     // The next seed must not find these subscriptions.
-    await Promise.all(pairs.flat().map((one) => one.send([['UNSUBSCRIBE'], ['PUNSUBSCRIBE']])))
+    await Promise.all(pairs.flat().map((one) => one.send([['UNSUBSCRIBE'], ['PUNSUBSCRIBE'], ['SUNSUBSCRIBE']])))
   } finally {
     for (const { socket } of pairs.flat()) socket.destroy()
+    for (const one of listeners) one.close()
   }
   return count
 }

@@ -143,7 +143,7 @@ export class RandomCollectionCommands {
         any('SORT', 'SORT_RO'),
         any(
           all(any(list, set, zset, 'numbers'), any(all(), 'ALPHA', all('BY', 'hash*->1'))),
-          all(any('words', 'sorted'), 'BY', 'none'),
+          all(any('places', 'sorted'), 'BY', 'none'),
         ),
         sorted,
         maybe('STORE', 'sorted'),

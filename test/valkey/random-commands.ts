@@ -17,7 +17,7 @@ const KEYS = ['a', 'b', 'c', 'ü', 'a b', '', 'n\0l']
 const INTEGERS = ['0', '1', '-1', '2', '-3', '7', '100', '9223372036854775807', '-9223372036854775808']
 const NOT_INTEGERS = ['', 'x', '1.5', ' 1', '1 ', '9223372036854775808']
 const CHANNELS = ['news', 'new', 'other']
-const PATTERNS = ['*', 'n*', 'new?', '[no]*r', '[^n]*', 'zzz*']
+const PATTERNS = ['[^_]*', 'n*', 'new?', '[no]*r', '[^n_]*', 'zzz*']
 const NUMBERS = [
   '0',
   '-1',
@@ -72,7 +72,7 @@ export class RandomCommands {
       () => [step(this.#collections?.script() ?? ['EVAL', `return ${this.#expression()}`, '0'])],
       () => [
         { connection: CONNECTION_COUNT - 1, commands: [this.#subscription()] },
-        step(['PUBLISH', this.#pick(...CHANNELS), 'published']),
+        step([this.#pick('PUBLISH', 'SPUBLISH'), this.#pick(...CHANNELS), 'published']),
       ],
     )
   }
@@ -199,7 +199,7 @@ export class RandomCommands {
 
   #subscription(): Command {
     const isPattern = this.#pick(true, false)
-    const name = `${isPattern ? 'P' : ''}${this.#pick('', 'UN')}SUBSCRIBE`
+    const name = `${isPattern ? 'P' : this.#pick('', 'S')}${this.#pick('', 'UN')}SUBSCRIBE`
     return [name, ...this.#some(3, () => this.#pick(...(isPattern ? PATTERNS : CHANNELS)))]
   }
 

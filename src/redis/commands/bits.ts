@@ -37,8 +37,16 @@ function runAll(call: Call, key: string, operations: readonly FieldOperation[]):
   const before = call.string(key, start, end) ?? NO_BYTES
   checkValueSize(writtenEnd, call.valueBytesMax)
   const bytes = Buffer.concat([before], Math.max(before.length, writtenEnd - start))
-  const results = operations.map((one) => runField(bytes, { ...one, offset: one.offset - start * BYTE_BITS }))
-  if (!bytes.equals(before)) call.setRange(key, start, bytes)
+  let isChanged = false
+  const results = operations.map((one) => {
+    const own = { ...one, offset: one.offset - start * BYTE_BITS }
+    const read = (): bigint | null => runField(bytes, { ...own, name: 'GET' })
+    const [old, result] = [read(), runField(bytes, own)]
+    isChanged ||= one.name !== 'GET' && result !== null && (bytes.length > before.length || read() !== old)
+    return result
+  })
+  call.notify('setbit', key, Number(isChanged))
+  if (!bytes.equals(before)) call.setBits(key, start, bytes)
   return results
 }
 

@@ -2,6 +2,7 @@
 // byte.
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
+import type { KeyEvent } from '../../state/key-events.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import type { Collection } from '../trees/collection.ts'
 import type { AccessName } from './access.ts'
@@ -22,10 +23,10 @@ export interface Call {
   typeOf(name: string): CollectionType | 'string' | 'none'
   /** Throws WRONGTYPE. */
   string(name: string, start?: number, end?: number): Buffer | undefined
-  /** Null deletes the key. */
-  setString(name: string, value: Buffer | null, how?: { readonly keepsTtl: boolean }): void
-  /** Like SETRANGE. */
-  setRange(name: string, offset: number, value: Buffer): void
+  /** Null deletes the key. Only `set` replaces its TTL. */
+  setString(name: string, value: Buffer | null, event?: 'set' | 'pfadd'): void
+  /** Like SETRANGE, but without its event. */
+  setBits(name: string, offset: number, value: Buffer): void
   /** Returns whether it has copied the key. `number` is that of the target's database. */
   copy(
     source: string,
@@ -33,6 +34,8 @@ export interface Call {
     how: { readonly isReplaced: boolean; readonly number: number | undefined },
   ): boolean
 
+  /** Reports what the command has done to a key, unless `count` is 0, and returns `count`. `new` and `del` are reported automatically. */
+  notify(event: KeyEvent, name: string | undefined, count?: number): number
   /** A number from which a later scan continues at `key`. */
   cursorAt(key: string): number
   keyAt(cursor: number): string

@@ -135,7 +135,8 @@ export const isForWorkers = (one: Command): boolean =>
   (one.access === 'getdel' && one.run !== undefined) || hasFlag(one, 'for-workers')
 
 /** Some may be missing if the arguments are wrong. */
-export function keyNamesOf({ keys: [first, last, step], moreKeys }: Command, args: Args): Buffer[] {
+export function keyNamesOf({ access, keys: [first, last, step], moreKeys }: Command, args: Args): Buffer[] {
+  if (!needsDatabase(access)) return []
   const names = first === 0 ? [] : args.slice(first, last + 1 || args.length).filter((_, at) => at % step === 0)
   try {
     return moreKeys ? [...names, ...moreKeys(textsOf(args)).map((one) => Buffer.from(one, 'latin1'))] : names

@@ -15,6 +15,7 @@ const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
 /** Returns the number of new fields. */
 function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): number {
   const pairs = pairsOf(name, texts)
+  call.notify('hset', key)
   return new Hash(call, key).set(pairs)
 }
 
@@ -28,15 +29,18 @@ export const HASH_COMMANDS: Commands = {
     const hash = hashOf(call, key)
     const isNew = hash.get(field) === undefined
     if (isNew) new Hash(call, key).set([[field, value]])
-    call.out.integer(Number(isNew))
+    call.out.integer(call.notify('hset', key, Number(isNew)))
   }),
-  HDEL: command(-3, 'delete', (call, [key, ...fields]) => call.out.integer(new Hash(call, key).delete(fields))),
+  HDEL: command(-3, 'delete', (call, [key, ...fields]) =>
+    call.out.integer(call.notify('hdel', key, new Hash(call, key).delete(fields))),
+  ),
   HINCRBY: command(4, 'cas', (call, [key, field = '', by]) => {
     const delta = bigIntegerOf(by)
     const hash = hashOf(call, key)
     const sum = bigIntegerOf(hash.get(field) ?? '0', 'ERR hash value is not an integer') + delta
     if (!isInt64(sum)) fail('ERR increment or decrement would overflow')
     new Hash(call, key).set([[field, String(sum)]])
+    call.notify('hincrby', key)
     call.out.integer(sum)
   }),
   HINCRBYFLOAT: command(4, 'cas', (call, [key, field = '', by = '']) => {
@@ -45,6 +49,7 @@ export const HASH_COMMANDS: Commands = {
     const hash = hashOf(call, key)
     const sum = addDecimals(hash.get(field) ?? '0', delta) ?? fail('ERR hash value is not a float')
     new Hash(call, key).set([[field, sum]])
+    call.notify('hincrbyfloat', key)
     call.text(sum)
   }),
 

@@ -20,6 +20,8 @@ import {
 
 const ENDS = ['LEFT', 'RIGHT'] as const
 type End = (typeof ENDS)[number]
+const PUSHED = { LEFT: 'lpush', RIGHT: 'rpush' } as const
+const POPPED = { LEFT: 'lpop', RIGHT: 'rpop' } as const
 
 const listOf = (call: Call, key = ''): Tree => call.open(key, 'list').members
 const valuesIn = (entries: Iterable<Entry>): string[] => Array.from(entries, ([, value]) => value)
@@ -29,10 +31,12 @@ function push(list: Tree, end: End, values: readonly string[]): void {
   for (const value of values) list.insertAt(end === 'LEFT' ? 0 : list.count, value)
 }
 
-function pop(list: Tree, end: End, count: number): string[] {
+function pop(call: Call, key: string | undefined, end: End, count: number): string[] {
+  const list = listOf(call, key)
   const start = end === 'LEFT' ? 0 : Math.max(0, list.count - count)
   const values = valuesIn(list.range(start, start + count, end === 'RIGHT'))
   list.deleteRange(start, start + count)
+  call.notify(POPPED[end], key, values.length)
   return values
 }
 
@@ -40,26 +44,26 @@ const pushCommand = (end: End, needsList: boolean): Command =>
   command(-3, 'set', (call, [key, ...values]) => {
     const list = listOf(call, key)
     if (list.count > 0 || !needsList) push(list, end, values)
-    call.out.integer(list.count)
+    call.out.integer(call.notify(PUSHED[end], key, list.count))
   })
 
 const popCommand = (name: string, end: End): Command =>
   command(-2, 'getdel', (call, [key, countText, ...more]) => {
     if (more.length > 0) fail(wrongCount(name))
-    if (countText === undefined) return call.text(pop(listOf(call, key), end, 1)[0])
+    if (countText === undefined) return call.text(pop(call, key, end, 1)[0])
     const count = atLeast(0, countText, NOT_POSITIVE)
     const list = listOf(call, key)
     if (list.count === 0) call.out.nullArray()
-    else call.texts(pop(list, end, count))
+    else call.texts(pop(call, key, end, count))
   })
 
 /** Replies with the first key that has elements, and calls `reply` for the rest of the reply. */
-function popFirst(call: Call, keys: readonly string[], reply: (list: Tree) => void): void {
+function popFirst(call: Call, keys: readonly string[], reply: (key: string) => void): void {
   const key = keys.find((one) => listOf(call, one).count > 0)
   if (key === undefined) return call.out.nullArray()
   call.out.array(2)
   call.text(key)
-  reply(listOf(call, key))
+  reply(key)
 }
 
 const blockingPop = (end: End): Command =>
@@ -68,7 +72,7 @@ const blockingPop = (end: End): Command =>
     'getdel',
     (call, args) => {
       timeoutMsOf(args.at(-1))
-      popFirst(call, args.slice(0, -1), (list) => call.text(pop(list, end, 1)[0]))
+      popFirst(call, args.slice(0, -1), (key) => call.text(pop(call, key, end, 1)[0]))
     },
     { keys: [1, -2, 1], wait: (args) => waitFor(args.at(-1)) },
   )
@@ -76,13 +80,14 @@ const blockingPop = (end: End): Command =>
 function popMany(call: Call, args: readonly string[], seconds = '0'): void {
   const { count, end, keys } = popOptionsOf(args, ...ENDS)
   timeoutMsOf(seconds)
-  popFirst(call, keys, (list) => call.texts(pop(list, end, count)))
+  popFirst(call, keys, (key) => call.texts(pop(call, key, end, count)))
 }
 
 function move(call: Call, [source, target, fromText, toText, seconds = '0']: readonly (string | undefined)[]): void {
   const [from, to] = [oneOf(fromText, ...ENDS), oneOf(toText, ...ENDS)]
   timeoutMsOf(seconds)
-  const values = pop(listOf(call, source), from, 1)
+  call.notify(PUSHED[to], target, listOf(call, source).count)
+  const values = pop(call, source, from, 1)
   if (values.length > 0) push(listOf(call, target), to, values)
   call.text(values[0])
 }
@@ -131,7 +136,7 @@ function remove(call: Call, [key, countText, value = '']: readonly string[]): vo
   const list = listOf(call, key)
   const ranks = firstOf(ranksIn(list, value, count < 0), Math.abs(count) || list.count)
   for (const rank of count < 0 ? ranks : ranks.toReversed()) list.deleteRange(rank, rank + 1)
-  call.out.integer(ranks.length)
+  call.out.integer(call.notify('lrem', key, ranks.length))
 }
 
 export const LIST_COMMANDS: Commands = {
@@ -159,6 +164,7 @@ export const LIST_COMMANDS: Commands = {
     const rank = integerOf(position) + (integerOf(position) < 0 ? list.count : 0)
     if (rank < 0 || rank >= list.count) fail('ERR index out of range')
     list.setAt(rank, value)
+    call.notify('lset', key)
     call.out.status('OK')
   }),
   LINSERT: command(5, 'cas', (call, [key, side, pivot = '', value = '']) => {
@@ -166,13 +172,14 @@ export const LIST_COMMANDS: Commands = {
     const list = listOf(call, key)
     const [rank] = ranksIn(list, pivot, false)
     if (rank !== undefined) list.insertAt(rank + Number(isAfter), value)
+    if (rank !== undefined) call.notify('linsert', key)
     call.out.integer(rank === undefined && list.count > 0 ? -1 : list.count)
   }),
   LREM: command(4, 'delete', remove, FOR_WORKERS),
   LTRIM: command(4, 'delete', (call, [key = '', first, last]) => {
     const positions = [integerOf(first), integerOf(last)] as const
     const list = call.open(key, 'list')
-    const { count } = list.members
+    const count = call.notify('ltrim', key, list.members.count)
     const [start, end] = ranksOf(...positions, count)
     if (list.isFasterToRefill(count, end - start)) {
       const kept = valuesIn(list.members.range(start, end))

@@ -20,6 +20,8 @@ export function fail(message = SYNTAX_ERROR): never {
 /** The name of an option. */
 export const upper = (text = ''): string => text.slice(0, OPTION_CHARS_MAX).toUpperCase()
 
+export const lower = <Name extends string>(name: Name): Lowercase<Name> => name.toLowerCase() as Lowercase<Name>
+
 export function oneOf<Name extends string>(text: string | undefined, ...names: readonly Name[]): Name {
   return names.find((name) => name === upper(text)) ?? fail()
 }

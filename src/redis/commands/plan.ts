@@ -5,6 +5,7 @@ import type { AppliedResult } from '../../services/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../../state/commands/commands.ts'
 import type { Update } from '../../state/commands/update-codec.ts'
 import type { Database } from '../../state/database-keys.ts'
+import type { KeyEvent } from '../../state/key-events.ts'
 import { Refusal } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import type { Transaction } from '../session/transaction.ts'
@@ -54,6 +55,8 @@ export interface CommandPlan {
 }
 
 export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }> & {
+  /** Instead of those that follow from the change. Only for the executor. */
+  readonly events?: readonly KeyEvent[]
   /** Of a long string, the result only has these bytes. */
   readonly rangeIn?: (sizeBytes: number) => readonly [start: number, end: number]
 }

@@ -4,24 +4,29 @@ import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
-import { bytesOfTopic, latin1OfTopic, topicOfBytes } from '../../services/events/binary-topics.ts'
+import { bytesOfTopic, isSharded, latin1OfTopic, sharded, topicOfBytes } from '../../services/events/binary-topics.ts'
 import type { ChannelCounts } from '../cluster/questions.ts'
 import { checkValueSize } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
-import type { SubscriptionKind } from '../session/subscriptions.ts'
+import type { SubscriptionKind, Subscriptions } from '../session/subscriptions.ts'
 import { family, planned, served } from './command.ts'
-import type { Commands, More } from './command.ts'
+import type { Command, Commands, More } from './command.ts'
 import { applied } from './plan.ts'
 
 const ENDING: More = { flags: ['while-subscribed', 'not-over-http'] }
 const READING: More = { access: 'subscribe' }
 const BEGINNING: More = { ...ENDING, ...READING }
 
-export const PUBSUB_COMMANDS: Commands = {
-  PUBLISH: planned(3, 'publish', ([, channel = Buffer.alloc(0), message = Buffer.alloc(0)], context) => {
-    const topic = channelOf(channel)
+/** Clients of Redis Cluster treat these channels like keys. */
+const SHARDS: More = { keys: [1, -1, 1] }
+
+const topicFor = (kind: SubscriptionKind, topic: string): string => (kind === 'ssubscribe' ? sharded(topic) : topic)
+
+const publishing = (kind: SubscriptionKind): Command =>
+  planned(3, 'publish', ([, channel = Buffer.alloc(0), message = Buffer.alloc(0)], context) => {
+    const topic = topicFor(kind, channelOf(channel))
     checkValueSize(message.length, context.valueBytesMax)
     if (message.length > PEER_VALUE_SIZE_BYTES_MAX)
       throw insiError(
@@ -36,27 +41,33 @@ export const PUBSUB_COMMANDS: Commands = {
         out.integer(context.receiverCount(topic))
       },
     }
-  }),
+  })
+
+export const PUBSUB_COMMANDS: Commands = {
+  PUBLISH: publishing('subscribe'),
+  SPUBLISH: { ...publishing('ssubscribe'), keys: [1, 1, 1] },
   SUBSCRIBE: served(-2, (connection, args) => subscribe(connection, 'subscribe', args), BEGINNING),
   PSUBSCRIBE: served(-2, (connection, args) => subscribe(connection, 'psubscribe', args), BEGINNING),
   UNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'subscribe', args), ENDING),
   PUNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'psubscribe', args), ENDING),
+  SSUBSCRIBE: served(-2, (connection, args) => subscribe(connection, 'ssubscribe', args), { ...BEGINNING, ...SHARDS }),
+  SUNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'ssubscribe', args), { ...ENDING, ...SHARDS }),
   PUBSUB: family({
-    CHANNELS: served(-2, listChannels, READING),
-    NUMSUB: served(
-      -2,
-      async (connection, args) => replyCounts(connection, args, (await countsOf(connection)).channels),
-      READING,
-    ),
+    CHANNELS: served(-2, (connection, args) => listChannels(connection, 'subscribe', args), READING),
+    NUMSUB: served(-2, (connection, args) => replyCounts(connection, 'subscribe', args), READING),
     NUMPAT: served(2, async (connection) => connection.out.integer((await countsOf(connection)).patternCount), READING),
-    // There are no sharded channels, so they have no subscribers.
-    SHARDCHANNELS: served(-2, ({ out }) => out.array(0), READING),
-    SHARDNUMSUB: served(-2, (connection, args) => replyCounts(connection, args, {}), READING),
+    SHARDCHANNELS: served(-2, (connection, args) => listChannels(connection, 'ssubscribe', args), READING),
+    SHARDNUMSUB: served(-2, (connection, args) => replyCounts(connection, 'ssubscribe', args), READING),
   }),
 }
 
 /** The topic to look for. A name that is too long stays too long, but is not converted as a whole. */
-const knownAs = (name: Buffer): string => topicOfBytes(name.subarray(0, TOPIC_BYTES_MAX + 1))
+const knownAs = (kind: SubscriptionKind, name: Buffer): string =>
+  topicFor(kind, topicOfBytes(name.subarray(0, TOPIC_BYTES_MAX + 1)))
+
+/** Sharded channels are counted separately. */
+const countIn = ({ count, shards }: Subscriptions, kind: SubscriptionKind): number =>
+  kind === 'ssubscribe' ? shards.size : count - shards.size
 
 async function subscribe(
   connection: RedisConnection,
@@ -64,10 +75,10 @@ async function subscribe(
   [, ...names]: readonly Buffer[],
 ): Promise<void> {
   const { caller, out, subscriptions } = connection
-  const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
-  const topics = names.map(channelOf)
+  const current = subscriptions.of(kind)
+  const topics = names.map((name) => topicFor(kind, channelOf(name)))
   const added = new Set(topics.filter((topic) => !current.has(topic)))
-  let { count } = subscriptions
+  let count = countIn(subscriptions, kind)
   try {
     await subscriptions.add(caller, kind, topics)
   } catch (error) {
@@ -90,38 +101,45 @@ function unsubscribe(
   kind: SubscriptionKind,
   [, ...names]: readonly Buffer[],
 ): void {
-  const current = kind === 'subscribe' ? subscriptions.channels : subscriptions.patterns
+  const current = subscriptions.of(kind)
   const ended = names.length > 0 ? names : [...current.keys()].map(bytesOfTopic)
   for (const name of ended.length > 0 ? ended : [null]) {
-    if (name !== null) subscriptions.remove(kind, knownAs(name))
+    if (name !== null) subscriptions.remove(kind, knownAs(kind, name))
     out.push(3)
-    out.bytes(kind === 'subscribe' ? 'unsubscribe' : 'punsubscribe')
+    out.bytes(kind.replace('sub', 'unsub'))
     out.bytes(name)
-    out.integer(subscriptions.count)
+    out.integer(countIn(subscriptions, kind))
   }
 }
 
 const countsOf = ({ caller, deps }: RedisConnection): Promise<ChannelCounts> =>
   deps.questions.channelCounts(caller.entityId)
 
-async function listChannels(connection: RedisConnection, [, , pattern]: readonly Buffer[]): Promise<void> {
+async function listChannels(
+  connection: RedisConnection,
+  kind: SubscriptionKind,
+  [, , pattern]: readonly Buffer[],
+): Promise<void> {
   const { caller, out } = connection
   const { channels } = await countsOf(connection)
   const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-  const isListed = (topic: string): boolean => matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
+  const isListed = (topic: string): boolean =>
+    isSharded(topic) === (kind === 'ssubscribe') && matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
   out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
 }
 
-function replyCounts(
-  { caller, out }: RedisConnection,
+async function replyCounts(
+  connection: RedisConnection,
+  kind: SubscriptionKind,
   [, , ...names]: readonly Buffer[],
-  channels: ChannelCounts['channels'],
-): void {
+): Promise<void> {
+  const { caller, out } = connection
+  const { channels } = await countsOf(connection)
   out.array(names.length * 2)
   for (const name of names) {
     out.bytes(name)
-    const topic = knownAs(name)
+    const topic = knownAs(kind, name)
     out.integer(Object.hasOwn(channels, topic) && mayReceive(caller, topic) ? (channels[topic] ?? 0) : 0)
   }
 }

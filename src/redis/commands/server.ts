@@ -1,20 +1,17 @@
 // The commands that describe the server. To a client, the server is its own tenant, so they reveal nothing about others. Any
 // API key can send them, and sees only what its permissions allow.
 import { LIMIT_ROUTES } from '../../contract/entity-routes.ts'
-import { REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { patternsOf, requireAccess } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
-import { DATABASE_COUNT } from '../../state/database-keys.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../cluster/stored-keys.ts'
 import { integerOf, word } from '../protocol/arguments.ts'
 import { RedisError } from '../protocol/errors.ts'
-import { globOf } from '../protocol/glob.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { COMPATIBLE_VERSION } from '../protocol/version.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { routeOf } from './access.ts'
-import { acting, family, planned, served } from './command.ts'
+import { acting, planned, served } from './command.ts'
 import type { Commands } from './command.ts'
 import { SLOWLOG, commandFacts, errorFacts } from './statistics.ts'
 
@@ -25,7 +22,7 @@ type Facts = Readonly<Record<string, number | string | undefined>>
 
 export const SERVER_COMMANDS: Commands = {
   INFO: served(-1, info),
-  CONFIG: family({ GET: served(-3, config) }),
+
   TIME: planned(1, null, (_, { nowMs }) => ({ operations: [], reply: (out) => writeTime(out, nowMs()) })),
   ROLE: served(1, ({ out }) => {
     out.array(3)
@@ -64,7 +61,7 @@ function mayUse(caller: Caller, route: Route): boolean {
 const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
 
 /** Of the selected database. */
-function memoryOf({ database: { space }, deps }: RedisConnection, caller: Caller): Facts {
+export function memoryOf({ database: { space }, deps }: RedisConnection, caller: Caller): Facts {
   const { config, reader, services } = deps
   const kind = space === 'value' ? 'diskBytes' : 'memoryBytes'
   return {
@@ -143,15 +140,4 @@ async function info(connection: RedisConnection, [, ...names]: readonly Buffer[]
     sections.push(`# ${name}\r\n${lines.join('')}`)
   }
   connection.out.bytes(sections.join('\r\n'))
-}
-
-async function config(connection: RedisConnection, [, , ...patterns]: readonly Buffer[]): Promise<void> {
-  const { maxmemory, maxmemory_policy: policy } = memoryOf(connection, await connection.authenticated())
-  const matchers = patterns.map((pattern) => globOf(pattern.toString().toLowerCase()))
-  const effort = { left: REDIS_PATTERN_EFFORT_MAX }
-  const found = Object.entries({ databases: DATABASE_COUNT, maxmemory, 'maxmemory-policy': policy }).filter(
-    ([name, value]) => value !== undefined && matchers.some((matches) => matches(name, effort)),
-  )
-  connection.out.map(found.length)
-  for (const text of found.flat()) connection.out.bytes(String(text))
 }

@@ -51,7 +51,7 @@ const storeCommand = (name: keyof typeof OPERATIONS): Command =>
       const members = [...combined(call, name, keys)]
       const set = call.replace(target, 'set').members
       for (const member of members) set.set(member, '')
-      call.out.integer(set.count)
+      call.out.integer(call.notify(`s${name}store`, target, set.count))
     },
     allKeys,
   )
@@ -62,7 +62,8 @@ function move(call: Call, [source, target, member = '']: readonly string[]): voi
   const isThere = has(from, member)
   if (isThere && from !== to) {
     from.delete(member)
-    to.set(member, '')
+    call.notify('srem', source)
+    if (to.set(member, '') === undefined) call.notify('sadd', target)
   }
   call.out.integer(Number(isThere))
 }
@@ -70,9 +71,11 @@ function move(call: Call, [source, target, member = '']: readonly string[]): voi
 export const SET_COMMANDS: Commands = {
   SADD: command(-3, 'set', (call, [key, ...members]) => {
     const set = setOf(call, key)
-    call.out.integer(members.filter((member) => set.set(member, '') === undefined).length)
+    call.out.integer(call.notify('sadd', key, members.filter((member) => set.set(member, '') === undefined).length))
   }),
-  SREM: command(-3, 'delete', (call, [key, ...members]) => call.out.integer(deleteAll(setOf(call, key), members))),
+  SREM: command(-3, 'delete', (call, [key, ...members]) =>
+    call.out.integer(call.notify('srem', key, deleteAll(setOf(call, key), members))),
+  ),
   SPOP: command(-2, 'getdel', (call, [key = '', countText, ...more]) => {
     if (more.length > 0) fail()
     const count = countText === undefined ? 1 : atLeast(0, countText, NOT_POSITIVE)
@@ -80,6 +83,7 @@ export const SET_COMMANDS: Commands = {
     const members = keysIn(randomEntries(call, set.members, count))
     if (members.length > 0 && members.length === set.members.count) set.clear()
     else deleteAll(set.members, members)
+    call.notify('spop', key, members.length)
     if (countText === undefined) call.text(members[0])
     else replySet(call, members)
   }),

@@ -4,7 +4,7 @@ import type { Entry } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
-import { floatOf, oneOf, storeTargetIn } from './options.ts'
+import { fail, floatOf, integerOf, oneOf, storeTargetIn } from './options.ts'
 import { SortedSet } from './sorted-set.ts'
 import type { Scored } from './sorted-set.ts'
 
@@ -53,8 +53,7 @@ function sort(call: Call, [key = '', ...args]: readonly string[], mayStore: bool
   for (const member of new Set(all)) {
     const text = lookUpFor(call, by, member)
     if (isAlpha) weights.set(member, text === undefined ? '' : `+${text}`)
-    else
-      weights.set(member, text ? floatOf(text.trimStart(), "ERR One or more scores can't be converted into double") : 0)
+    else weights.set(member, floatOf(text?.trimStart() ?? '0', "ERR One or more scores can't be converted into double"))
   }
   all.sort(
     (one, other) => order * (compare(weights.get(one), weights.get(other)) || (isAlpha ? 0 : compare(one, other))),
@@ -73,7 +72,7 @@ function sort(call: Call, [key = '', ...args]: readonly string[], mayStore: bool
   }
   const list = call.replace(target, 'list').members
   for (const value of values) list.insertAt(list.count, value ?? '')
-  call.out.integer(list.count)
+  call.out.integer(call.notify('sortstore', target, list.count))
 }
 
 export const SORT_COMMANDS: Commands = {

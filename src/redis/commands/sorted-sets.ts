@@ -1,4 +1,5 @@
 // The commands for sorted sets.
+import type { KeyEvent } from '../../state/key-events.ts'
 import { numberText } from '../lua/libraries/wide-numbers.ts'
 import { wrongCount } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
@@ -13,6 +14,7 @@ import {
   fail,
   floatOf,
   integerOf,
+  lower,
   oneOf,
   popOptionsOf,
   ranksOf,
@@ -40,10 +42,10 @@ function replyScored(call: Call, all: readonly Scored[], withScores: boolean, is
   else call.texts(all.map(([member]) => member))
 }
 
-export function storeScored(call: Call, key: string, all: readonly Scored[]): void {
+export function storeScored(call: Call, event: KeyEvent, key: string, all: readonly Scored[]): void {
   const set = new SortedSet(call.replace(key, 'zset'))
   for (const one of all) set.set(...one)
-  call.out.integer(set.count)
+  call.out.integer(call.notify(event, key, set.count))
 }
 
 export function addScored(call: Call, [key, ...args]: readonly string[]): void {
@@ -60,7 +62,7 @@ export function addScored(call: Call, [key, ...args]: readonly string[]): void {
   const given: Scored[] = []
   for (let at = start; at < args.length; at += 2) given.push([args[at + 1] ?? '', floatOf(args[at])])
   const set = open(call, key)
-  let count = 0
+  let [addedCount, changedCount] = [0, 0]
   let last: number | undefined
   for (const [member, number] of given) {
     const before = set.scoreOf(member)
@@ -70,10 +72,12 @@ export function addScored(call: Call, [key, ...args]: readonly string[]): void {
     if (before !== undefined && ((gt && score <= before) || (lt && score >= before))) continue
     set.set(member, score)
     last = score
-    if (before === undefined || (ch && score !== before)) count += 1
+    addedCount += Number(before === undefined)
+    changedCount += Number(score !== before)
   }
+  call.notify(isAdded ? 'zincr' : 'zadd', key, changedCount)
   if (isAdded) replyScore(call, last)
-  else call.out.integer(count)
+  else call.out.integer(ch ? changedCount : addedCount)
 }
 
 function scoreBoundOf(text = ''): Bound<number> {
@@ -133,7 +137,7 @@ function range(call: Call, args: readonly string[], fixed?: { by: By; isReversed
   const from = isReversed ? end - offset - count : start + offset
   const found = count <= 0 ? [] : [...set.range(from, from + count, isReversed)]
   if (target === undefined) replyScored(call, found, withScores)
-  else storeScored(call, target, found)
+  else storeScored(call, 'zrangestore', target, found)
 }
 
 const rangeCommand = (by: By, isReversed: boolean): Command =>
@@ -142,8 +146,10 @@ const rangeCommand = (by: By, isReversed: boolean): Command =>
 const countCommand = (by: By, route: 'delete' | 'get'): Command =>
   command(4, route, (call, args) => {
     const { end, set, start } = find(call, by, args)
-    if (route === 'delete') set.deleteRange(start, end)
     call.out.integer(end - start)
+    if (route === 'get') return
+    set.deleteRange(start, end)
+    call.notify(`zremrange${by === 'RANK' ? 'byrank' : lower(by)}`, args[0], end - start)
   })
 
 const rankCommand = (name: string, isReversed: boolean): Command =>
@@ -159,10 +165,12 @@ const rankCommand = (name: string, isReversed: boolean): Command =>
     if (option !== undefined) replyScore(call, score)
   })
 
-function pop(set: SortedSet, end: End, count: number): Scored[] {
+function pop(call: Call, key: string | undefined, end: End, count: number): Scored[] {
+  const set = open(call, key)
   const start = end === 'MIN' ? 0 : Math.max(0, set.count - count)
   const found = [...set.range(start, start + count, end === 'MAX')]
   set.deleteRange(start, start + found.length)
+  call.notify(`zpop${lower(end)}`, key, found.length)
   return found
 }
 
@@ -170,7 +178,7 @@ const popCommand = (end: End): Command =>
   command(-2, 'getdel', (call, [key, countText, ...more]) => {
     if (more.length > 0) fail()
     const count = countText === undefined ? 1 : atLeast(0, countText, NOT_POSITIVE)
-    replyScored(call, pop(open(call, key), end, count), true, countText === undefined ? false : undefined)
+    replyScored(call, pop(call, key, end, count), true, countText === undefined ? false : undefined)
   })
 
 const firstKeyOf = (call: Call, keys: readonly string[]): string | undefined =>
@@ -184,7 +192,7 @@ const blockingPop = (end: End): Command =>
       timeoutMsOf(args.at(-1))
       const key = firstKeyOf(call, args.slice(0, -1))
       if (key === undefined) return call.out.nullArray()
-      const [[member, score] = []] = pop(open(call, key), end, 1)
+      const [[member, score] = []] = pop(call, key, end, 1)
       call.out.array(3)
       call.text(key)
       call.text(member)
@@ -200,7 +208,7 @@ function popMany(call: Call, args: readonly string[], seconds = '0'): void {
   if (key === undefined) return call.out.nullArray()
   call.out.array(2)
   call.text(key)
-  replyScored(call, pop(open(call, key), end, count), true, true)
+  replyScored(call, pop(call, key, end, count), true, true)
 }
 
 // The commands that combine sorted sets also accept sets, whose members have the score 1.
@@ -277,7 +285,7 @@ function combine(call: Call, operation: Operation, args: readonly string[], targ
       score === otherScore ? (member < otherMember ? -1 : 1) : score - otherScore,
   )
   if (target === undefined) replyScored(call, found, withScores)
-  else storeScored(call, target, found)
+  else storeScored(call, `z${lower(operation)}store`, target, found)
 }
 
 const combineCommands = (operation: Operation): Commands => ({
@@ -290,7 +298,7 @@ const combineCommands = (operation: Operation): Commands => ({
 
 function remove(call: Call, [key, ...members]: readonly string[]): void {
   const set = open(call, key)
-  call.out.integer(members.filter((member) => set.delete(member)).length)
+  call.out.integer(call.notify('zrem', key, members.filter((member) => set.delete(member)).length))
 }
 
 export const SORTED_SET_COMMANDS: Commands = {

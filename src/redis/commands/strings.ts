@@ -184,7 +184,7 @@ function planSetAll([, ...args]: readonly Buffer[], context: PlanContext): Comma
 function setAllIfNew(call: Call, args: readonly string[]): void {
   const pairs = pairsOf('MSETNX', args)
   const areNew = pairs.every(([key]) => call.typeOf(key) === 'none')
-  if (areNew) for (const [key, value] of pairs) call.setString(key, Buffer.from(value, 'latin1'))
+  for (const [key, value] of areNew ? pairs : []) call.setString(key, Buffer.from(value, 'latin1'))
   call.out.integer(Number(areNew))
 }
 

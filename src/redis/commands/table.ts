@@ -3,6 +3,7 @@ import { isArityMet, word } from '../protocol/arguments.ts'
 import { wrongCount } from '../protocol/errors.ts'
 import { BIT_COMMANDS } from './bits.ts'
 import type { Command, Commands, TableEntry } from './command.ts'
+import { CONFIG } from './config.ts'
 import { CONNECTION_COMMANDS } from './connections.ts'
 import { describing } from './descriptions.ts'
 import { GEO_COMMANDS } from './geo/commands.ts'
@@ -44,7 +45,7 @@ const GROUPS: Readonly<Record<string, Commands>> = {
   scripting: SCRIPT_COMMANDS,
   pubsub: PUBSUB_COMMANDS,
   connection: CONNECTION_COMMANDS,
-  server: { ...SERVER_COMMANDS, SENTINEL, COMMAND: describing(COMMANDS, lookUp) },
+  server: { ...SERVER_COMMANDS, CONFIG, SENTINEL, COMMAND: describing(COMMANDS, lookUp) },
 }
 for (const [group, commands] of Object.entries(GROUPS))
   for (const [name, one] of Object.entries(commands)) table.set(name, entryOf(one, group, name))

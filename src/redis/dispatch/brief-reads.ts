@@ -72,7 +72,7 @@ export class BriefReads {
 
   #newOverlay(): Overlay {
     const nowMs = this.#connection.deps.services.clock.nowMs()
-    const batch = { nowMs, cacheTtlMs: 0, room: ENTRY_ROOM, idStart: Buffer.alloc(0), records: [] }
+    const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, room: ENTRY_ROOM, idStart: Buffer.alloc(0), records: [] }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
     overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
     return overlay

@@ -165,7 +165,7 @@ async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTran
       if (reply instanceof Error) answer(request, reply)
       else if (reply && usesData(request)) {
         answer(request, withReceivers(request, version === out.version ? reply : asResp2(reply)))
-        if (subscribes && request.command.access === 'publish' && !isError(reply))
+        if (subscribes && request.command.name === 'PUBLISH' && !isError(reply))
           addOwnMessage(connection, messages, request.args)
       } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)
       else out.error(`ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`)

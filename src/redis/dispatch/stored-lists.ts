@@ -59,10 +59,5 @@ export async function auditFlushes(
 }
 
 /** All records of a flush have the same `after_revision`, so that each of them leads a restore to its beginning. */
-const auditedCallerOf = ({ address, caller, deps, id }: RedisConnection, route: Route): Caller =>
-  deps.services.admission.audited(caller, route, () => ({
-    address,
-    requestId: `redis-${id}`,
-    nodeId: deps.nodeId,
-    details: { after_revision: deps.reader.appliedIndex },
-  }))
+const auditedCallerOf = (connection: RedisConnection, route: Route): Caller =>
+  connection.auditedCaller(route, { after_revision: connection.deps.reader.appliedIndex })

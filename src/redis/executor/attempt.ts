@@ -91,6 +91,7 @@ export class Attempt {
       nowMs: this.#nowMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
+      notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
       appliedIndex: this.#deps.reader.appliedIndex,
       jobCountMax,
@@ -122,7 +123,7 @@ export class Attempt {
     requests: readonly Work[],
     receipts: (isOnlyCache: boolean) => StoreOperation[],
   ): Promise<boolean> {
-    const { changes, events, reads, staged } = effects
+    const { changes, events, notices, reads, staged } = effects
     const { services } = this.#deps
     const { entityId } = this.#caller
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
@@ -133,7 +134,7 @@ export class Attempt {
         'ERR a command of this size needs the permission to write if it publishes, or if it reads both values and the cache',
       )
     // Only a commit shows that values and cache entries were not read in the middle of a write of both.
-    if (changes.length + events.length === 0 && spaces.size < 2) {
+    if (changes.length + events.length + notices.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
         (entries.get(space, entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
@@ -145,6 +146,7 @@ export class Attempt {
       return holds
     }
     const more = [
+      ...notices.map((notice) => ({ op: 'notice', ...notice }) as const),
       ...events.map((event) => ({ op: 'publish', ...event }) as const),
       ...receipts(events.length === 0 && !spaces.has('value')),
     ]

@@ -7,17 +7,19 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { accessOf, requireAccess, requireKeys } from '../../services/authorization/grants.ts'
+import type { KeyEvent } from '../../state/key-events.ts'
 import { routeOf } from '../commands/access.ts'
 import type { AccessName } from '../commands/access.ts'
 import type { Call } from '../commands/call.ts'
 import type { Run } from '../commands/command.ts'
 import { applied, targetOf, updateOf } from '../commands/plan.ts'
-import type { PlanContext } from '../commands/plan.ts'
+import type { PlanContext, UpdateOperation } from '../commands/plan.ts'
 import { keyOf } from '../protocol/arguments.ts'
 import { RedisError, SAME_KEYS, WRONG_TYPE, checkValueSize, tooMuchToCopy } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import type { Content } from './effects.ts'
+import type { Place } from './formats.ts'
 import { runOperations, storeString, stringOf } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
@@ -53,6 +55,7 @@ export class CollectionCall implements Call {
   #grants: readonly Grant[] = []
   /** Those that have been checked against #grants. */
   readonly #checkedKeys: Buffer[] = []
+  readonly #notices: { readonly event: KeyEvent; readonly name: string }[] = []
   #randomState: number
   #replyBytes = 0
 
@@ -71,11 +74,34 @@ export class CollectionCall implements Call {
     if (access === 'get') this.#counted = new Set()
     for (const { length } of texts) checkValueSize(length, context.valueBytesMax)
     run(this, texts)
+    if (overlay.batch.notifyBits !== 0) this.#report()
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection
       if (state) overlay.store(context.space, key, { payload: NO_BYTES, expiresAtMs, collection: state })
       else if (state === null && overlay.exists(context.space, key)) overlay.delete(context.space, key)
     }
+  }
+
+  /** Call this before the collections are stored. */
+  #report(): void {
+    const { context, overlay } = this.#parts
+    const unreported = new Set(this.#opened.keys())
+    const placeOf = (name: string): Place => ({ space: context.space, key: this.#keyOf(name) })
+    const reportIfGone = (name: string): void => {
+      if (this.#opened.get(name)?.collection.state === null && this.typeOf(name) !== 'none')
+        overlay.notify(placeOf(name), 'del')
+    }
+    for (const { event, name } of this.#notices) {
+      if (unreported.delete(name)) overlay.notifyIfNew(placeOf(name))
+      overlay.notify(placeOf(name), event)
+      reportIfGone(name)
+    }
+    unreported.forEach(reportIfGone)
+  }
+
+  notify(event: KeyEvent, name = '', count = 1): number {
+    if (count > 0) this.#notices.push({ event, name })
+    return count
   }
 
   require(name: AccessName): void {
@@ -116,20 +142,22 @@ export class CollectionCall implements Call {
     return content && stringOf(this.#parts.overlay, this.#parts.context.space, content, start, end)
   }
 
-  setString(name: string, payload: Buffer | null, { keepsTtl } = { keepsTtl: false }): void {
+  setString(name: string, payload: Buffer | null, event: KeyEvent = 'set'): void {
     const { context, overlay } = this.#parts
     const [key, { space }] = [this.#keyOf(name), context]
     checkValueSize(payload?.length ?? 0, context.valueBytesMax)
-    const kept = keepsTtl ? this.#contentOf(key) : undefined
+    const kept = event === 'set' ? undefined : this.#contentOf(key)
     if (payload !== null) storeString(overlay, { key, space }, payload, kept?.expiresAtMs ?? this.#standardExpiry)
     else if (overlay.exists(space, key)) overlay.delete(space, key)
+    else return
+    overlay.notify({ key, space }, payload === null ? 'del' : event)
   }
 
-  setRange(name: string, offset: number, value: Buffer): void {
+  setBits(name: string, offset: number, value: Buffer): void {
     const { context, overlay } = this.#parts
-    applied(
-      runOperations(overlay, [updateOf(this.#keyOf(name), context, { change: { type: 'splice', offset, value } })])[0],
-    )
+    const splice = updateOf(this.#keyOf(name), context, { change: { type: 'splice', offset, value } })
+    const operation: UpdateOperation = { ...splice, events: [] }
+    applied(runOperations(overlay, [operation])[0])
   }
 
   copy(...[source, target, { isReplaced, number }]: Parameters<Call['copy']>): boolean {
@@ -140,6 +168,7 @@ export class CollectionCall implements Call {
     if (content === undefined || (!isReplaced && overlay.exists(context.space, to))) return false
     const collection = content.collection && copyOf(content.collection, overlay.pagesOf(context.space))
     overlay.store(context.space, to, { ...content, ...(collection && { payload: NO_BYTES, collection }) })
+    for (const event of ['new', 'copy_to'] as const) overlay.notify({ space: context.space, key: to }, event)
     return true
   }
 

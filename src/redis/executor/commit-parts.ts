@@ -12,10 +12,19 @@ const REMOVAL_FACTOR = 8
 
 type Event = Parameters<typeof partPayload.encode>[0]['events'][number]
 
+type Notice = Effects['notices'][number]
+
+const emptyPart = () => ({
+  changes: [] as ChangedRecord[],
+  events: [] as Event[],
+  notices: null as Notice[] | null,
+  sizeBytes: 0,
+})
+
 export class CommitParts {
   readonly #room: Room
   readonly #parts: Buffer[] = []
-  #open = { changes: [] as ChangedRecord[], events: [] as Event[], sizeBytes: 0 }
+  #open = emptyPart()
   /** As long as all keys fit into one part, which watchers then get together. Null after that. */
   #keys: (readonly [ChangedRecord, sizeBytes: number])[] | null = []
   #keysBytes = 0
@@ -39,19 +48,20 @@ export class CommitParts {
     this.#keys = null
   }
 
-  end(events: readonly Event[]): Omit<Effects['staged'][number], 'addedBytes' | 'space'> {
+  end(events: readonly Event[], notices: readonly Notice[]): Omit<Effects['staged'][number], 'addedBytes' | 'space'> {
     const { changes } = this.#partFor(this.#keys === null ? 0 : this.#keysBytes)
     for (const [one] of this.#keys ?? []) changes.push(one)
+    for (const one of notices) (this.#partFor(one.key.length + one.event.length).notices ??= []).push(one)
     for (const one of events) this.#partFor(one.topic.length + one.data.length).events.push(one)
     this.#partFor(Infinity)
     return { ...this.#counts, parts: this.#parts, eventCount: events.length, isSplit: this.#keys === null }
   }
 
   #partFor(sizeBytes: number) {
-    const count = this.#open.changes.length + this.#open.events.length
+    const count = this.#open.changes.length + this.#open.events.length + (this.#open.notices?.length ?? 0)
     if (count > 0 && (count >= this.#room.partRecordsMax || this.#open.sizeBytes + sizeBytes > PART_BYTES_MAX)) {
       this.#parts.push(partPayload.encode(this.#open, Math.ceil(this.#open.sizeBytes) + count * OVERHEAD_BYTES))
-      this.#open = { changes: [], events: [], sizeBytes: 0 }
+      this.#open = emptyPart()
     }
     this.#open.sizeBytes += sizeBytes
     return this.#open

@@ -24,7 +24,7 @@ export interface Before {
   readonly sizeBytes: number
   readonly id: Buffer | null
   readonly pagesBytes: number
-  /** Null for a large job, which does not keep it. */
+  /** Null if it is written again in any case. */
   readonly payload: Buffer | null
 }
 

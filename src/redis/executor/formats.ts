@@ -253,6 +253,7 @@ export const batchFormat = payloadOf(
     nowMs: double,
     valueBytesMax: uint,
     cacheTtlMs: uint,
+    notifyBits: uint,
     isProtected: boolean,
     appliedIndex: uint,
     jobCountMax: uint,
@@ -279,7 +280,7 @@ export const effectsFormat = payloadOf(
     /** The first job has failed, because it needs more room. */
     hasNoRoom: boolean,
     reads: list(seen),
-    /** For each space of a large job. `changes` then only names its first keys, and there are no `reads` or `events`. */
+    /** For each space of a large job. `changes` then only names its first keys, and there are no `reads`, `events` or `notices`. */
     staged: list(
       struct({
         space,
@@ -308,6 +309,7 @@ export const effectsFormat = payloadOf(
     workerCount: uint,
     otherCount: uint,
     events: list(struct({ topic: string, data: buffer })),
+    notices: list(struct({ ...place.fields, event: string })),
     tally: struct({ value: readCounts, cache: readCounts }),
   }),
 )

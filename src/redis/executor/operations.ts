@@ -5,6 +5,7 @@ import type { Space } from '../../contract/limits.ts'
 import { bumped, changedSizeBytes, needsString, updated } from '../../state/apply/updated.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
+import { eventsOfMove, eventsOfUpdate } from '../../state/key-events.ts'
 import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
 import { NoRoom, checkValueSize } from '../protocol/errors.ts'
@@ -50,6 +51,7 @@ export function stringOf(overlay: Overlay, space: Space, content: Content, start
 }
 
 export function storeString(overlay: Overlay, { key, space }: Place, payload: Buffer, expiresAtMs: number): void {
+  overlay.notifyIfNew({ key, space })
   if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
   // A large commit keeps earlier releases away, which cannot read it.
   if (!overlay.batch.room.isLarge) throw new NoRoom()
@@ -74,12 +76,15 @@ function change(overlay: Overlay, operation: Exclude<PlannedOperation, { readonl
     case 'replace':
       if (current !== undefined) return rejected('KEY_EXISTS')
       storeString(overlay, operation, operation.value, expiryAfter(operation.ttlMs))
+      overlay.notify(operation, 'set')
+      if (expiryAfter(operation.ttlMs) !== 0) overlay.notify(operation, 'expire')
       return accepted(0)
     case 'count': {
       if (current?.collection !== undefined) return rejected(longOf(current) ? 'NOT_AN_INTEGER' : 'WRONG_TYPE')
       const value = bumped(current?.payload, { delta: operation.delta, min: null, isStrict: true })
       if (typeof value === 'string') return rejected(value)
-      overlay.store(space, key, { payload: value, expiresAtMs: current?.expiresAtMs ?? expiryAfter(null) })
+      storeString(overlay, operation, value, current?.expiresAtMs ?? expiryAfter(null))
+      overlay.notify(operation, 'incrby')
       return accepted(0, { value })
     }
     case 'copy': {
@@ -89,6 +94,10 @@ function change(overlay: Overlay, operation: Exclude<PlannedOperation, { readonl
       if (key.equals(target)) return accepted(0, { succeeded: true })
       if (isMove) overlay.delete(space, key)
       overlay.store(space, target, current)
+      const [fromEvent, toEvent] = eventsOfMove(space, key, target)
+      overlay.notify({ space, key: target }, 'new')
+      overlay.notify(operation, fromEvent)
+      overlay.notify({ space, key: target }, toEvent)
       return accepted(0, { succeeded: true })
     }
     case 'update':
@@ -102,6 +111,9 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
   const [long, type = 'string'] = [longOf(current), current?.collection?.type]
   if (type !== 'string' && needsString(operation)) return rejected('WRONG_TYPE')
   const sizeBytes = long ? lengthOf(long) : sizeOf(current) + (current?.collection?.pagesBytes ?? 0)
+  const notify = (next: object | null): void => {
+    for (const event of operation.events ?? eventsOfUpdate(operation, next)) overlay.notify(operation, event)
+  }
   const isPartial = change.type === 'append' || change.type === 'splice'
   if (isPartial) checkValueSize(changedSizeBytes(change, sizeBytes), operation.valueBytesMax)
   if (current && long && isPartial) {
@@ -112,6 +124,7 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
       change.value,
     )
     overlay.store(space, key, { ...current, payload: NO_BYTES, collection })
+    notify(current)
     return accepted(0, { succeeded: true, record: { sizeBytes, expiresAtMs: current.expiresAtMs } })
   }
   const seen =
@@ -124,6 +137,7 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
   else if (next && current && change.type === 'none')
     overlay.store(space, key, { ...current, expiresAtMs: next.expiresAtMs })
   else if (next) storeString(overlay, operation, next.value as Buffer, next.expiresAtMs)
+  if (next || (next === null && current)) notify(next)
   if (seen === undefined) return accepted(0, { succeeded })
   const details = type === 'string' ? withValue && { value: seen.payload } : { type }
   return accepted(0, { succeeded, record: { sizeBytes, expiresAtMs: seen.expiresAtMs, ...details } })

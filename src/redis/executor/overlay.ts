@@ -5,6 +5,8 @@ import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/observe/key-reads.ts'
 import { COLLECTION_ID_BYTES, isPageKey } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
+import { isNotified } from '../../state/key-events.ts'
+import type { KeyEvent } from '../../state/key-events.ts'
 import { MIB } from '../lua/lua-stack.ts'
 import { NoRoom, Refusal, tooMuchMemory } from '../protocol/errors.ts'
 import { decodeState } from '../trees/collection.ts'
@@ -36,7 +38,7 @@ interface Read {
   readonly content: Content | undefined
 }
 
-type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'nowMs' | 'records' | 'room'>
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'room'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
@@ -49,6 +51,7 @@ export class Overlay {
   readonly #changes = new Map<string, Change>()
   readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
+  readonly #notices: Effects['notices'][number][] = []
   /** The changes that the current job has replaced. */
   readonly #replaced = new Map<string, Change | undefined>()
   /** In a large job, only that of the current command. */
@@ -92,7 +95,7 @@ export class Overlay {
 
   /** Call this when a job begins. Returns a function that undoes it. If its reply depends on what it has read, that still counts. */
   mark(): (keepsReads: boolean) => void {
-    const [eventCount, readCount] = [this.#events.length, this.#reads.size]
+    const [eventCount, noticeCount, readCount] = [this.#events.length, this.#notices.length, this.#reads.size]
     const [readBytes, commitBytes] = [this.#readBytes, this.#commitBytes]
     const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
     this.#replaced.clear()
@@ -103,6 +106,7 @@ export class Overlay {
         else this.#changes.set(id, before)
       }
       this.#events.length = eventCount
+      this.#notices.length = noticeCount
       if (keepsReads) return
       for (const id of [...this.#reads.keys()].slice(readCount)) this.#reads.delete(id)
       this.#readBytes = readBytes
@@ -171,6 +175,17 @@ export class Overlay {
     this.#count(event.topic.length + event.data.length)
   }
 
+  notify({ key, space }: Place, event: KeyEvent): void {
+    if (!isNotified(this.batch.notifyBits, event)) return
+    this.#notices.push({ space, key, event })
+    this.#count(key.length)
+  }
+
+  /** Call this before a key is stored. */
+  notifyIfNew(place: Place): void {
+    if (isNotified(this.batch.notifyBits, 'new') && !this.exists(place.space, place.key)) this.notify(place, 'new')
+  }
+
   pagesOf(space: Space): PageStore {
     return (this.#pages[space] ??= new OverlayPages({
       fetch: (key, following) => {
@@ -207,14 +222,17 @@ export class Overlay {
     const effects = { addedBytes, changes, tally: this.tally }
     if (parts === null) {
       const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
-      return { ...effects, reads, events: this.#events, staged: [] }
+      return { ...effects, reads, events: this.#events, notices: this.#notices, staged: [] }
     }
     const staged = BOTH_SPACES.map((space) => ({
-      ...parts[space].end(space === 'value' ? this.#events.map((one) => ({ ...one, ...retention })) : []),
+      ...parts[space].end(
+        space === 'value' ? this.#events.map((one) => ({ ...one, ...retention })) : [],
+        this.#notices.filter((one) => one.space === space),
+      ),
       space,
       addedBytes: Math.max(0, Math.ceil(addedBytes[space])),
     }))
-    return { ...effects, reads: [], events: [], staged }
+    return { ...effects, reads: [], events: [], notices: [], staged }
   }
 
   contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
@@ -278,8 +296,15 @@ export class Overlay {
     const earlier = this.#changes.get(id)
     // A large commit checks its quota in advance, so it has to know all that it replaces.
     const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
+    // The state machine would report a change of only the expiration once more.
+    const keepsPayload = !isLarge && this.batch.notifyBits === 0
     this.storeCount += 1
-    this.#changes.set(id, { space, key, content, before: earlier?.before ?? (stored && beforeOf(stored, !isLarge)) })
+    this.#changes.set(id, {
+      space,
+      key,
+      content,
+      before: earlier?.before ?? (stored && beforeOf(stored, keepsPayload)),
+    })
     if (!isLarge && !this.#replaced.has(id)) this.#replaced.set(id, earlier)
     const addedBytes = sizeOf(content) - sizeOf(earlier?.content)
     this.#count(earlier === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)

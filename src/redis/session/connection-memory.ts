@@ -12,6 +12,8 @@ const COMMAND_BYTES = 600
 const ARGUMENT_BYTES = 400
 /** A long command is only planned in a thread. */
 const UNPLANNED_ARGUMENT_BYTES = 112
+/** A client is disconnected if it has not read this much of its notifications and invalidations. */
+export const UNSENT_MESSAGES_BYTES_MAX = 32 * 1024 * 1024
 const FOUND_KEY_BYTES = 128
 const SMALL_KEYS_BYTES_MAX = 1024
 

@@ -6,6 +6,7 @@ import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
 import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { Waiter } from '../../services/streams/key-waiters.ts'
@@ -17,7 +18,12 @@ import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, tooM
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
 import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
-import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand } from './connection-memory.ts'
+import {
+  ConnectionMemory,
+  SMALL_ARGUMENT_COUNT_MAX,
+  UNSENT_MESSAGES_BYTES_MAX,
+  memoryOfCommand,
+} from './connection-memory.ts'
 import { ReplySender } from './reply-sender.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { Tenant } from './tenants.ts'
@@ -35,6 +41,8 @@ const LAST_COMMANDS_MS = 1_000
 const MEMORY_POLL_MS = 50
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
+/** The heap for a write that has to wait. */
+const WRITE_BYTES = 400
 
 /** Runs the commands of a connection and writes their replies. */
 export interface Dispatching {
@@ -116,8 +124,10 @@ export class RedisConnection {
     this.dispatcher = deps.dispatcherOf(this)
     this.subscriptions = new Subscriptions({
       events: deps.services.events,
+      keyNotices: deps.services.keyNotices,
+      reader: deps.reader,
       held: this.memory.subscriptions,
-      send: (write, onSent) => this.#sendMessage(write, onSent),
+      send: (write, onSent) => this.sendMessage(write, onSent),
       onEnd: () => this.finish(),
     })
     socket.setNoDelay(true)
@@ -150,6 +160,17 @@ export class RedisConnection {
   /** As of the last call of authenticated(). */
   get caller(): Caller {
     return must(this.#caller ?? undefined, 'the client has logged in')
+  }
+
+  /** For what belongs in the audit log. */
+  auditedCaller(route: Route, details: Readonly<Record<string, number>> = {}): Caller {
+    const { address, caller, deps, id } = this
+    return deps.services.admission.audited(caller, route, () => ({
+      address,
+      requestId: `redis-${id}`,
+      nodeId: deps.nodeId,
+      details,
+    }))
   }
 
   /** Whether the client could not tell replies from messages. */
@@ -465,19 +486,20 @@ export class RedisConnection {
     await waiting
   }
 
-  /** Messages can arrive while a reply is being written. */
-  #sendMessage(write: (out: ReplyWriter) => number, onSent: () => void): void {
+  /** Messages can arrive while a reply is being written. `write` returns whether their memory is already counted. */
+  sendMessage(write: (out: ReplyWriter) => boolean, onSent?: () => void): void {
     const message = new ReplyWriter()
     message.version = this.out.version
-    // The subscriber counts an event once, but it is sent once for each pattern that matches.
-    const sizeBytes = write(message) > 1 ? message.sizeBytes : 0
-    if (sizeBytes > 0 && !this.memory.messages.add(sizeBytes)) {
+    const sizeBytes = write(message) ? 0 : WRITE_BYTES + message.sizeBytes
+    if (message.sizeBytes === 0 && onSent === undefined) return
+    const { messages } = this.memory
+    if (sizeBytes > 0 && (messages.sizeBytes + sizeBytes > UNSENT_MESSAGES_BYTES_MAX || !messages.add(sizeBytes))) {
       this.#socket.destroy()
       return
     }
     message.sendTo(this.#socket, (error) => {
-      this.memory.messages.release(Math.max(0, this.memory.messages.sizeBytes - sizeBytes))
-      if (error === undefined || error === null) onSent()
+      messages.release(Math.max(0, messages.sizeBytes - sizeBytes))
+      if (error === undefined || error === null) onSent?.()
     })
   }
 }

@@ -4,7 +4,7 @@ import { insiError } from '../../contract/errors.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import { mayReceive, requireAccess, requireTopic } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
-import { bytesOfTopic, latin1OfTopic } from '../../services/events/binary-topics.ts'
+import { bytesOfTopic, isSharded, latin1OfTopic } from '../../services/events/binary-topics.ts'
 import type { EventService } from '../../services/events/events.ts'
 import type { EventFrame } from '../../services/events/frame.ts'
 import type { EventSubscriber } from '../../services/events/subscriber.ts'
@@ -12,39 +12,47 @@ import { memoryOfFilter } from '../../services/events/topics.ts'
 import type { TopicFilter } from '../../services/events/topics.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
+import type { KeyFeed } from '../../services/streams/key-feed.ts'
+import type { StateReader } from '../../state/state-reader.ts'
 import { RedisError } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import { UNSENT_MESSAGES_BYTES_MAX } from './connection-memory.ts'
+import { mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
 
 /** Characters that are compared again while the patterns of a connection are matched with an event. */
 const REDIS_EVENT_EFFORT_MAX = 100_000
 /** Per connection. Each event is compared with all patterns. */
-const COUNTS_MAX = { subscribe: 100_000, psubscribe: 10_000 }
+const COUNTS_MAX = { subscribe: 100_000, psubscribe: 10_000, ssubscribe: 100_000 }
 
 /** Patterns do not end at dots like those of other subscribers, so a connection with patterns receives everything and selects by itself. */
 const EVERYTHING: TopicFilter = { topic: '>', pattern: ['>'] }
 
-export type SubscriptionKind = 'subscribe' | 'psubscribe'
+export type SubscriptionKind = keyof typeof COUNTS_MAX
 
 export interface SubscriptionsOptions {
   readonly events: EventService
+  readonly keyNotices: KeyFeed
+  readonly reader: StateReader
   /** Counts the memory of the channels and patterns. */
   readonly held: HeldBytes
-  /** Sends what `write` writes, which returns the number of messages. `onSent` is called when it has been written to the network. */
-  readonly send: (write: (out: ReplyWriter) => number, onSent: () => void) => void
+  /** Sends what `write` writes, which returns whether its memory is already counted. `onSent` is called when it has been written to the network. */
+  readonly send: (write: (out: ReplyWriter) => boolean, onSent?: () => void) => void
   /** The node has ended the subscriptions. */
   readonly onEnd: () => void
 }
 
 export class Subscriptions {
-  /** Both have their names in the form of topics. See services/events/binary-topics.ts. */
+  /** All have their names in the form of topics. See services/events/binary-topics.ts. */
   readonly channels = new Map<string, TopicFilter>()
   readonly patterns = new Map<string, (latin1: string, effort: Effort) => boolean>()
+  readonly shards = new Map<string, TopicFilter>()
   readonly #options: SubscriptionsOptions
   #caller: Caller | null = null
   #subscriber: EventSubscriber | undefined
+  #endNotices: (() => void) | undefined
   #isClosed = false
 
   constructor(options: SubscriptionsOptions) {
@@ -52,14 +60,22 @@ export class Subscriptions {
   }
 
   get count(): number {
-    return this.channels.size + this.patterns.size
+    return this.channels.size + this.patterns.size + this.shards.size
+  }
+
+  of(kind: SubscriptionKind): ReadonlyMap<string, unknown> {
+    return kind === 'psubscribe' ? this.patterns : kind === 'subscribe' ? this.channels : this.shards
+  }
+
+  #filtersFor(topic: string): Map<string, TopicFilter> {
+    return isSharded(topic) ? this.shards : this.channels
   }
 
   /** Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
   async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
     const access = requireAccess(caller, { needs: ['subscribe'] })
-    if (kind === 'subscribe') for (const topic of topics) requireTopic(access, topic)
-    const current = kind === 'subscribe' ? this.channels : this.patterns
+    if (kind !== 'psubscribe') for (const topic of topics) requireTopic(access, topic)
+    const current = this.of(kind)
     const added = [...new Set(topics)].filter((topic) => !current.has(topic))
     if (current.size + added.length > COUNTS_MAX[kind])
       throw new RedisError(`ERR a connection can have at most ${COUNTS_MAX[kind]} subscriptions of this kind`)
@@ -70,24 +86,28 @@ export class Subscriptions {
       throw outOfClientMemory()
     }
     this.#caller = caller
+    if (topics.some((topic) => mayBeAboutKeys(topic, kind === 'psubscribe')))
+      this.#endNotices ??= this.#hearNotices(caller)
     const { hub } = this.#options.events
     for (const topic of topics) {
       if (kind === 'psubscribe') {
         if (this.patterns.size === 0) hub.addFilter(this.#subscriber, EVERYTHING)
         this.patterns.set(topic, channelGlobOf(latin1OfTopic(topic)))
-      } else if (!this.channels.has(topic)) {
+      } else if (!current.has(topic)) {
         const filter = { topic, pattern: null }
-        this.channels.set(topic, filter)
+        this.#filtersFor(topic).set(topic, filter)
         hub.addFilter(this.#subscriber, filter)
       }
     }
   }
 
   remove(kind: SubscriptionKind, name: string): void {
-    if ((kind === 'subscribe' ? this.channels : this.patterns).has(name)) this.#options.held.force(-memoryOf(name))
-    const filter = kind === 'subscribe' ? this.channels.get(name) : EVERYTHING
+    if (this.of(kind).has(name)) this.#options.held.force(-memoryOf(name))
+    const filter = kind === 'psubscribe' ? EVERYTHING : this.#filtersFor(name).get(name)
     const isGone =
-      kind === 'subscribe' ? this.channels.delete(name) : this.patterns.delete(name) && this.patterns.size === 0
+      kind === 'psubscribe'
+        ? this.patterns.delete(name) && this.patterns.size === 0
+        : this.#filtersFor(name).delete(name)
     if (this.count === 0) this.end()
     else if (isGone && filter !== undefined && this.#subscriber !== undefined) {
       this.#options.events.hub.deleteFilter(this.#subscriber, filter)
@@ -97,6 +117,9 @@ export class Subscriptions {
   end(): void {
     this.channels.clear()
     this.patterns.clear()
+    this.shards.clear()
+    this.#endNotices?.()
+    this.#endNotices = undefined
     this.#options.held.release()
     const subscriber = this.#subscriber
     this.#subscriber = undefined
@@ -117,7 +140,8 @@ export class Subscriptions {
     }
     let hasBegun = false
     const subscriber = admission.attach({
-      wants: (frame) => this.#wants(frame),
+      // A client that has missed events is not told, as with Redis.
+      wants: ({ event }) => event !== null && this.#wants(event.topic),
       messageCount: (topic, effort) => this.#messageCount(topic, effort),
       send: (frame, onSent) => this.#send(frame, onSent),
       close: () => {
@@ -129,17 +153,35 @@ export class Subscriptions {
     return subscriber
   }
 
-  /** A client that has missed events is not told, as with Redis. */
-  #wants({ event }: EventFrame): boolean {
-    if (event === null || this.#caller === null || !mayReceive(this.#caller, event.topic)) return false
-    const matching = this.#patternsFor(event.topic)
+  #hearNotices(caller: Caller): () => void {
+    const { keyNotices, onEnd, reader, send } = this.#options
+    const notifyBits = (): number => reader.entity(caller.entityId)?.notifyBits ?? 0
+    return keyNotices.listen(caller.entityId, {
+      onChanges: (changes) =>
+        send((out) => {
+          for (const [topic, message] of notificationsOf(changes, caller, notifyBits())) {
+            if (out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) break
+            if (this.#wants(topic)) for (const head of this.headsOf(topic)) writeMessage(out, head, message)
+          }
+          return false
+        }),
+      onMissed: (space) => {
+        if (notifyBits() !== 0 && (space === 'value' || reader.usage(caller.entityId).memoryBytes > 0)) onEnd()
+      },
+    })
+  }
+
+  #wants(topic: string): boolean {
+    if (this.#caller === null || !mayReceive(this.#caller, topic)) return false
+    const matching = this.#patternsFor(topic)
     if (matching === null) this.#options.onEnd()
-    return this.channels.has(event.topic) || (matching ?? []).length > 0
+    return this.#filtersFor(topic).has(topic) || (matching ?? []).length > 0
   }
 
   /** When `effort` is used up, the connection counts once, because counting must not delay others. */
   #messageCount(topic: string, effort: Effort): number {
     if (this.#caller === null || !mayReceive(this.#caller, topic)) return 0
+    if (isSharded(topic)) return Number(this.shards.has(topic))
     let count = Number(this.channels.has(topic))
     const latin1 = latin1OfTopic(topic)
     try {
@@ -160,19 +202,21 @@ export class Subscriptions {
     this.#options.send((out) => {
       const heads = this.headsOf(topic)
       for (const head of heads) writeMessage(out, head, message)
-      return heads.length
+      // The subscriber counts an event once, but it is sent once for each pattern that matches.
+      return heads.length <= 1
     }, onSent)
   }
 
   /** How each of the messages begins that the connection gets for an event. */
   headsOf(topic: string): readonly (readonly string[])[] {
+    if (this.shards.has(topic)) return [['smessage', topic]]
     const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
     return this.channels.has(topic) ? [['message', topic], ...heads] : heads
   }
 
   /** Null if comparing them takes so long that it would delay others. */
   #patternsFor(topic: string): readonly string[] | null {
-    if (this.patterns.size === 0) return []
+    if (this.patterns.size === 0 || isSharded(topic)) return []
     const effort = { left: REDIS_EVENT_EFFORT_MAX }
     const latin1 = latin1OfTopic(topic)
     try {

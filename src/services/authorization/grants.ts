@@ -6,6 +6,7 @@ import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/lim
 import type { Input } from '../../contract/route.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import type { Caller } from '../caller.ts'
+import { unsharded } from '../events/binary-topics.ts'
 import { coversTopics } from '../events/topics.ts'
 
 type Granted = Pick<Caller, 'grants'>
@@ -89,6 +90,18 @@ function outermost(prefixes: readonly Buffer[]): Buffer[] {
 export function mayWriteKeys({ grants }: Granted): boolean {
   return grants.every(({ rules }) =>
     rules.some(({ permissions, spaces }) => permissions.includes('write') && spaces.some((one) => one !== 'blob')),
+  )
+}
+
+/** Whether the caller may read a key. Its `name` has one character for each byte. */
+export function mayRead(
+  { grants }: Granted,
+  { name, space }: { readonly name: string; readonly space: GrantSpace },
+): boolean {
+  const hasName = ({ keyPrefixes }: Rule): boolean =>
+    keyPrefixes?.some((prefix) => startsWith(Buffer.from(name, 'latin1'), prefix)) ?? true
+  return grants.every(({ rules }) =>
+    rules.some((rule) => rule.permissions.includes('read') && rule.spaces.includes(space) && hasName(rule)),
   )
 }
 
@@ -208,7 +221,7 @@ function hasKeys({ keyPrefixes }: Rule, start: Uint8Array): boolean {
 }
 
 function hasTopic({ topics }: Rule, topic: string): boolean {
-  return topics === null || topics.some((allowed) => coversTopics(allowed, topic))
+  return topics === null || topics.some((allowed) => coversTopics(allowed, unsharded(topic)))
 }
 
 function hasType(allowed: readonly string[] | null, contentType: string): boolean {

@@ -1,10 +1,11 @@
 // Shows and changes the settings that a tenant chooses for itself.
+import { SETTING_ROUTES } from '../../contract/entity-routes.ts'
 import type { Settings } from '../../contract/entity-routes.ts'
 import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
 import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
-import { requireFlushable } from '../authorization/grants.ts'
+import { requireAccess, requireFlushable } from '../authorization/grants.ts'
 import type { Caller } from '../caller.ts'
 import type { ApiKeyParts } from './api-keys.ts'
 import type { Declarations } from './declarations.ts'
@@ -23,6 +24,22 @@ export function createSettings(
     /** Call this before deleting all keys of a database, or all files. */
     requireFlushable({ entityId }: Caller, space: GrantSpace): void {
       requireFlushable(reader.entity(entityId) ?? DEFAULT_SETTINGS, space)
+    },
+
+    /** Chooses the keyspace notifications. Applications do that whenever they start, so repeating it needs no permission. */
+    async setNotifyBits(caller: Caller, notifyBits: number): Promise<void> {
+      const { entityId } = caller
+      await readGate.enter(caller, 'linearizable')
+      if (reader.entity(entityId)?.notifyBits === notifyBits) return
+      requireAccess(caller, SETTING_ROUTES.set)
+      await proposer.applyFor(caller, {
+        type: 'settings.change',
+        timeMs: clock.nowMs(),
+        entityId,
+        isProtected: null,
+        notifyBits,
+      })
+      await revocations.settle()
     },
 
     /** Resolves once every node uses the new settings. */

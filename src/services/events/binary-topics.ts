@@ -8,6 +8,13 @@ const [STAR, GREATER] = ['\u012a', '\u013e']
 
 const isText = (bytes: Buffer): boolean => !bytes.includes(0) && isUtf8(bytes)
 
+/** Ends the topic of a sharded channel. No name becomes this word, because it is text. */
+const SHARD = `.${MARK}shard`
+
+export const sharded = (topic: string): string => topic + SHARD
+export const isSharded = (topic: string): boolean => topic.endsWith(SHARD)
+export const unsharded = (topic: string): string => (isSharded(topic) ? topic.slice(0, -SHARD.length) : topic)
+
 /** Whether the topic needs an encoding in JSON. */
 export const isBinaryTopic = (topic: string): boolean => topic.includes(MARK)
 
@@ -27,7 +34,7 @@ export function latin1OfTopic(topic: string): string {
     word.startsWith(MARK)
       ? word.slice(MARK.length).replaceAll(STAR, '*').replaceAll(GREATER, '>')
       : Buffer.from(word).toString('latin1')
-  return topic.split('.').map(latin1Of).join('.')
+  return unsharded(topic).split('.').map(latin1Of).join('.')
 }
 
 export const bytesOfTopic = (topic: string): Buffer => Buffer.from(latin1OfTopic(topic), 'latin1')

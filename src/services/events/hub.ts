@@ -205,6 +205,7 @@ export class EventHub {
         break
       case 'write':
       case 'split':
+      case 'notice':
       case 'blob':
       case 'audit':
         break

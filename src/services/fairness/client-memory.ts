@@ -13,6 +13,7 @@ export const HEAP_SHARES = {
   cache: 1 / 4,
   requests: 1 / 4,
   streams: 1 / 16,
+  keys: 1 / 16,
   /** For each HTTP listener. */
   pipelined: 1 / 16,
   unfinishedHeaders: 1 / 64,
@@ -39,6 +40,8 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number) {
     requests: new ByteBudget(heapBytes * HEAP_SHARES.requests),
     /** Events and changes that subscribers and watchers have not received yet, without their content. */
     streams: new ByteBudget(heapBytes * HEAP_SHARES.streams),
+    /** The keys that Redis clients cache, and the changes of keys that they have not been told yet. */
+    keys: new ByteBudget(heapBytes * HEAP_SHARES.keys),
     /** Outside the heap: bodies and commands that have not been processed yet. */
     arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
     /** Outside the heap: responses that clients have not read yet. */

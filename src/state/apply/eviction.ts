@@ -9,7 +9,8 @@ import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts
 import type { MarkerWindow } from '../tables/marker-window.ts'
 import type { EntryContext } from './entry-context.ts'
 import { removePages } from './expiry-sweep.ts'
-import { removeRecord, cellAt } from './records.ts'
+import { notify } from './notices.ts'
+import { cellAt, liveRecord, removeRecord } from './records.ts'
 
 /** Maximum number of evictions per log entry. Limits how long an entry can take to apply. */
 const EVICTION_COUNT_MAX = 4096
@@ -92,6 +93,7 @@ class OldestEntries {
       throw new InsiError('STATE_CORRUPT', 'The eviction index refers to a record that does not exist.')
     }
     removeRecord(this.#tx, cell)
+    if (liveRecord(this.#tx, cell) !== undefined) notify(this.#tx, cell, 'evicted')
     this.#tx.evictionCount += 1
     this.freedBytes += memoryOfEntry(storeKey, cell.raw, cell.stored.expiresAtMs)
     const { usage } = this.#tx.tables

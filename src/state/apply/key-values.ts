@@ -20,20 +20,34 @@ import type {
   ExpireCommand,
   FoundRecord,
   KvCommand,
+  NoticeCommand,
   PutCommand,
   ReceiptCommand,
   RejectionCode,
   UpdateCommand,
 } from '../commands/commands.ts'
 import type { Put } from '../commands/update-codec.ts'
-import { MARK } from '../database-keys.ts'
+import { MARK, nameOf } from '../database-keys.ts'
+import { eventsOfMove, eventsOfUpdate } from '../key-events.ts'
+import type { KeyEvent } from '../key-events.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
+import { notify } from './notices.ts'
 import { applyReceipt } from './once.ts'
-import { cellAt, cellOf, isEvictable, isLost, liveRecord, prefixOf, removeRecord, writeRecord } from './records.ts'
-import type { Cell } from './records.ts'
+import {
+  applyNotice,
+  cellAt,
+  cellOf,
+  isEvictable,
+  isLost,
+  liveRecord,
+  prefixOf,
+  removeRecord,
+  writeRecord,
+} from './records.ts'
+import type { Cell, RecordWrite } from './records.ts'
 import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
 
 /** Returns a promise only if cache entries have to be evicted. Never evicts those in `used`, by default the one that is being written. */
@@ -45,6 +59,7 @@ export function applyKv(
   const entity = tx.tables.entities.activeEntity(command.entityId)
   if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
   if (command.type === 'kv.receipt') return applyReceipt(tx, command)
+  if (command.type === 'kv.notice') return applyNotice(tx, command)
   const cell = cellOf(tx, command.space, command.entityId, command.key)
   const result = applyToCell(tx, cell, entity.limits, command)
   const mayEvict = 'evict' in command && command.evict && isOverMemoryLimit(result)
@@ -72,7 +87,7 @@ function applyToCell(
   tx: EntryContext,
   cell: Cell,
   limits: EntityLimits,
-  command: Exclude<KvCommand, ReceiptCommand>,
+  command: Exclude<KvCommand, NoticeCommand | ReceiptCommand>,
 ): CommandResult {
   if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
   const record = liveRecord(tx, cell)
@@ -104,11 +119,30 @@ function applyToCell(
     case 'kv.get':
       return read(tx, cell)
     case 'kv.delete':
-      if (cell.stored !== undefined) removeRecord(tx, cell)
+      remove(tx, cell, ['del'])
       return accepted(tx.index)
     default:
       return unreachable(command)
   }
+}
+
+function remove(tx: EntryContext, cell: Cell, events: readonly KeyEvent[]): void {
+  if (cell.stored !== undefined) removeRecord(tx, cell)
+  if (liveRecord(tx, cell) !== undefined) for (const event of events) notify(tx, cell, event)
+}
+
+/** Like writeRecord(), and reports the events. */
+function store(
+  tx: EntryContext,
+  cell: Cell,
+  events: readonly KeyEvent[],
+  record: RecordWrite,
+): CommandResult | undefined {
+  const rejection = writeRecord(tx, cell, record)
+  if (rejection !== undefined) return rejection
+  if (liveRecord(tx, cell) === undefined) notify(tx, cell, 'new')
+  for (const event of events) notify(tx, cell, event)
+  return undefined
 }
 
 function read(tx: EntryContext, cell: Cell): CommandResult {
@@ -135,9 +169,11 @@ export async function applyDeleteRange(
           { ...range, end: marked.start },
           { ...range, start: marked.end },
         ]
+  // As in Redis, a flush is not reported.
+  const events: KeyEvent[] = nameOf(prefix).length === 0 ? [] : ['del']
   let removedCount = 0
   for (const part of parts) {
-    removedCount += await removeRange(tx, part, countMax - removedCount, (key) => removeRecord(tx, cellAt(tx, key)))
+    removedCount += await removeRange(tx, part, countMax - removedCount, (key) => remove(tx, cellAt(tx, key), events))
   }
   return accepted(tx.index, { removedCount, done: removedCount < countMax && !tx.writes.isEntryFull })
 }
@@ -165,7 +201,13 @@ function applyExpire(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   const record = liveRecord(tx, cell)
   if (record === undefined) return rejected('KEY_NOT_FOUND')
   const expiresAtMs = expiryOf(command.ttlMs, tx.timeMs)
-  return writeRecord(tx, cell, { ...unchanged(tx, cell, record), limits, expiresAtMs }) ?? accepted(tx.index)
+  return (
+    store(tx, cell, [expiresAtMs === 0 ? 'persist' : 'expire'], {
+      ...unchanged(tx, cell, record),
+      limits,
+      expiresAtMs,
+    }) ?? accepted(tx.index)
+  )
 }
 
 /** Writes the content of a cell's record again. */
@@ -200,7 +242,7 @@ function applyBump(tx: EntryContext, cell: Cell, limits: EntityLimits, command: 
   if (typeof value === 'string') return rejected(value)
   const { evict = false } = command
   const expiresAtMs = record?.expiresAtMs ?? expiryOf(command.ttlMs, tx.timeMs)
-  const rejection = writeRecord(tx, cell, { limits, value, expiresAtMs, evict })
+  const rejection = store(tx, cell, ['incrby'], { limits, value, expiresAtMs, evict })
   return rejection ?? accepted(tx.index, { value })
 }
 
@@ -212,7 +254,10 @@ function write(
   value: Uint8Array,
 ): CommandResult {
   const expiresAtMs = expiryOf(ttlMs, tx.timeMs)
-  return writeRecord(tx, cell, { limits, value, expiresAtMs, evict }) ?? accepted(tx.index)
+  return (
+    store(tx, cell, ttlMs === 0 ? ['set'] : ['set', 'expire'], { limits, value, expiresAtMs, evict }) ??
+    accepted(tx.index)
+  )
 }
 
 /** Whether the record would fit if the cache were empty. If not, nothing is evicted for it. `currentBytes` is the size of its value. */
@@ -238,10 +283,10 @@ function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   const { next, succeeded } = updated(current, command, tx.timeMs)
   if (typeof next === 'string') return rejected(next)
   const { change, evict = false } = command
-  if (next === null && cell.stored !== undefined) removeRecord(tx, cell)
-  else if (next !== null && next !== undefined) {
+  if (next === null) remove(tx, cell, eventsOfUpdate(command, next))
+  else if (next !== undefined) {
     const kept = change.type === 'none' && current !== undefined ? unchanged(tx, cell, current) : { evict }
-    const rejection = writeRecord(tx, cell, { ...kept, ...next, limits })
+    const rejection = store(tx, cell, eventsOfUpdate(command, next), { ...kept, ...next, limits })
     if (rejection !== undefined) return rejection
   }
   if (current === undefined) return accepted(tx.index, { succeeded })
@@ -261,13 +306,17 @@ function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: 
   // Only the executor can copy pages.
   if (!isMove && pagesKeyOf(cell.storeKey, source) !== null) return rejected('WRONG_TYPE')
   const write = { ...unchanged(tx, cell, source), keepsPages: false }
-  if (!isMove) return writeRecord(tx, to, { ...write, limits }) ?? accepted(tx.index, { succeeded: true })
+  if (!isMove) return store(tx, to, ['copy_to'], { ...write, limits }) ?? accepted(tx.index, { succeeded: true })
   // Only a longer key takes up more space, unless there is a record to replace. The value is never stored twice.
   const addedBytes = to.stored === undefined ? target.length - key.length : 0
   const rejection = quotaRejection(limits, space, tx.tables.usage.bytesIn(entityId, space), addedBytes)
   if (rejection !== undefined) return rejection
   writeRecord(tx, to, { ...write, limits: UNLIMITED })
   removeRecord(tx, cell, true)
+  const [fromEvent, toEvent] = eventsOfMove(space, key, target)
+  notify(tx, to, 'new')
+  notify(tx, cell, fromEvent)
+  notify(tx, to, toEvent)
   return accepted(tx.index, { succeeded: true })
 }
 

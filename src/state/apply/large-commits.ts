@@ -15,7 +15,7 @@ import { evictFor } from './eviction.ts'
 import { ROOM_SWEEP_COUNT_MAX, sweepExpired } from './expiry-sweep.ts'
 import { applyPut } from './key-values.ts'
 import { afterForgetting, applyReceipt } from './once.ts'
-import { cellOf } from './records.ts'
+import { applyNotice, cellOf } from './records.ts'
 
 const CLEARED_COUNT_MAX = 8
 
@@ -103,12 +103,13 @@ function check(tx: EntryContext, command: CommandOf<'commit.check'>): CommandRes
 async function step(tx: EntryContext, { entityId, space }: Step, lock: Lock): Promise<CommandResult> {
   const limits = tx.tables.entities.activeEntity(entityId)?.limits
   const part = lock.next < lock.partCount ? take(tx, entityId, lock.next) : undefined
-  const { changes = [], events = [] } = part && limits ? partPayload.decode(part) : {}
+  const { changes = [], events = [], notices } = part && limits ? partPayload.decode(part) : {}
   for (const change of changes) {
     applyPut(tx, cellOf(tx, space, entityId, change.key), UNLIMITED, change)
     const pause = tx.writes.pause()
     if (pause !== undefined) await pause
   }
+  for (const notice of notices ?? []) applyNotice(tx, { space, entityId, ...notice })
   for (const event of events)
     applyEventPublish(tx, { type: 'event.publish', timeMs: tx.timeMs, entityId, ...event }, true)
   if (lock.isSplit) tx.changes.add({ type: 'split', entityId })

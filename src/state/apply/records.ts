@@ -11,10 +11,12 @@ import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/reco
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
 import { isPage, mayBeQueue, pagesKeyOf } from '../collection-records.ts'
-import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
+import { accepted } from '../commands/commands.ts'
+import type { CommandResult, EntityId, EntityLimits, NoticeCommand, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
+import { notify } from './notices.ts'
 
 /** Error messages show at most this many characters of a key. */
 const KEY_CHARS_SHOWN_MAX = 200
@@ -86,6 +88,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
   if (rejection !== undefined) return rejection
   const previousExpiresAtMs = stored?.expiresAtMs ?? 0
+  if (isExpired(previousExpiresAtMs, tx.timeMs)) notify(tx, cell, 'expired')
   if (previousExpiresAtMs !== expiresAtMs) {
     removeExpiry(tx, storeKey, previousExpiresAtMs)
     addExpiry(tx, storeKey, expiresAtMs)
@@ -105,11 +108,21 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   return undefined
 }
 
+/** Reports what the executor has done to a key. */
+export function applyNotice(
+  tx: EntryContext,
+  { entityId, event, key, space }: Omit<NoticeCommand, 'timeMs' | 'type'>,
+): CommandResult {
+  notify(tx, { entityId, storeKey: dataKey(prefixOf(space), entityId, key) }, event)
+  return accepted(tx.index)
+}
+
 /** Removes a cell's record and subtracts its size from the usage. The cell must have a record. */
 export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): void {
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
   const { expiresAtMs, isLost, payload } = must(cell.stored, 'the cell has a record')
+  if (isExpired(expiresAtMs, tx.timeMs)) notify(tx, cell, 'expired')
   removeExpiry(tx, storeKey, expiresAtMs)
   removeEvictable(tx, cell)
   tx.writes.delete(storeKey, raw)

@@ -84,6 +84,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'entity.declare-settings': 5,
   'kv.receipt': 5,
   'kv.put': 5,
+  'kv.notice': SETTINGS_VERSION,
   'commit.lock': LARGE_COMMITS_VERSION,
   'commit.stage': LARGE_COMMITS_VERSION,
   'commit.check': LARGE_COMMITS_VERSION,

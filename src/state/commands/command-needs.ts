@@ -115,6 +115,7 @@ export function isLarger(command: KvCommand, storedSizeBytes: () => number | und
   if (command.type === 'kv.get' || command.type === 'kv.delete' || command.type === 'kv.expire') return false
   // Like remembered results, receipts have their own limit.
   if (command.type === 'kv.receipt') return false
+  if (command.type === 'kv.notice') return false
   if (command.type === 'kv.setnx') return true
   if (command.type === 'kv.put') return !command.isFree
   if (command.type === 'kv.copy') return !command.isMove || command.target.length > command.key.length

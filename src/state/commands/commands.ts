@@ -89,6 +89,12 @@ export interface ReceiptCommand extends KeyCommand {
   readonly value: Uint8Array
 }
 
+/** Reports what a script or a command of the executor has done to a key, and changes nothing. */
+export interface NoticeCommand extends KeyCommand {
+  readonly type: 'kv.notice'
+  readonly event: string
+}
+
 /** Reads a value within a batch or txn. The result has it as text if the key exists. */
 interface GetCommand extends KeyCommand {
   readonly type: 'kv.get'
@@ -232,6 +238,7 @@ export type KvCommand =
   | CopyCommand
   | PutCommand
   | ReceiptCommand
+  | NoticeCommand
 
 export type Command = DirectCommand | AuditedCommand | KeyActCommand | OnceCommand
 

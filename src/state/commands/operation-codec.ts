@@ -7,6 +7,7 @@
 //     bump          ttlMs u48 | delta i64 | hasMin u8 | min i64 when hasMin        outdated commands have no ttlMs
 //                   hasMin is 2 for isStrict
 //     receipt       sequence u48 | value (the rest)
+//     notice        event text
 //     expire        ttlMs u48
 //     get, delete   nothing
 //     update, copy, put: see update-codec.ts
@@ -19,6 +20,7 @@
 //   operations    count u16 | for each: size u32 | type u8 | body
 //   comparisons   count u16 | for each: type u8 | space u8 | key (u16 length) | value (u32 length), revision u48 or nothing
 import { assert, unreachable } from '../../base/assert.ts'
+import { struct } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { BATCH_COMMANDS_MAX, GUARDED_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../../contract/limits.ts'
@@ -34,6 +36,7 @@ import type {
   TxnCommand,
   UpdateCommand,
 } from './commands.ts'
+import { shortText } from './fixed-size-fields.ts'
 import { copy, put, update } from './update-codec.ts'
 
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
@@ -140,6 +143,7 @@ export const OPERATION_FORMATS: {
   'kv.update': { code: 10, ...keyAnd(update) },
   'kv.copy': { code: 11, ...keyAnd(copy) },
   'kv.put': { code: 61, ...keyAnd(put) },
+  'kv.notice': { code: 62, ...keyAnd(struct({ event: shortText })) },
   'kv.receipt': {
     code: 60,
     write: (writer, command) => void writeKey(writer, command).uint48(command.sequence).raw(command.value),
@@ -180,6 +184,7 @@ export function operationSizeBytes(command: OperationCommand): number {
     case 'kv.get':
     case 'kv.delete':
     case 'kv.expire':
+    case 'kv.notice':
       return FIXED_SIZE_BYTES + command.key.length
     case 'kv.update':
       return FIXED_SIZE_BYTES + command.key.length + updateSizeBytes(command)

@@ -1,5 +1,5 @@
 // The binary format of the parts of a large commit.
-import { boolean, list, nullable, struct } from '../../base/binary-fields.ts'
+import { added, boolean, list, nullable, struct } from '../../base/binary-fields.ts'
 import { longBytes, payloadOf, shortBytes, shortText, uint48 } from './fixed-size-fields.ts'
 
 export const partPayload = payloadOf(
@@ -16,5 +16,7 @@ export const partPayload = payloadOf(
       }),
     ),
     events: list(struct({ topic: shortText, data: longBytes, retainMs: uint48, retainSizeBytes: uint48 })),
+    /** As in kv.notice. */
+    notices: added(nullable(list(struct({ key: shortBytes, event: shortText }))), null),
   }),
 )

@@ -44,6 +44,7 @@ export function operate(
   used: readonly (Compare | OperationCommand)[] = [command],
 ): CommandResult {
   if (!entity.isActive) return rejection('ENTITY_NOT_FOUND')
+  if (command.type === 'kv.notice') return { ok: true, revision: step.index }
   if (command.type === 'kv.receipt') return entity.results.receipt(command, step.index)
   return command.type === 'event.publish' ? publish(entity, step, command) : applyToKey(entity, step, command, used)
 }

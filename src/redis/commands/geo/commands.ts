@@ -2,7 +2,7 @@
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
 import type { Commands } from '../command.ts'
-import { upper } from '../options.ts'
+import { fail, upper } from '../options.ts'
 import { SortedSet } from '../sorted-set.ts'
 import { addScored } from '../sorted-sets.ts'
 import { geohashOf, metersBetween, pointOfScore, scoreOfPoint } from './grid.ts'

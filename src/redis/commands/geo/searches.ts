@@ -2,10 +2,10 @@
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
 import type { Commands, Run } from '../command.ts'
-import { firstOf, floatOf, oneOf, shown, storeTargetIn, upper } from '../options.ts'
+import { fail, firstOf, floatOf, integerOf, oneOf, shown, storeTargetIn, upper } from '../options.ts'
 import { SortedSet } from '../sorted-set.ts'
 import { storeScored } from '../sorted-sets.ts'
-import { metersBetween, pointOfScore, rangesAround } from './grid.ts'
+import { LATITUDE_MAX, LONGITUDE_MAX, metersBetween, pointOfScore, rangesAround } from './grid.ts'
 import type { Point } from './grid.ts'
 
 const UNIT_METERS = new Map(Object.entries({ M: 1, KM: 1_000, FT: 0.3048, MI: 1_609.34 }))
@@ -114,6 +114,7 @@ function run(call: Call, name: string, search: Search, options: readonly string[
   if (target !== undefined)
     return storeScored(
       call,
+      name === 'GEOSEARCHSTORE' ? 'geosearchstore' : 'georadiusstore',
       target,
       found.map(({ distance, member, score }) => [member, storesDistances ? distance : score]),
     )

@@ -15,15 +15,11 @@ function unionOf(call: Call, keys: readonly string[]): Sketch {
   return sketch
 }
 
-function store(call: Call, key: string, sketch: Sketch): void {
-  call.setString(key, sketch.encode(), { keepsTtl: true })
-}
-
 export const HYPERLOGLOG_COMMANDS: Commands = {
   PFADD: command(-2, 'set', (call, [key = '', ...elements]) => {
     const sketch = unionOf(call, [key])
     const isChanged = elements.map((one) => sketch.add(one)).includes(true) || call.typeOf(key) === 'none'
-    if (isChanged) store(call, key, sketch)
+    if (isChanged) call.setString(key, sketch.encode(), 'pfadd')
     call.out.integer(Number(isChanged))
   }),
   PFCOUNT: command(-2, 'get', (call, keys) => call.out.integer(unionOf(call, keys).count), ALL),
@@ -31,7 +27,7 @@ export const HYPERLOGLOG_COMMANDS: Commands = {
     -2,
     'cas',
     (call, keys) => {
-      store(call, keys[0] ?? '', unionOf(call, keys))
+      call.setString(keys[0] ?? '', unionOf(call, keys).encode(), 'pfadd')
       call.out.status('OK')
     },
     ALL,

@@ -3,6 +3,7 @@
 //   sketch  "HYLL" | isSparse u8 | 3 unused bytes | the last count u64, whose highest bit says that it is outdated | registers
 //   dense   6 bits for each register, lowest first
 //   sparse  runs, with their length - 1 as x:  00xxxxxx zeros  |  01xxxxxx xxxxxxxx zeros  |  1vvvvvxx the value v + 1
+import { fail } from '../options.ts'
 
 const INDEX_BITS = 14
 const REGISTER_COUNT = 2 ** INDEX_BITS

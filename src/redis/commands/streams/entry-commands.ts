@@ -80,7 +80,7 @@ function trim(stream: Stream, { excessOf, isRough, limit = TRIM_STEP * TRIM_STEP
   if (isRough && count < stream.entries.count) count -= count % TRIM_STEP
   if (isRough) count = Math.min(count, Math.ceil(TRIM_BYTES_MAX / stream.collection.memberBytes))
   stream.deleteFirst(count)
-  return count
+  return stream.notify('xtrim', count)
 }
 
 /** Without `isExact`, the sequence number is chosen. Null: the time too. */
@@ -103,6 +103,7 @@ function add(call: Call, [key, ...args]: readonly string[]): void {
   if (id <= lastId) fail('ERR The ID specified in XADD is equal or smaller than the target stream top item')
   stream.entries.set(keyOfId(id), pack(texts))
   stream.change({ lastId: id, addedCount: addedCount + 1 })
+  stream.notify('xadd')
   trim(stream, trimming)
   call.text(textOfId(id))
 }
@@ -145,6 +146,7 @@ function setId(call: Call, [key, idText, ...options]: readonly string[]): void {
   if ((changes.addedCount ?? entries.count) < entries.count)
     fail('ERR The entries_added specified in XSETID is smaller than the target stream length')
   stream.change(changes)
+  stream.notify('xsetid')
   call.out.status('OK')
 }
 
@@ -159,7 +161,7 @@ export const STREAM_COMMANDS: Commands = {
     const ids = stream.collection.exists ? texts.map((text) => idOf(text)) : []
     const deleted = ids.filter((id) => stream.entries.delete(keyOfId(id)) !== undefined)
     for (const deletedId of deleted) if (deletedId > stream.details.deletedId) stream.change({ deletedId })
-    call.out.integer(deleted.length)
+    call.out.integer(stream.notify('xdel', deleted.length))
   }),
   XSETID: command(-3, 'set', setId),
   XLEN: command(2, 'get', (call, [key]) => call.out.integer(new Stream(call, key).entries.count)),

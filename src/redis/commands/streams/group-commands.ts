@@ -40,7 +40,7 @@ function manage(call: Call, args: readonly string[]): void {
     )
   const group = new Group(stream, name)
   if (subcommand === 'DESTROY') {
-    call.out.integer(Number(group.exists))
+    call.out.integer(stream.notify('xgroup-destroy', Number(group.exists)))
     return group.destroy()
   }
   if (subcommand !== 'CREATE' && !group.exists) noGroup(key, name)
@@ -53,6 +53,7 @@ function manage(call: Call, args: readonly string[]): void {
   const lastId = argument === '$' ? stream.details.lastId : idOf(argument)
   if (subcommand === 'CREATE' && group.exists) fail('BUSYGROUP Consumer Group name already exists')
   group.position = { lastId, readCount }
+  stream.notify(subcommand === 'CREATE' ? 'xgroup-create' : 'xgroup-setid')
   call.out.status('OK')
 }
 

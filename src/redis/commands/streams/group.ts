@@ -96,6 +96,7 @@ export class Group {
   /** Also creates the consumer. */
   see(consumer: string, nowMs: number, isActive: boolean): void {
     const [seenMs = 0, activeMs = UNKNOWN] = unpack(this.#tree(2).get(this.#prefix + consumer) ?? '').map(Number)
+    if (seenMs === 0) this.stream.notify('xgroup-createconsumer')
     if (!isActive && nowMs - seenMs < SEEN_RESOLUTION_MS) return
     this.#tree(2).set(this.#prefix + consumer, pack([nowMs, isActive ? nowMs : activeMs].map(String)))
   }
@@ -104,7 +105,7 @@ export class Group {
   deleteConsumer(consumer: string): number {
     const all = [...this.pending({ consumer })]
     for (const { key } of all) this.acknowledge(key)
-    this.#tree(2).delete(this.#prefix + consumer)
+    if (this.#tree(2).delete(this.#prefix + consumer) !== undefined) this.stream.notify('xgroup-delconsumer')
     return all.length
   }
 

@@ -1,10 +1,11 @@
 // A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-group.ts for
 // the other trees.
-import type { Call } from '../call.ts'
+import type { KeyEvent } from '../../../state/key-events.ts'
 import type { Collection } from '../../trees/collection.ts'
 import { pack, unpack } from '../../trees/nodes.ts'
-import { fail } from '../options.ts'
 import type { Entry, Tree } from '../../trees/tree.ts'
+import type { Call } from '../call.ts'
+import { fail } from '../options.ts'
 
 /** The time in the upper 64 bits, and a sequence number in the others. */
 export type StreamId = bigint
@@ -76,9 +77,11 @@ interface Details {
 
 export class Stream {
   readonly collection: Collection
+  readonly notify: (event: KeyEvent, count?: number) => number
 
   constructor(call: Call, key = '') {
     this.collection = call.open(key, 'stream')
+    this.notify = (event, count) => call.notify(event, key, count)
   }
 
   get entries(): Tree {

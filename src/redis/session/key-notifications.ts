@@ -1,0 +1,28 @@
+// Turns the notices about keys into the messages of Redis's keyspace notifications.
+import { mayRead } from '../../services/authorization/grants.ts'
+import type { Caller } from '../../services/caller.ts'
+import { topicOfBytes } from '../../services/events/binary-topics.ts'
+import type { KeyChange } from '../../services/streams/key-feed.ts'
+import { bitOfFlag } from '../../state/key-events.ts'
+import { literalStart } from '../protocol/glob.ts'
+
+const CHANNEL_START = '__key'
+const [KEYSPACE_BIT, KEYEVENT_BIT] = [bitOfFlag('K'), bitOfFlag('E')]
+
+/** Whether a subscription to this channel or pattern can get any. */
+export function mayBeAboutKeys(name: string, isPattern: boolean): boolean {
+  const start = isPattern ? literalStart(name) : name
+  return start.startsWith(CHANNEL_START) || (isPattern && CHANNEL_START.startsWith(start))
+}
+
+export function* notificationsOf(
+  changes: readonly KeyChange[],
+  caller: Caller,
+  notifyBits: number,
+): Generator<[topic: string, message: Buffer]> {
+  for (const { event, name, number } of changes.filter((one) => mayRead(caller, one))) {
+    if (notifyBits & KEYSPACE_BIT)
+      yield [topicOfBytes(Buffer.from(`__keyspace@${number}__:${name}`, 'latin1')), Buffer.from(event)]
+    if (notifyBits & KEYEVENT_BIT) yield [`__keyevent@${number}__:${event}`, Buffer.from(name, 'latin1')]
+  }
+}
