@@ -6,8 +6,12 @@ import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { Threads } from './executor/threads.ts'
+import { answerHere, channelsHere } from './session/all-clients.ts'
 import type { ConnectionDeps } from './session/connection.ts'
 import { Tenants } from './session/tenants.ts'
+
+/** Each process numbers its connections in a random range, so that an ID means the same on all nodes. IDs fit into 53 bits. */
+const [ID_RANGE_COUNT, IDS_PER_RANGE] = [9e6, 1e9]
 
 export interface RedisService {
   readonly questions: ClusterQuestions
@@ -29,8 +33,8 @@ export function createRedisService(
 
 /** For the connections of the listener, and for those of HTTP requests. */
 export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisService): ConnectionDeps {
-  let lastId = 0
-  return {
+  let lastId = (1 + deps.random.int(ID_RANGE_COUNT)) * IDS_PER_RANGE
+  const all: ConnectionDeps = {
     ...deps,
     questions,
     dispatcherOf: (connection) => new Dispatcher(connection, jobs),
@@ -38,4 +42,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }
+  questions.countsOf = (entityId) => channelsHere(all, entityId)
+  questions.answerAboutClients = (question) => answerHere(all, question)
+  return all
 }

@@ -7,13 +7,11 @@ import type { Address } from '../base/address.ts'
 import type { Timer } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
-import type { EntityId } from '../state/commands/commands.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
-import type { ChannelCounts } from './cluster/questions.ts'
+import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
 import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
-import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
 
 const KEEP_ALIVE_MS = 60_000
 
@@ -27,7 +25,6 @@ export class RedisServer {
 
   /** Uses TLS if there is a certificate. */
   constructor(deps: ConnectionDeps, address: Address, certificate: TlsMaterial | null) {
-    deps.questions.countsOf = (entityId) => this.#channelsOf(entityId)
     this.#deps = deps
     this.#address = address
     this.#permitted = new NetworkList(deps.config.permittedIps)
@@ -95,21 +92,11 @@ export class RedisServer {
     const { config, services } = this.#deps
     const isLeaving = services.cluster.isLeaving || services.health.isWorseThanOthers
     const { isLeaderless } = services.health
+    this.#deps.tenants.sample()
     for (const connection of this.#connections) {
       if (isLeaderless) connection.letGo()
       else if (isLeaving) connection.finish()
       else connection.check(config.limits.headersTimeoutMs)
     }
-  }
-
-  #channelsOf(entityId: EntityId): ChannelCounts {
-    const channels = new Map<string, number>()
-    let patternCount = 0
-    for (const { subscriptions } of this.#deps.tenants.connectionsOf(entityId)) {
-      patternCount += subscriptions.patterns.size
-      for (const name of [...subscriptions.channels.keys(), ...subscriptions.shards.keys()])
-        channels.set(name, (channels.get(name) ?? 0) + 1)
-    }
-    return { channels: Object.fromEntries(channels), patternCount }
   }
 }

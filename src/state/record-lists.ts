@@ -1,16 +1,17 @@
 // Lists and counts the values, cache entries and blobs of an entity, and adds up their sizes.
 import { isExpired } from '../base/expiry.ts'
-import { DATA_KEY_OFFSET, dataKey, dataRange } from '../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, dataKey, dataRange, entityRange, parseExpiryKey } from '../storage/keyspace.ts'
 import type { KeyRange } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { summaryOf } from './collection-records.ts'
+import { isPage, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
-import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
+import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from './database-keys.ts'
+import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
@@ -113,6 +114,21 @@ export async function listLiveKeys(state: LoadedState, options: IterateOptions, 
 /** Skips every key, and returns how many were skipped. */
 export function countLiveKeys(state: LoadedState, keySet: KeySet, nowMs: number): Promise<number> {
   return eachLiveKey(state, { ...keySet, offset: Number.POSITIVE_INFINITY, limit: 0 }, nowMs, () => false)
+}
+
+/** How many keys of a database have a TTL, and their sum. */
+export async function readTtls({ store }: LoadedState, { number, space }: Database, entityId: EntityId, nowMs: number) {
+  const ttls = { count: 0, sumMs: 0 }
+  for await (const entries of batchesFrom(store.scan({ ...entityRange(PREFIXES.expiry, entityId), keysOnly: true }))) {
+    for (const { expiresAtMs, storeKey } of entries.map(({ key }) => parseExpiryKey(key))) {
+      const isInside =
+        storeKey[0] === prefixOf(space) && databaseOfKey(space, storeKey.subarray(DATA_KEY_OFFSET)).number === number
+      if (!isInside || isPage(storeKey) || isExpired(expiresAtMs, nowMs)) continue
+      ttls.count += 1
+      ttls.sumMs += expiresAtMs - nowMs
+    }
+  }
+  return ttls
 }
 
 export async function listRecords(state: LoadedState, options: ListOptions, nowMs: number): Promise<ListPage> {

@@ -17,7 +17,7 @@ import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
-import { countLiveKeys, listLiveKeys, listRecords, readGroups } from './record-lists.ts'
+import { countLiveKeys, listLiveKeys, listRecords, readGroups, readTtls } from './record-lists.ts'
 import type { GroupOptions, GroupsPage, IterateOptions, ListOptions, ListPage, StoredRecord } from './record-lists.ts'
 import { readAround } from './record-ranges.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
@@ -295,6 +295,11 @@ export class StateReader {
     return this.#readerOf(space).#readWhole({ space, entityId }, (state) =>
       countLiveKeys(state, { space, entityId, prefix, signal }, nowMs),
     )
+  }
+
+  ttls(database: Database, entityId: EntityId, nowMs: number): ReturnType<typeof readTtls> {
+    const { space } = database
+    return this.#readerOf(space).#readWhole({ space, entityId }, (state) => readTtls(state, database, entityId, nowMs))
   }
 
   /** What the keys with the prefix use, by group. */

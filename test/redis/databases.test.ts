@@ -35,7 +35,7 @@ test('no command on keys runs until a SELECT succeeds', async () => {
   const onKeys = [
     ...[...COMMANDS.values()]
       .flatMap((one) => [one, ...(one.children?.values() ?? [])])
-      .filter(({ keys, moreKeys }) => keys[0] > 0 || moreKeys)
+      .filter(({ group, keys, moreKeys }) => group !== 'pubsub' && (keys[0] > 0 || moreKeys))
       .map(({ arity, fullName }) =>
         [...fullName.split('|'), ...'1'.repeat(9).split('')].slice(0, Math.abs(arity)).join(' '),
       ),

@@ -118,7 +118,7 @@ test('slow commands have a request ID and phases, and all phases from the second
     ['limiter', 'run', 'write', 'answer'],
   ])
   for (const { phasesMs, requestId } of slowest) {
-    expect(requestId).toMatch(/^redis-1-\d+-SET$/)
+    expect(requestId).toMatch(/^redis-\d+-\d+-SET$/)
     expect(phasesMs['write']).toBeGreaterThanOrEqual(SLOW_REQUEST_MS_MIN)
   }
   await services.limits.set(token, { diskBytes: 1 })

@@ -71,7 +71,16 @@ test('INFO does not wait for a slow count, and does not start another one', asyn
   expect([await info(client, 'keyspace'), await info(client, 'keyspace'), startedCount]).toEqual([{}, {}, 1])
   values.count = count
   slow.resolve(7)
-  expect(await info(client, 'keyspace')).toEqual({ db0: 'keys=7,expires=0,avg_ttl=0' })
+  expect(await eventually('it has ended', async () => (await info(client, 'keyspace'))['db0'])).toBe(
+    'keys=7,expires=0,avg_ttl=0',
+  )
+})
+
+test('INFO counts the keys with a TTL in each database', async () => {
+  for (const line of ['SET a 1', 'SET b 1 EX 2000000', 'SELECT 2', 'SET c 1 EX 9000000']) await client.line(line)
+  expect(await eventually('they are counted', async () => (await info(client, 'keyspace'))['db0'])).toMatch(
+    /^keys=2,expires=1,avg_ttl=(1999|2000)\d{6}$/,
+  )
 })
 
 test('memory is the usage and the quota of the selected database', async () => {
@@ -79,7 +88,13 @@ test('memory is the usage and the quota of the selected database', async () => {
   await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
   await client.line('SET key value')
   expect(await client.line('MEMORY USAGE key SAMPLES 5')).toBe(8)
-  expect(await info(client, 'memory')).toEqual({ used_memory: '8', maxmemory: '5000', maxmemory_policy: 'noeviction' })
+  expect(await info(client, 'memory')).toMatchObject({
+    used_memory: '8',
+    used_memory_peak_human: '8B',
+    maxmemory_human: '4.88K',
+    maxmemory: '5000',
+    maxmemory_policy: 'noeviction',
+  })
   await client.line('SELECT 1')
   expect(await client.line('MEMORY USAGE key')).toBeNull()
   expect(await client.line('CONFIG GET databases MAXMEMORY*')).toEqual(
@@ -102,7 +117,7 @@ test('CLIENT LIST has the connections that are logged in to the tenant', async (
     'the connection is gone',
     async () => (await info(client, 'clients'))['connected_clients'] === '2' || undefined,
   )
-  expect(((await client.line('CLIENT LIST')) as string).match(/name=\w*/g)).toEqual(['name=', 'name=worker'])
+  expect(((await client.line('CLIENT LIST')) as string).match(/(?<= )name=\w*/g)).toEqual(['name=', 'name=worker'])
 })
 
 test.each([{ permissions: ['read'], key_prefixes: ['own:'] }, { permissions: ['write'] }])(

@@ -132,6 +132,19 @@ commands:
   XAUTOCLAIM: 6 or more words
   XPENDING: 3 or more words
   XINFO: 2 or more words
+  PFADD: 2 or more words
+  PFCOUNT: 2 or more words
+  PFMERGE: 2 or more words
+  GEOADD: 5 or more words
+  GEOPOS: 2 or more words
+  GEOHASH: 2 or more words
+  GEODIST: 4 or more words
+  GEOSEARCH: 7 or more words
+  GEOSEARCHSTORE: 8 or more words
+  GEORADIUS: 6 or more words
+  GEORADIUS_RO: 6 or more words
+  GEORADIUSBYMEMBER: 5 or more words
+  GEORADIUSBYMEMBER_RO: 5 or more words
   EXISTS: 2 or more words
   TOUCH: 2 or more words
   TYPE: 2 words
@@ -152,6 +165,8 @@ commands:
   EXPIREAT: 3 or more words
   PEXPIREAT: 3 or more words
   PERSIST: 2 words
+  SORT: 2 or more words
+  SORT_RO: 2 or more words
   SCAN: 2 or more words
   KEYS: 2 words
   RANDOMKEY: 1 words
@@ -169,10 +184,13 @@ commands:
   EVALSHA_RO: 3 or more words
   SCRIPT: 2 or more words
   PUBLISH: 3 words
+  SPUBLISH: 3 words
   SUBSCRIBE: 2 or more words
   PSUBSCRIBE: 2 or more words
   UNSUBSCRIBE: 1 or more words
   PUNSUBSCRIBE: 1 or more words
+  SSUBSCRIBE: 2 or more words
+  SUNSUBSCRIBE: 1 or more words
   PUBSUB: 2 or more words
   AUTH: 2 or more words
   HELLO: 1 or more words
@@ -183,13 +201,13 @@ commands:
   RESET: 1 words
   CLIENT: 2 or more words
   INFO: 1 or more words
-  CONFIG: 2 or more words
   TIME: 1 words
   ROLE: 1 words
   WAIT: 3 words
   SLOWLOG: 2 or more words
   READONLY: 1 words
   READWRITE: 1 words
+  CONFIG: 2 or more words
   SENTINEL: 2 or more words
   COMMAND: 1 or more words
 in transactions and scripts:
@@ -356,3 +374,19 @@ in transactions and scripts:
   - PING
   - ECHO
   - TIME
+  - PFADD
+  - PFCOUNT
+  - PFMERGE
+  - GEOADD
+  - GEOPOS
+  - GEOHASH
+  - GEODIST
+  - GEOSEARCH
+  - GEOSEARCHSTORE
+  - GEORADIUS
+  - GEORADIUS_RO
+  - GEORADIUSBYMEMBER
+  - GEORADIUSBYMEMBER_RO
+  - SORT
+  - SORT_RO
+  - SPUBLISH

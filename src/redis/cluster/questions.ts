@@ -1,6 +1,17 @@
-// What the nodes ask each other: where a SCAN continues, which scripts were loaded, and who has subscribed.
+// What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import { anything, choice, count, integer, mapOf, named, object, string } from '../../contract/shape.ts'
+import {
+  listOf,
+  optional,
+  anything,
+  choice,
+  count,
+  integer,
+  mapOf,
+  named,
+  object,
+  string,
+} from '../../contract/shape.ts'
 import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { Turns } from '../../services/fairness/turns.ts'
@@ -14,10 +25,18 @@ const ANSWER_WAIT_MS = 1_000
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
 
-/** How many connections have subscribed to each channel, and to any pattern. */
+/** How many connections have subscribed to each channel, and to any pattern. Earlier releases have no `patterns`. */
 export interface ChannelCounts {
   readonly channels: Readonly<Record<string, number>>
   readonly patternCount: number
+  readonly patterns?: readonly string[] | undefined
+}
+
+/** See session/all-clients.ts. */
+export interface ClientsQuestion {
+  readonly about: string
+  readonly entityId: EntityId
+  readonly details: object
 }
 
 /** Sent as JSON, because earlier releases only know that. */
@@ -26,6 +45,7 @@ type Question =
   | { readonly channelsOf: EntityId }
   | { readonly script: string; readonly entityId: EntityId }
   | { readonly forgetScriptsOf: EntityId }
+  | ClientsQuestion
 
 /** The members of each question, with their types. */
 const QUESTION_SHAPES: ReadonlySet<string> = new Set([
@@ -33,6 +53,7 @@ const QUESTION_SHAPES: ReadonlySet<string> = new Set([
   'channelsOf number',
   'script string,entityId number',
   'forgetScriptsOf number',
+  'about string,entityId number,details object',
 ])
 
 /** Throws unless it is a question. */
@@ -44,7 +65,11 @@ function questionOf(json: string): Question {
 }
 
 const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
-const COUNTS = object({ channels: mapOf(count()), patternCount: named('patternCount', count()) })
+const COUNTS = object({
+  channels: mapOf(count()),
+  patternCount: named('patternCount', count()),
+  patterns: optional(listOf(string())),
+})
 
 type QuestionsDeps = Pick<RedisDeps, 'random' | 'replicator'>
 
@@ -53,10 +78,12 @@ export class ClusterQuestions {
   readonly #deps: QuestionsDeps
   readonly #channel: PeerChannel
   readonly cursors = new Cursors()
-  /** The listener replaces this. */
+  /** Replaced once the node can have connections. */
   countsOf = (_entityId: EntityId): ChannelCounts => ({ channels: {}, patternCount: 0 })
-  /** The counts contain all channels of an entity. */
-  readonly #counting = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  /** The same. */
+  answerAboutClients = (_question: ClientsQuestion): unknown => null
+  /** For questions whose answers contain all channels or connections of an entity. */
+  readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
@@ -107,7 +134,7 @@ export class ClusterQuestions {
 
   /** Of all nodes that respond in time. */
   channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    return this.#counting.run(entityId, () => this.#channelCounts(entityId))
+    return this.longAnswers.run(entityId, () => this.#channelCounts(entityId))
   }
 
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
@@ -118,11 +145,15 @@ export class ClusterQuestions {
     }
     return {
       channels: Object.fromEntries(channels),
-      patternCount: counts.reduce((sum, one) => sum + one.patternCount, 0),
+      patternCount: counts.reduce(
+        (sum, one) => sum + (one.patterns ? 0 : one.patternCount),
+        new Set(counts.flatMap((one) => one.patterns ?? [])).size,
+      ),
     }
   }
 
   #answer(question: Question): string {
+    if ('about' in question) return JSON.stringify(this.answerAboutClients(question))
     if ('channelsOf' in question) return JSON.stringify(this.countsOf(question.channelsOf))
     if ('script' in question) {
       return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)
@@ -135,17 +166,25 @@ export class ClusterQuestions {
     return JSON.stringify(place === undefined ? null : { ...place, after: place.after.toString('base64') })
   }
 
-  /** Leaves out the answers that have another shape, such as null from a node that does not know. */
+  /** Undefined if no answer comes in time, or one of another shape, such as null from a node that does not know. */
+  async ask<Answer>(
+    address: string,
+    question: Question,
+    shape: Shape<Answer>,
+    waitMs = ANSWER_WAIT_MS,
+  ): Promise<Answer | undefined> {
+    const response = await this.#channel.ask(address, { type: 'redis', json: JSON.stringify(question) }, waitMs)
+    try {
+      return response === null ? undefined : shape.fromWire(JSON.parse(response.json))
+    } catch {
+      return undefined
+    }
+  }
+
   async #askAll<Answer>(question: Question, shape: Shape<Answer>): Promise<Answer[]> {
-    const request = { type: 'redis', json: JSON.stringify(question) } as const
-    const answers = this.#channel.otherAddresses().map(async (address) => {
-      const response = await this.#channel.ask(address, request, ANSWER_WAIT_MS)
-      try {
-        return response === null ? [] : [shape.fromWire(JSON.parse(response.json))]
-      } catch {
-        return []
-      }
-    })
-    return (await Promise.all(answers)).flat()
+    const answers = await Promise.all(
+      this.#channel.otherAddresses().map((address) => this.ask(address, question, shape)),
+    )
+    return answers.filter((one) => one !== undefined)
   }
 }

@@ -1,11 +1,11 @@
 // The commands about the connection itself.
-import { NAME_CHARS_MAX } from '../../contract/limits.ts'
 import { databaseNumberOf, integerOf, word } from '../protocol/arguments.ts'
 import { RedisError, SYNTAX_ERROR, wrongCount } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { COMPATIBLE_VERSION } from '../protocol/version.ts'
 import type { RedisConnection } from '../session/connection.ts'
-import { acting, family, planned, served } from './command.ts'
+import { CLIENT, clientNameOf } from './clients/client.ts'
+import { acting, planned, served } from './command.ts'
 import type { Commands, More } from './command.ts'
 import type { CommandPlan, PlanContext } from './plan.ts'
 
@@ -20,16 +20,7 @@ export const CONNECTION_COMMANDS: Commands = {
   ECHO: planned(2, null, ([, message]) => ({ operations: [], reply: (out) => out.bytes(message) })),
   QUIT: acting(-1, (connection) => connection.quit(), ALWAYS),
   RESET: served(1, reset, ALWAYS),
-  CLIENT: family({
-    ID: served(2, ({ id, out }) => out.integer(id)),
-    INFO: served(2, ({ description, out }) => out.bytes(description)),
-    LIST: served(-2, listClients),
-    GETNAME: served(2, ({ name, out }) => out.bytes(name === '' ? null : name)),
-    SETNAME: acting(3, (connection, [, , name]) => void (connection.name = clientNameOf(name))),
-    SETINFO: acting(4, () => {}),
-    'NO-EVICT': acting(3, () => {}),
-    'NO-TOUCH': acting(3, () => {}),
-  }),
+  CLIENT,
 }
 
 function ping([, message, more]: readonly Buffer[], { isSubscriber }: PlanContext): CommandPlan {
@@ -80,20 +71,4 @@ async function hello(connection: RedisConnection, [, version, ...options]: reado
   }
   out.bytes('modules')
   out.array(0)
-}
-
-/** CLIENT INFO separates names by spaces and lines. */
-function clientNameOf(bytes: Buffer | undefined): string {
-  // A part of a string would keep all of it in memory.
-  const name = bytes?.toString('latin1', 0, NAME_CHARS_MAX) ?? ''
-  if (/^[!-~]*$/.test(name)) return name
-  throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.')
-}
-
-async function listClients(connection: RedisConnection, args: readonly Buffer[]): Promise<void> {
-  if (args.length > 2) throw new RedisError('ERR CLIENT LIST has no options')
-  // A restricted key may belong to a user who must not see the addresses of others.
-  const { grants } = await connection.authenticated()
-  const listed = grants.length === 0 ? [...connection.tenant.connections] : [connection]
-  connection.out.bytes(listed.map(({ description }) => description).join(''))
 }

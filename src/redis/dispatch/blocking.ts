@@ -3,7 +3,7 @@ import { asError } from '../../base/errors.ts'
 import type { Wait } from '../commands/command.ts'
 import { UNWANTED } from '../executor/formats.ts'
 import { textsOf } from '../protocol/arguments.ts'
-import { Refusal } from '../protocol/errors.ts'
+import { RedisError, Refusal } from '../protocol/errors.ts'
 import { ReplyWriter, isNull } from '../protocol/reply-writer.ts'
 import { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
@@ -24,7 +24,8 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
   const places = request.places.slice(0, request.command.awaitedCount)
   // Before the first attempt, so that it misses no change.
   const waiter = services.waiters.add({ entityId: caller.entityId, places, type: wait.type, group: wait.group })
-  connection.blocked = { waiter, space: request.context.space }
+  const blocked: NonNullable<typeof connection.blocked> = { waiter, space: request.context.space, end: null }
+  connection.blocked = blocked
   try {
     // A client that has only closed its side may still read the first reply.
     let isWanted = (): boolean => !connection.isClosed
@@ -35,9 +36,10 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
       if (isLast) break
       await connection.flush()
       isWanted = () => !connection.isLeaving
-      isLast = !isWanted() || !(await waiter.sleep(endMs))
+      isLast = !isWanted() || blocked.end !== null || !(await waiter.sleep(endMs))
       onWake()
       if (!isWanted()) return connection.quit()
+      if (blocked.end === 'ERROR') throw new RedisError('UNBLOCKED client unblocked via CLIENT UNBLOCK')
       // A node that is cut off hears of no changes.
       if (isLast && !(await services.transactions.read(caller, places, () => waiter.isCalled))) break
     }

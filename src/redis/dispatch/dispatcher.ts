@@ -21,6 +21,7 @@ import { admit, charge, ratePerSecondOf } from './rate-limits.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, routeFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 import { auditFlushes, storedListsOf } from './stored-lists.ts'
+import { track } from './tracking.ts'
 
 /** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
 export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
@@ -62,6 +63,7 @@ export class Dispatcher implements Dispatching {
       await connection.authenticated()
       const requests = await prepareTransaction(connection)
       this.#meter.onAdmitted()
+      if (connection.tracker !== null) track(connection.tracker, requests, true)
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       await runTransaction(this.#errand, requests, runOwn)
@@ -119,6 +121,7 @@ export class Dispatcher implements Dispatching {
     }
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
+    if (connection.tracker !== null) track(connection.tracker, requests)
     const isAlone = requests.length === 1
     let admittedCount = 0
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
@@ -128,6 +131,7 @@ export class Dispatcher implements Dispatching {
       const group = isAlone ? requests : groupAt(requests, start, operationsMax)
       const end = start + group.length
       meter.begin()
+      connection.lastCommand = group[group.length - 1]?.command.fullName ?? ''
       try {
         const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error

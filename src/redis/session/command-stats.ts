@@ -21,6 +21,9 @@ interface SlowCommand {
   readonly clientName: string
 }
 
+/** Numbers that can be added up for all nodes, by their names in INFO. A name with a space is a part of a line. */
+export type Figures = Readonly<Record<string, number>>
+
 export class CommandStats {
   /** By the full name of the command. */
   readonly calls = new Map<string, Calls>()
@@ -44,6 +47,23 @@ export class CommandStats {
       calls.count += 1
       calls.durationMs += durationMs
     }
+  }
+
+  figures(): Figures {
+    const figures: Record<string, number> = {
+      total_error_replies: this.errors.values().reduce((sum, count) => sum + count, 0),
+    }
+    for (const [name, { count, durationMs, failedCount, rejectedCount }] of this.calls) {
+      const parts = {
+        calls: count,
+        usec: Math.round(durationMs * 1_000),
+        rejected_calls: rejectedCount,
+        failed_calls: failedCount,
+      }
+      for (const [part, value] of Object.entries(parts)) figures[`cmdstat_${name} ${part}`] = value
+    }
+    for (const [kind, count] of this.errors) figures[`errorstat_${kind} count`] = count
+    return figures
   }
 
   countError(word: string): void {

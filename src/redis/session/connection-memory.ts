@@ -76,6 +76,10 @@ export class ConnectionMemory {
     ]
   }
 
+  get sizeBytes(): number {
+    return this.#all.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  }
+
   /** Counts everything toward this entity from now on. Returns false, and changes nothing, if it has no room for another connection. */
   logIn(owner: Owner): boolean {
     const trial = this.#memory.requests.begin(owner, 'lasting')

@@ -24,10 +24,12 @@ import {
   UNSENT_MESSAGES_BYTES_MAX,
   memoryOfCommand,
 } from './connection-memory.ts'
+import { Invalidations } from './invalidations.ts'
 import { ReplySender } from './reply-sender.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { Tenant } from './tenants.ts'
 import type { Tenants } from './tenants.ts'
+import type { Tracker } from './tracker.ts'
 import { Transaction } from './transaction.ts'
 
 /** Size of a command before the login. */
@@ -73,16 +75,21 @@ export class RedisConnection {
   readonly memory: ConnectionMemory
   readonly dispatcher: Dispatching
   readonly subscriptions: Subscriptions
+  readonly invalidations = new Invalidations(this)
   readonly address: string
   name = ''
+  readonly library = { name: '', version: '' }
+  lastCommand = 'NULL'
+  /** Null unless the client has turned tracking on. */
+  tracker: Tracker | null = null
   tenant = NO_TENANT
   readonly transaction: Transaction
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
   hasDatabase = true
   /** The client itself has delayed the current command, so its duration says nothing about the server. */
   hasWaited = false
-  /** Null unless a command blocks. */
-  blocked: { readonly waiter: Waiter; readonly space: Database['space'] } | null = null
+  /** Null unless a command blocks. `end` is how another client has ended that. */
+  blocked: { readonly waiter: Waiter; readonly space: Database['space']; end: 'TIMEOUT' | 'ERROR' | null } | null = null
   /** The client has closed its side. */
   hasHungUp = false
   /** The current command has arrived before the previous one was answered. */
@@ -110,7 +117,9 @@ export class RedisConnection {
   #isEnding = false
   /** Later commands are ignored. Infinity until `finish` is called. */
   #acceptsUntilMs = Number.POSITIVE_INFINITY
-  readonly #startedMs: number
+  readonly startedMs: number
+  /** When the client last sent something. */
+  activeMs: number
 
   constructor(socket: Socket, id: number, deps: ConnectionDeps) {
     this.deps = deps
@@ -118,7 +127,7 @@ export class RedisConnection {
     this.#socket = socket
     this.memory = new ConnectionMemory(deps.services.memory)
     this.#sender = new ReplySender(socket, this.memory, deps)
-    this.#startedMs = deps.clock.monotonicMs()
+    this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.transaction = new Transaction(deps.services, this.memory.transaction)
     this.dispatcher = deps.dispatcherOf(this)
@@ -197,24 +206,13 @@ export class RedisConnection {
     return this.isClosed || this.#acceptsUntilMs < Number.POSITIVE_INFINITY
   }
 
-  /** A line of CLIENT LIST. */
-  get description(): string {
-    const { channels, patterns } = this.subscriptions
-    const facts = {
-      id: this.id,
-      addr: this.address,
-      name: this.name,
-      age: Math.floor((this.deps.clock.monotonicMs() - this.#startedMs) / 1000),
-      db: this.#number,
-      sub: channels.size,
-      psub: patterns.size,
-      multi: this.transaction.isOpen ? this.transaction.commands.length : -1,
-      resp: this.out.version,
-      store: this.database.space,
-    }
-    return `${Object.entries(facts)
-      .map((fact) => fact.join('='))
-      .join(' ')}\n`
+  get remoteAddress(): Address {
+    return { host: this.address, port: this.#socket.remotePort ?? 0 }
+  }
+
+  /** What has not been processed or sent yet. */
+  get waitingBytes(): readonly [received: number, unsent: number] {
+    return [this.#parser.heldBytes, this.#socket.writableLength]
   }
 
   /** The one that was selected last. */
@@ -263,7 +261,9 @@ export class RedisConnection {
     const { clock, reader, services } = this.deps
     const caller = this.#caller
     const nowMs = clock.monotonicMs()
-    const isOver = caller === null ? nowMs - this.#startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
+    const isOver = caller === null ? nowMs - this.startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
+    this.tracker?.check()
+    this.invalidations.check()
     const { space } = this.database
     // The tenant can choose other caches while a command waits.
     if (isOver || this.#isEnding || space !== (this.blocked?.space ?? space)) this.finish()
@@ -309,6 +309,8 @@ export class RedisConnection {
 
   #setCaller(caller: Caller): Caller {
     if (caller.entityId !== this.#caller?.entityId) {
+      // What it has cached belongs to the previous tenant.
+      if (this.tracker !== null) this.finish()
       this.#leaveTenant()
       if (!this.#socket.destroyed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
     }
@@ -316,7 +318,13 @@ export class RedisConnection {
     return caller
   }
 
+  endTracking(): void {
+    this.tracker?.end()
+    this.tracker = null
+  }
+
   #leaveTenant(): void {
+    this.endTracking()
     if (this.#caller !== null) this.deps.tenants.leave(this.#caller.entityId, this)
     this.tenant = NO_TENANT
   }
@@ -359,7 +367,8 @@ export class RedisConnection {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#isEnding || this.deps.clock.monotonicMs() > this.#acceptsUntilMs) return
+    this.activeMs = this.deps.clock.monotonicMs()
+    if (this.#isEnding || this.activeMs > this.#acceptsUntilMs) return
     this.#parser.push(chunk)
     if (!this.#isBusy) void this.#process()
     else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addBacklog(chunk.length))
@@ -375,6 +384,7 @@ export class RedisConnection {
         if (request !== undefined) {
           this.isInPipeline = answerCount > 0
           await this.#answer(request)
+          if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
           if (this.out.sizeBytes > 0 && !canWait) await this.flush()

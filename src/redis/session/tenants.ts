@@ -4,6 +4,8 @@ import { RecentMap } from '../../base/recent-map.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { CommandStats } from './command-stats.ts'
+import type { Figures } from './command-stats.ts'
+import type { TrackedKeys } from './tracked-keys.ts'
 
 /** Tenants whose figures are remembered although they have no connections. */
 const IDLE_TENANTS_MAX = 10_000
@@ -16,24 +18,38 @@ const COUNT_REUSE_MS_MAX = 60_000
 const COUNT_WAIT_MS = 100
 
 interface KeyCount {
-  count: number
+  /** As INFO shows it. */
+  count: string | undefined
   /** In monotonic time. Infinity while the keys are being counted. */
   validUntilMs: number
 }
 
 export class Tenant<Connection> {
-  readonly connections = new Set<Connection>()
+  readonly connections = new Map<number, Connection>()
+  /** Created for the first client with tracking. */
+  trackedKeys: TrackedKeys | undefined
+  /** The highest usage that INFO has shown. */
+  readonly peakBytes = { value: 0, cache: 0 }
+  /** What each other node has last said about the tenant, by its address. */
+  readonly otherFigures = new Map<string, Figures>()
   readonly stats = new CommandStats()
   connectionCount = 0
   commandCount = 0
+  commandsPerSecond = 0
+  /** At the last sample. */
+  sampledCount = 0
   hitCount = 0
   missCount = 0
   /** By database. */
   readonly #keys = new Map<string, KeyCount>()
 
   /** A recent result of `count`. If counting takes long or fails, resolves with the previous one. */
-  async keyCount(clock: Clock, { number, space }: Database, count: () => Promise<number>): Promise<number> {
-    const keys = this.#keys.get(space + number) ?? { count: 0, validUntilMs: Number.NEGATIVE_INFINITY }
+  async keyCount(
+    clock: Clock,
+    { number, space }: Database,
+    count: () => Promise<string | undefined>,
+  ): Promise<string | undefined> {
+    const keys = this.#keys.get(space + number) ?? { count: undefined, validUntilMs: Number.NEGATIVE_INFINITY }
     this.#keys.set(space + number, keys)
     const startedMs = clock.monotonicMs()
     if (startedMs < keys.validUntilMs) return keys.count
@@ -51,15 +67,25 @@ export class Tenant<Connection> {
   }
 }
 
-export class Tenants<Connection> {
+export class Tenants<Connection extends { readonly id: number }> {
   readonly #connected = new Map<EntityId, Tenant<Connection>>()
   readonly #idle = new RecentMap<EntityId, Tenant<Connection>>(
     IDLE_TENANTS_MAX,
     (_, { stats }) => 1 + Math.floor(stats.size / STATS_PER_TENANT),
   )
 
+  get(entityId: EntityId): Tenant<Connection> | undefined {
+    return this.#connected.get(entityId) ?? this.#idle.get(entityId)
+  }
+
   connectionsOf(entityId: EntityId): Iterable<Connection> {
-    return this.#connected.get(entityId)?.connections ?? []
+    return this.#connected.get(entityId)?.connections.values() ?? []
+  }
+
+  /** Call this once a second. */
+  sample(): void {
+    for (const one of this.#connected.values())
+      [one.commandsPerSecond, one.sampledCount] = [one.commandCount - one.sampledCount, one.commandCount]
   }
 
   /** Whether the tenant may have another of the listener's connections. */
@@ -68,17 +94,18 @@ export class Tenants<Connection> {
   }
 
   enter(entityId: EntityId, connection: Connection): Tenant<Connection> {
-    const tenant = this.#connected.get(entityId) ?? this.#idle.get(entityId) ?? new Tenant()
+    const tenant = this.get(entityId) ?? new Tenant()
     this.#idle.delete(entityId)
     this.#connected.set(entityId, tenant)
-    tenant.connections.add(connection)
+    tenant.connections.set(connection.id, connection)
     tenant.connectionCount += 1
     return tenant
   }
 
   leave(entityId: EntityId, connection: Connection): void {
     const tenant = this.#connected.get(entityId)
-    if (tenant?.connections.delete(connection) !== true || tenant.connections.size > 0) return
+    if (tenant?.connections.delete(connection.id) !== true || tenant.connections.size > 0) return
+    tenant.commandsPerSecond = 0
     this.#connected.delete(entityId)
     this.#idle.set(entityId, tenant)
   }

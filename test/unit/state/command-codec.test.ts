@@ -516,6 +516,7 @@ describe('the command codec', () => {
       ['settings.change', 8, 58],
       ['kv.receipt', 5, 60],
       ['kv.put', 5, 61],
+      ['kv.notice', 8, 62],
     ])
   })
 

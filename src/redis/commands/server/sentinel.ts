@@ -1,8 +1,8 @@
 // What Sentinel clients ask. Each node that can serve commands names itself, so they move on to another node when theirs fails.
-import { insiError } from '../../contract/errors.ts'
-import type { ReplyWriter } from '../protocol/reply-writer.ts'
-import { family, served } from './command.ts'
-import type { Command } from './command.ts'
+import { insiError } from '../../../contract/errors.ts'
+import type { ReplyWriter } from '../../protocol/reply-writer.ts'
+import { family, served } from '../command.ts'
+import type { Command } from '../command.ts'
 
 /** Any name works, but some clients look for theirs in a list. */
 const NAMES = ['insi', 'mymaster']

@@ -1,12 +1,12 @@
 // COMMAND, which describes the table to clients.
-import { REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
-import { word } from '../protocol/arguments.ts'
-import { globOf } from '../protocol/glob.ts'
-import type { ReplyWriter } from '../protocol/reply-writer.ts'
-import { needsDatabase, onlyReads } from './access.ts'
-import { hasFlag, keyNamesOf, served } from './command.ts'
-import type { Command, Commands, TableEntry } from './command.ts'
-import { fail, oneOf } from './options.ts'
+import { REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
+import { word } from '../../protocol/arguments.ts'
+import { globOf } from '../../protocol/glob.ts'
+import type { ReplyWriter } from '../../protocol/reply-writer.ts'
+import { needsDatabase, onlyReads } from '../access.ts'
+import { hasFlag, keyNamesOf, served } from '../command.ts'
+import type { Command, Commands, TableEntry } from '../command.ts'
+import { fail, oneOf } from '../options.ts'
 
 type Table = ReadonlyMap<string, TableEntry>
 

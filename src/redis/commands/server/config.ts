@@ -1,13 +1,13 @@
 // CONFIG, with the parameters of Redis that have a meaning here.
-import { SETTING_ROUTES } from '../../contract/entity-routes.ts'
-import { DATABASE_COUNT, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
-import { NOTIFY_FLAGS, bitOfFlag } from '../../state/key-events.ts'
-import { textsOf } from '../protocol/arguments.ts'
-import { globOf } from '../protocol/glob.ts'
-import type { RedisConnection } from '../session/connection.ts'
-import { acting, family, served } from './command.ts'
-import { fail, lower, pairsOf, shown } from './options.ts'
-import { memoryOf } from './server.ts'
+import { SETTING_ROUTES } from '../../../contract/entity-routes.ts'
+import { DATABASE_COUNT, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
+import { NOTIFY_FLAGS, bitOfFlag } from '../../../state/key-events.ts'
+import { textsOf } from '../../protocol/arguments.ts'
+import { globOf } from '../../protocol/glob.ts'
+import type { RedisConnection } from '../../session/connection.ts'
+import { acting, family, served } from '../command.ts'
+import { fail, lower, pairsOf, shown } from '../options.ts'
+import { memoryOf } from './info.ts'
 
 const NOTIFY = 'notify-keyspace-events'
 /** What the flag A stands for. */

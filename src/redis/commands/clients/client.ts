@@ -1,0 +1,86 @@
+// CLIENT, which describes and ends the connections of a tenant.
+import { NAME_CHARS_MAX } from '../../../contract/limits.ts'
+import { requireAccess } from '../../../services/authorization/grants.ts'
+import { textsOf, word } from '../../protocol/arguments.ts'
+import { RedisError } from '../../protocol/errors.ts'
+import { clientsOf, lineOf } from '../../session/all-clients.ts'
+import type { ClientFilter } from '../../session/all-clients.ts'
+import type { RedisConnection } from '../../session/connection.ts'
+import { acting, family, served } from '../command.ts'
+import { atLeast, fail, integerOf, lower, oneOf } from '../options.ts'
+import { TRACKING_SUBCOMMANDS } from './tracking.ts'
+
+const TYPES = ['normal', 'pubsub', 'master', 'primary', 'replica', 'slave']
+const FIELDS = ['ADDR', 'LADDR', 'USER', 'NAME', 'LIB-NAME', 'LIB-VER'] as const
+const WORDS_MAX = 10_000
+
+const sumOf = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0)
+
+export const CLIENT = family({
+  ID: served(2, ({ id, out }) => out.integer(id)),
+  INFO: served(2, (connection) => connection.out.bytes(lineOf(connection))),
+  LIST: served(-2, list),
+  KILL: served(-3, kill),
+  UNBLOCK: served(-3, async (connection, args) => {
+    const [, id, end = 'TIMEOUT'] = args.length > 4 ? fail() : textsOf(args)
+    requireAccess(await connection.authenticated(), { needs: null })
+    const counts = await clientsOf(connection).everywhere('unblock', {
+      id: integerOf(id),
+      end: oneOf(end, 'TIMEOUT', 'ERROR'),
+    })
+    connection.out.integer(sumOf(counts))
+  }),
+  GETNAME: served(2, ({ name, out }) => out.bytes(name === '' ? null : name)),
+  SETNAME: acting(3, (connection, [, , name]) => void (connection.name = clientNameOf(name))),
+  SETINFO: acting(4, ({ library }, [, , name, value]) => {
+    const text = value?.toString('latin1', 0, NAME_CHARS_MAX).replaceAll(/[^!-~]/g, '_') ?? ''
+    library[oneOf(word(name), 'LIB-NAME', 'LIB-VER') === 'LIB-NAME' ? 'name' : 'version'] = text
+  }),
+  // These only concern which connections and cache entries are dropped first.
+  'NO-EVICT': acting(3, () => {}),
+  'NO-TOUCH': acting(3, () => {}),
+  ...TRACKING_SUBCOMMANDS,
+})
+
+/** CLIENT INFO separates names by spaces and lines. */
+export function clientNameOf(bytes: Buffer | undefined): string {
+  // A part of a string would keep all of it in memory.
+  const name = bytes?.toString('latin1', 0, NAME_CHARS_MAX) ?? ''
+  if (/^[!-~]*$/.test(name)) return name
+  throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.')
+}
+
+function filterOf(ownId: number, args: readonly Buffer[], skipsOwn: boolean): ClientFilter {
+  const words = args.length > WORDS_MAX ? fail() : args.map((one) => one.toString('latin1', 0, NAME_CHARS_MAX))
+  const filter: ClientFilter = { fields: {}, exceptId: skipsOwn ? ownId : undefined }
+  for (let at = 0; at < words.length; at += 2) {
+    const [name, value = fail()] = [oneOf(words[at], 'ID', 'TYPE', 'SKIPME', ...FIELDS), words[at + 1]]
+    if (name === 'ID') {
+      const ids = new Set([atLeast(1, value, 'ERR client-id should be greater than 0')])
+      for (; /^\d+$/.test(words[at + 2] ?? ''); at += 1) ids.add(Number(words[at + 2]))
+      filter.ids = [...ids]
+    } else if (name === 'TYPE')
+      filter.type = TYPES.find((one) => one === lower(value)) ?? fail(`ERR Unknown client type '${value}'`)
+    else if (name === 'SKIPME') filter.exceptId = oneOf(value, 'YES', 'NO') === 'YES' ? ownId : undefined
+    else filter.fields[lower(name)] = value
+  }
+  return filter
+}
+
+async function list(connection: RedisConnection, [, , ...args]: readonly Buffer[]): Promise<void> {
+  const { id, out } = connection
+  const filter = filterOf(id, args, false)
+  // A restricted key may belong to a user who must not see the addresses of others.
+  const { grants } = await connection.authenticated()
+  if (grants.length === 0) out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
+  else out.bytes(clientsOf(connection).here('list', { ...filter, ids: filter.ids?.includes(id) === false ? [] : [id] }))
+}
+
+async function kill(connection: RedisConnection, [, , ...args]: readonly Buffer[]): Promise<void> {
+  const isAddress = args.length === 1
+  const filter = filterOf(connection.id, isAddress ? [Buffer.from('ADDR'), ...args] : args, !isAddress)
+  requireAccess(await connection.authenticated(), { needs: null })
+  const count = sumOf(await clientsOf(connection).everywhere('kill', filter))
+  if (isAddress) connection.out.status(count > 0 ? 'OK' : fail('ERR No such client'))
+  else connection.out.integer(count)
+}

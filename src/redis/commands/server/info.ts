@@ -1,0 +1,171 @@
+// INFO. To a client, the server is its own tenant on all nodes. Any API key can send it, and sees only what its permissions allow.
+import { machine, totalmem } from 'node:os'
+import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
+import type { Route } from '../../../contract/route.ts'
+import { patternsOf, requireAccess } from '../../../services/authorization/grants.ts'
+import type { Caller } from '../../../services/caller.ts'
+import { databasesOf, permittedKeyCount, storedKeysIn } from '../../cluster/stored-keys.ts'
+import { word } from '../../protocol/arguments.ts'
+import { COMPATIBLE_VERSION } from '../../protocol/version.ts'
+import { clientsOf } from '../../session/all-clients.ts'
+import type { Figures } from '../../session/command-stats.ts'
+import type { ConnectionDeps, RedisConnection } from '../../session/connection.ts'
+import { routeOf } from '../access.ts'
+import { statisticsIn } from './statistics.ts'
+
+const MS_PER_SECOND = 1_000
+const SECONDS_PER_DAY = 86_400
+/** Many clients send INFO whenever they connect, so a node that hangs must not delay it much. */
+const FIGURES_WAIT_MS = 250
+
+/** Those that are undefined are left out. */
+type Facts = Readonly<Record<string, number | string | undefined>>
+
+function mayUse(caller: Caller, route: Route): boolean {
+  try {
+    requireAccess(caller, route)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Only for callers that can ask for the usage of their tenant over HTTP. */
+const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
+
+/** The sums of all nodes. One that does not answer keeps its counters, but has no clients. */
+async function figuresOf(connection: RedisConnection): Promise<Figures> {
+  const { deps, tenant } = connection
+  const { at, here } = clientsOf(connection)
+  const others = deps.replicator.channel.otherAddresses().map(async (address) => {
+    const answer = await at(address, 'figures', {}, FIGURES_WAIT_MS)
+    if (answer !== undefined) tenant.otherFigures.set(address, answer)
+    return Object.entries(tenant.otherFigures.get(address) ?? {}).filter(
+      ([name]) => answer ?? !/_(clients|per_sec)$/.test(name),
+    )
+  })
+  const sums = here('figures', {})
+  for (const [name, count] of (await Promise.all(others)).flat()) sums[name] = (sums[name] ?? 0) + count
+  return sums
+}
+
+const only = (pattern: RegExp, figures: Figures): Facts =>
+  Object.fromEntries(Object.entries(figures).filter(([name]) => pattern.test(name)))
+
+/** Adds each size once more with a unit. */
+function withUnits(sizes: Figures): Facts {
+  const facts = Object.entries(sizes).flatMap(([name, sizeBytes]): [string, number | string][] => {
+    const power = Math.floor(Math.log2(sizeBytes || 1) / 10)
+    return [
+      [name, sizeBytes],
+      [`${name}_human`, (sizeBytes / 1024 ** power).toFixed(power && 2) + 'BKMGTP'.charAt(power)],
+    ]
+  })
+  return Object.fromEntries(facts)
+}
+
+/** Of the selected database. */
+export function memoryOf({ database: { space }, deps, tenant }: RedisConnection, caller: Caller): Facts {
+  const { config, reader, services } = deps
+  const kind = space === 'value' ? 'diskBytes' : 'memoryBytes'
+  const usedBytes = reader.usage(caller.entityId, services.clock.nowMs())[kind]
+  tenant.peakBytes[space] = Math.max(tenant.peakBytes[space], usedBytes)
+  return {
+    ...usageFor(
+      caller,
+      withUnits({
+        used_memory: usedBytes,
+        used_memory_rss: usedBytes,
+        used_memory_peak: tenant.peakBytes[space],
+        total_system_memory: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+        maxmemory: reader.entity(caller.entityId)?.limits[kind] ?? 0,
+      }),
+    ),
+    maxmemory_policy: space === 'cache' && config.cache.eviction === 'evict' ? 'allkeys-lru' : 'noeviction',
+  }
+}
+
+async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Promise<Facts> {
+  const lines = databasesOf(deps, caller).map(async (database) => {
+    const route = routeOf('count', database.space)
+    // The count is shared by all callers of the tenant.
+    const seesAll =
+      mayUse(caller, route) &&
+      requireAccess(caller, route).grants.every(({ rules }) => patternsOf(rules, 'keyPrefixes') === null)
+    const count = async (): Promise<string | undefined> => {
+      const keyCount = await permittedKeyCount(storedKeysIn(deps, caller, database, requireAccess(caller, route)))
+      if (keyCount === 0) return undefined
+      const ttls = await deps.reader.ttls(database, caller.entityId, deps.services.clock.nowMs())
+      return `keys=${keyCount},expires=${Math.min(keyCount, ttls.count)},avg_ttl=${Math.round(ttls.sumMs / (ttls.count || 1))}`
+    }
+    return [`db${database.number}`, seesAll ? await tenant.keyCount(deps.clock, database, count) : undefined] as const
+  })
+  return Object.fromEntries(await Promise.all(lines))
+}
+
+const uptimeSecondsOf = ({ clock, startedMs }: ConnectionDeps): number =>
+  Math.floor((clock.monotonicMs() - startedMs) / MS_PER_SECOND)
+
+/** There are no `figures` for a caller who may not see them. */
+type Section = (connection: RedisConnection, caller: Caller, figures: () => Promise<Figures>) => Facts | Promise<Facts>
+
+const SECTIONS: Readonly<Record<string, Section>> = {
+  Server: ({ deps, localAddress }) => ({
+    redis_version: COMPATIBLE_VERSION,
+    redis_mode: 'standalone',
+    server_name: 'insi',
+    insi_version: deps.version,
+    insi_node: deps.nodeId,
+    os: `${process.platform} ${machine()}`,
+    arch_bits: 64,
+    process_id: process.pid,
+    tcp_port: localAddress.port,
+    server_time_usec: Math.floor(deps.services.clock.nowMs()) * MS_PER_SECOND,
+    uptime_in_seconds: uptimeSecondsOf(deps),
+    uptime_in_days: Math.floor(uptimeSecondsOf(deps) / SECONDS_PER_DAY),
+  }),
+  Clients: async ({ deps }, caller, figures) => ({
+    blocked_clients: 0,
+    ...only(/^\w+_clients$/, await figures()),
+    ...usageFor(caller, { maxclients: deps.config.limits.connectionsMax }),
+  }),
+  Memory: memoryOf,
+  // Clients wait while `loading` is 1.
+  Persistence: ({ database }) => ({
+    loading: 0,
+    aof_enabled: Number(database.space === 'value'),
+    rdb_bgsave_in_progress: 0,
+    aof_rewrite_in_progress: 0,
+  }),
+  Stats: async ({ deps }, caller, figures) => ({
+    ...only(/^(total|instantaneous|keyspace)_/, await figures()),
+    ...usageFor(caller, { evicted_keys: deps.reader.usage(caller.entityId).evictions }),
+  }),
+  Replication: ({ deps }) => ({
+    role: 'master',
+    connected_slaves: 0,
+    insi_applied_index: deps.replicator.status().appliedIndex,
+  }),
+  Commandstats: async (_connection, _caller, figures) => statisticsIn(await figures(), 'cmdstat_'),
+  Errorstats: async (_connection, _caller, figures) => statisticsIn(await figures(), 'errorstat_'),
+  Cluster: () => ({ cluster_enabled: 0 }),
+  Keyspace: keyspaceOf,
+}
+
+export async function info(connection: RedisConnection, [, ...names]: readonly Buffer[]): Promise<void> {
+  const caller = await connection.authenticated()
+  const wanted = new Set(names.map(word))
+  const isAll = wanted.has('ALL') || wanted.has('EVERYTHING')
+  const isDefault = wanted.size === 0 || wanted.has('DEFAULT')
+  let asked: Promise<Figures> | undefined
+  const figures = async (): Promise<Figures> =>
+    mayUse(caller, LIMIT_ROUTES.own) ? (asked ??= figuresOf(connection)) : {}
+  const sections: string[] = []
+  for (const [name, factsOf] of Object.entries(SECTIONS)) {
+    if (!isAll && !(isDefault && name !== 'Commandstats') && !wanted.has(name.toUpperCase())) continue
+    const facts = Object.entries(await factsOf(connection, caller, figures))
+    const lines = facts.map(([fact, value]) => (value === undefined ? '' : `${fact}:${value}\r\n`))
+    sections.push(`# ${name}\r\n${lines.join('')}`)
+  }
+  connection.out.bytes(sections.join('\r\n'))
+}

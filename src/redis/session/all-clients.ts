@@ -1,0 +1,169 @@
+// The connections of a tenant on all nodes. Each node answers for its own.
+import { formatAddress } from '../../base/address.ts'
+import { anything } from '../../contract/shape.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { ChannelCounts, ClientsQuestion } from '../cluster/questions.ts'
+import type { ConnectionDeps, RedisConnection } from './connection.ts'
+import { Tenant } from './tenants.ts'
+import type { Invalidation } from './tracker.ts'
+
+const MS_PER_SECOND = 1_000
+
+/** Connections that match all of these. `fields` are those of CLIENT LIST. */
+export interface ClientFilter {
+  ids?: readonly number[]
+  exceptId?: number | undefined
+  type?: string
+  readonly fields: Record<string, string>
+}
+
+type Own = Tenant<RedisConnection>
+
+function fieldsOf(connection: RedisConnection): Record<string, number | string> {
+  const { blocked, database, deps, library, subscriptions, tracker, transaction, waitingBytes } = connection
+  const secondsSince = (ms: number): number => Math.floor((deps.clock.monotonicMs() - ms) / MS_PER_SECOND)
+  const flags = {
+    P: subscriptions.count,
+    x: transaction.isOpen,
+    b: blocked,
+    t: tracker,
+    B: tracker?.options.flags.has('bcast'),
+  }
+  return {
+    id: connection.id,
+    addr: formatAddress(connection.remoteAddress),
+    laddr: formatAddress(connection.localAddress),
+    // In Redis too, this means that there is none to show.
+    fd: -1,
+    name: connection.name,
+    age: secondsSince(connection.startedMs),
+    idle: secondsSince(connection.activeMs),
+    flags:
+      Object.entries(flags)
+        .flatMap(([flag, isSet]) => (isSet ? flag : []))
+        .join('') || 'N',
+    db: database.number,
+    sub: subscriptions.channels.size,
+    psub: subscriptions.patterns.size,
+    ssub: subscriptions.shards.size,
+    multi: transaction.isOpen ? transaction.commands.length : -1,
+    qbuf: waitingBytes[0],
+    'qbuf-free': 0,
+    obl: 0,
+    oll: Math.sign(waitingBytes[1]),
+    omem: waitingBytes[1],
+    'tot-mem': connection.memory.sizeBytes,
+    events: waitingBytes[1] > 0 ? 'rw' : 'r',
+    cmd: connection.lastCommand,
+    user: 'default',
+    redir: tracker?.options.redirectId ?? -1,
+    resp: connection.out.version,
+    'lib-name': library.name,
+    'lib-ver': library.version,
+    // Before version 9.19, go-redis rejects unknown fields.
+    ...(!library.name.startsWith('go-redis') && { store: database.space }),
+  }
+}
+
+export const lineOf = (connection: RedisConnection): string =>
+  `${Object.entries(fieldsOf(connection))
+    .map((field) => field.join('='))
+    .join(' ')}\n`
+
+function matching({ connections }: Own, { exceptId, fields, ids, type }: ClientFilter): RedisConnection[] {
+  return (ids?.flatMap((id) => connections.get(id) ?? []) ?? [...connections.values()]).filter(
+    (one) =>
+      one.id !== exceptId &&
+      (type === undefined || type === (one.subscriptions.count > 0 ? 'pubsub' : 'normal')) &&
+      Object.entries(fields).every(([name, value]) => fieldsOf(one)[name] === value),
+  )
+}
+
+const ANSWERS = {
+  list: (tenant: Own, filter: ClientFilter): string => matching(tenant, filter).map(lineOf).join(''),
+
+  kill: (tenant: Own, filter: ClientFilter): number => matching(tenant, filter).map((one) => one.quit()).length,
+
+  unblock({ connections }: Own, { end, id }: { readonly end: 'TIMEOUT' | 'ERROR'; readonly id: number }): number {
+    const blocked = connections.get(id)?.blocked
+    if (!blocked) return 0
+    blocked.end = end
+    blocked.waiter.interrupt()
+    return 1
+  },
+
+  /** Returns whether the connection is here. With `keyUuid`, it must have that API key. */
+  invalidate(
+    { connections }: Own,
+    {
+      id,
+      keyUuid,
+      names,
+      remoteId,
+    }: {
+      readonly id: number
+      readonly keyUuid: string | null
+      readonly names: Invalidation
+      readonly remoteId: number | undefined
+    },
+  ): boolean {
+    const target = connections.get(id)
+    if (target === undefined || (keyUuid !== null && keyUuid !== target.caller.presentedKeyUuid)) return false
+    target.invalidations.write(names, remoteId)
+    return true
+  },
+
+  figures(tenant: Own, _: object): Record<string, number> {
+    const all = [...tenant.connections.values()]
+    return {
+      connected_clients: all.length,
+      blocked_clients: all.filter(({ blocked }) => blocked !== null).length,
+      tracking_clients: all.filter(({ tracker }) => tracker !== null).length,
+      pubsub_clients: all.filter(({ subscriptions }) => subscriptions.count > 0).length,
+      total_connections_received: tenant.connectionCount,
+      total_commands_processed: tenant.commandCount,
+      instantaneous_ops_per_sec: tenant.commandsPerSecond,
+      keyspace_hits: tenant.hitCount,
+      keyspace_misses: tenant.missCount,
+      ...tenant.stats.figures(),
+    }
+  },
+
+  slow: ({ stats }: Own, { isReset }: { readonly isReset: boolean }) => (isReset ? stats.slow.splice(0) : stats.slow),
+}
+
+type Topic = keyof typeof ANSWERS
+type DetailsOf<About extends Topic> = Parameters<(typeof ANSWERS)[About]>[1]
+type AnswerTo<About extends Topic> = ReturnType<(typeof ANSWERS)[About]>
+
+export function answerHere({ tenants }: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
+  return Object.hasOwn(ANSWERS, about)
+    ? ANSWERS[about as Topic](tenants.get(entityId) ?? new Tenant(), details as never)
+    : null
+}
+
+/** Asks the nodes about the tenant of a connection. */
+export function clientsOf({ caller: { entityId }, deps }: RedisConnection) {
+  const here = <About extends Topic>(about: About, details: DetailsOf<About>) =>
+    answerHere(deps, { about, entityId, details }) as AnswerTo<About>
+  /** Undefined if the node does not answer. */
+  const at = async <About extends Topic>(address: string, about: About, details: DetailsOf<About>, waitMs?: number) =>
+    ((await deps.questions.ask(address, { about, entityId, details }, anything, waitMs)) ?? undefined) as
+      AnswerTo<About> | undefined
+  const everywhere = <About extends Topic>(about: About, details: DetailsOf<About>): Promise<AnswerTo<About>[]> =>
+    deps.questions.longAnswers.run(entityId, async () => {
+      const others = await Promise.all(deps.replicator.channel.otherAddresses().map((one) => at(one, about, details)))
+      return [here(about, details), ...others.filter((one) => one !== undefined)]
+    })
+  return { at, everywhere, here }
+}
+
+export function channelsHere({ tenants }: ConnectionDeps, entityId: EntityId): ChannelCounts {
+  const [channels, patterns] = [new Map<string, number>(), new Set<string>()]
+  for (const { subscriptions } of tenants.connectionsOf(entityId)) {
+    for (const name of subscriptions.patterns.keys()) patterns.add(name)
+    for (const name of [...subscriptions.channels.keys(), ...subscriptions.shards.keys()])
+      channels.set(name, (channels.get(name) ?? 0) + 1)
+  }
+  return { channels: Object.fromEntries(channels), patternCount: patterns.size, patterns: [...patterns] }
+}

@@ -1,0 +1,48 @@
+// Writes invalidations to a connection. If a tracker on another node falls silent, its client has to forget everything.
+import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
+import type { RedisDeps } from '../cluster/deps.ts'
+import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import type { Invalidation } from './tracker.ts'
+
+const SILENCE_MS_MAX = 3 * SESSION_CHECK_INTERVAL_MS
+
+interface Receiver {
+  readonly deps: Pick<RedisDeps, 'clock'>
+  readonly isSubscriber: boolean
+  sendMessage(write: (out: ReplyWriter) => boolean): void
+}
+
+export class Invalidations {
+  readonly #connection: Receiver
+  /** By the ID of each tracker on another node. */
+  #heardMs: Map<number, number> | undefined
+
+  constructor(connection: Receiver) {
+    this.#connection = connection
+  }
+
+  write(names: Invalidation, remoteId?: number): void {
+    const { deps, isSubscriber } = this.#connection
+    if (remoteId !== undefined) (this.#heardMs ??= new Map()).set(remoteId, deps.clock.monotonicMs())
+    if (names?.length === 0) return
+    this.#connection.sendMessage((out) => {
+      if (out.version === 2 && !isSubscriber) return false
+      const head = isSubscriber ? ['message', '__redis__:invalidate'] : ['invalidate']
+      out.push(head.length + 1)
+      for (const text of head) out.text(text)
+      if (names === null) out.null()
+      else out.array(names.length)
+      for (const name of names ?? []) out.text(name)
+      return false
+    })
+  }
+
+  /** Call this regularly. */
+  check(): void {
+    for (const [id, heardMs] of this.#heardMs ?? []) {
+      if (this.#connection.deps.clock.monotonicMs() - heardMs < SILENCE_MS_MAX) continue
+      this.#heardMs?.delete(id)
+      this.write(null)
+    }
+  }
+}

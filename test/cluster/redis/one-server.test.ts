@@ -1,0 +1,90 @@
+// To Redis clients, three nodes look like one server: notifications, invalidations and lists of clients reach across them.
+import { RedisClient } from '../../support/connections/redis-client.ts'
+import type { Reply } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
+
+let cluster: ProcessCluster
+let key: string
+beforeAll(async () => (cluster = await ProcessCluster.running(3, { hasRedis: true, avoidsDisk: true })))
+afterAll(() => cluster.destroy())
+beforeEach(async () => (key = await cluster.createKey()))
+
+async function connect(nodeId: string, ...lines: readonly string[]): Promise<RedisClient> {
+  const client = await RedisClient.open(cluster.node(nodeId).redisPort, key)
+  for (const line of lines) expect(await client.line(line)).not.toBeInstanceOf(Error)
+  return client
+}
+const until = (isDone: () => boolean) => eventually('the messages have arrived', () => isDone() || undefined)
+const lastOf = (message: Reply): Reply | undefined => (message as Reply[]).at(-1)
+
+test.each([0, 1])(
+  'in database %d, each node reports every event in order, also for a large command',
+  async (number) => {
+    const writer = await connect('node1', 'CONFIG SET notify-keyspace-events KA', `SELECT ${number}`, 'SET ready 1')
+    const listeners = await Promise.all(
+      cluster.nodeIds.map((id) => connect(id, `SELECT ${number}`, 'GET ready', 'PSUBSCRIBE __keyspace@*__:k*')),
+    )
+    await writer.sendAll(['SET k 1', 'SET k 1', 'DEL k', 'RPUSH k a', 'LPOP k'].map((line) => line.split(' ')))
+    await writer.send('EVAL', "for n = 1, 5000 do redis.call('SADD', 'k' .. n, 1) end", 0)
+    await writer.line('SET k 1 PX 1')
+
+    for (const { others } of listeners) {
+      await until(() => others.map(lastOf).includes('expired'))
+      expect(others.map(lastOf).join(' ')).toBe(`set set del rpush lpop del ${'sadd '.repeat(5_000)}set expire expired`)
+    }
+  },
+)
+
+test.each([0, 1])('in database %d, a cache in a client never keeps an old value', async (number) => {
+  const writer = await connect('node0', `SELECT ${number}`)
+  const reader = await connect('node2', `SELECT ${number}`, 'HELLO 3', 'CLIENT TRACKING ON')
+  let received = ''
+  reader.socket.on('data', (chunk: Buffer) => (received += String(chunk)))
+  for (let round = 0; round < 100; round += 1) {
+    const [, seen] = await Promise.all([writer.send('SET', 'k', `value${round}`), reader.line('GET k')])
+    if (seen !== `value${round}`) await until(() => received.lastIndexOf('invalidate') > received.lastIndexOf('value'))
+  }
+})
+
+test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () => {
+  const [asking, worker] = [await connect('node0'), await connect('node1', 'CLIENT SETNAME worker')]
+  const id = (await worker.line('CLIENT ID')) as number
+  for (const nodeId of ['node1', 'node2']) await connect(nodeId, 'PSUBSCRIBE a*', 'SSUBSCRIBE shard')
+  const popped = worker.line('BLPOP jobs 0')
+  await eventually(
+    'it blocks',
+    async () =>
+      /connected_clients:4\r[^]*cmdstat_psubscribe:calls=2,/
+        .exec(String((await asking.line('INFO all')) as string))
+        ?.input.match('blocked_clients:1') ?? undefined,
+  )
+
+  expect(await asking.send('CLIENT', 'LIST', 'ID', id)).toMatch(
+    /^id=\d+ addr=127.0.0.1:\d+ .*name=worker .*flags=b .*cmd=blpop .*\n$/,
+  )
+  expect(await asking.line('PUBSUB NUMPAT')).toBe(1)
+  expect(await asking.line('PUBSUB SHARDNUMSUB shard')).toEqual(['shard', 2])
+  const stranger = await cluster.redis('node0')
+  expect(await stranger.send('CLIENT', 'KILL', 'ID', id)).toBe(0)
+  expect(await stranger.send('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)).toBeInstanceOf(Error)
+  expect([await asking.send('CLIENT', 'UNBLOCK', id), await popped]).toEqual([1, null])
+  expect(await asking.line('CLIENT KILL TYPE normal')).toBe(1)
+  await worker.ended()
+})
+
+test('invalidations are redirected to another node, which has its client forget everything when their node dies', async () => {
+  const target = await connect('node0')
+  const reader = await connect(
+    'node1',
+    `CLIENT TRACKING ON REDIRECT ${(await target.line('CLIENT ID')) as number}`,
+    'MGET a b',
+  )
+  await target.line('SUBSCRIBE __redis__:invalidate')
+  await reader.line('SET a 1')
+  await until(() => target.others.length > 0)
+  await cluster.kill('node1')
+  await until(() => target.others.length > 1)
+
+  expect(target.others.map(lastOf)).toEqual([['a'], null])
+})

@@ -1,0 +1,139 @@
+// Who hears of changed keys through notifications and CLIENT TRACKING. test/valkey compares the events of each command.
+import type { RedisClient } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+
+let node: RedisNode
+let token: string
+let writer: RedisClient
+beforeAll(async () => (node = await RedisNode.start()))
+afterAll(() => node.stop())
+beforeEach(async () => {
+  token = await node.http.createKey()
+  writer = await node.connect(token)
+})
+
+const run = (client: RedisClient, lines: string) => client.sendAll(lines.split('; ').map((line) => line.split(' ')))
+
+async function connect(lines: string, key = token): Promise<RedisClient> {
+  const client = await node.connect(key)
+  expect((await run(client, `HELLO 3; ${lines}`)).filter((one) => one instanceof Error)).toEqual([])
+  return client
+}
+
+async function restrictedKey(): Promise<string> {
+  const body = { name: 'app', permissions: ['read', 'subscribe'], key_prefixes: ['own:', 'end'] }
+  return ((await node.http.call('public', '/db/api/v1/keys/create', { token, body })).json() as { key: string }).key
+}
+
+/** The ends of the messages before the one about the key `end`. */
+async function heardBy({ others, pushes }: RedisClient): Promise<unknown[]> {
+  await writer.line('SET end 1')
+  const all = (): unknown[] => [...others, ...pushes].flatMap((one) => (one as unknown[]).at(-1))
+  await eventually('all have arrived', () => all().includes('end') || undefined)
+  return all().slice(0, all().indexOf('end'))
+}
+
+async function subscriber(pattern: string, key = token): Promise<RedisClient> {
+  const client = await node.connect(key)
+  await client.send('PSUBSCRIBE', pattern)
+  return client
+}
+
+test('notifications begin with CONFIG SET, include writes over HTTP, and only name keys that the subscriber may read', async () => {
+  const [app, stranger] = [await subscriber('*', await restrictedKey()), await node.connect()]
+  await run(writer, 'SET own:early 1; CONFIG SET notify-keyspace-events AE; SET secret 1; HSET own:hash a 1')
+  await run(stranger, 'CONFIG SET notify-keyspace-events AE; SET own:stranger 1')
+  await node.http.call('public', '/db/api/v1/set', { token, body: { key: 'own:http', value: '1' } })
+
+  expect(await heardBy(app)).toEqual(['own:hash', 'own:http'])
+})
+
+test('CONFIG SET refuses what it does not do, and a restricted key can only repeat the setting', async () => {
+  const replies = [
+    ...(await run(
+      writer,
+      'CONFIG SET notify-keyspace-events KEA; CONFIG SET maxmemory 1; CONFIG SET notify-keyspace-events Km',
+    )),
+    ...(await run(
+      await node.connect(await restrictedKey()),
+      'CONFIG SET notify-keyspace-events AKE; CONFIG SET notify-keyspace-events K',
+    )),
+  ]
+
+  expect(replies.map((one) => one === 'OK')).toEqual([true, false, false, true, false])
+  expect(await writer.line('CONFIG GET notify-*')).toEqual(['notify-keyspace-events', 'AKE'])
+})
+
+test('evictions are reported, and refused writes are not', async () => {
+  const body = { api_key: token, limits: { bytes_in_memory: 1_000 } }
+  await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  const listener = await subscriber('*')
+  await run(writer, 'CONFIG SET notify-keyspace-events Ee$; SELECT 1')
+  for (const name of ['old', 'new']) await writer.send('SET', name, 'x'.repeat(600))
+  await run(writer, `MULTI; SET refused 1; SET large ${'x'.repeat(2_000)}; EXEC`)
+
+  expect(await heardBy(listener)).toEqual(['old', 'old', 'new'])
+})
+
+test.each([
+  ['ON; GET a; HLEN b; GET end', ['a', 'b']],
+  ['ON; EVAL_RO return(redis.call("GET",KEYS[1])) 1 c; GET end', ['c']],
+  ['ON OPTIN; CLIENT CACHING YES; GET a; GET b; CLIENT CACHING YES; MULTI; PTTL c; GET end; EXEC; GET b', ['a', 'c']],
+  ['ON OPTOUT; CLIENT CACHING NO; GET a; GET b; GET end', ['b']],
+  ['ON BCAST PREFIX b PREFIX e', ['b']],
+  ['ON; GET a; CLIENT TRACKING OFF; CLIENT TRACKING ON; GET end', []],
+])('CLIENT TRACKING %s', async (lines, names) => {
+  const reader = await connect(`CLIENT TRACKING ${lines}`)
+  await run(writer, 'SET a 1; HSET b f 1; SET c 1; DEL a')
+
+  expect(await heardBy(reader)).toEqual(names)
+})
+
+test('a key that expires or is flushed is invalidated', async () => {
+  const reader = await connect('SET a 1; CLIENT TRACKING ON BCAST')
+  await writer.line('SET b 1 PX 1')
+  node.http.services.purgeDriver.start()
+  await eventually('it has expired', () => reader.pushes[1]).finally(() => node.http.services.purgeDriver.stop())
+  await writer.line('FLUSHALL')
+
+  expect(await heardBy(reader)).toEqual(['b', 'b', 'a'])
+})
+
+test('a restricted key only hears of keys that it may read, and cannot end other connections', async () => {
+  const key = await restrictedKey()
+  const all = [
+    await connect('CLIENT TRACKING ON BCAST', key),
+    await connect('CLIENT TRACKING ON; EVAL_RO return 3 secret own:a end', key),
+  ]
+  await writer.line('MSET secret 1 own:a 1')
+
+  for (const reader of all) expect(await heardBy(reader)).toEqual(['own:a'])
+  expect(await all[0]!.line('CLIENT KILL TYPE normal')).toBeInstanceOf(Error)
+})
+
+test('a blocked client gets invalidations, and forgets everything after a snapshot', async () => {
+  const reader = await connect('CLIENT TRACKING ON; GET end')
+  void reader.line('BLPOP jobs 0')
+  await eventually('it blocks', () => node.http.services.waiters.count || undefined)
+  node.http.services.keyWrites.onApplied('value', [{ type: 'installed', index: 1 }])
+
+  expect(await heardBy(reader)).toEqual([null])
+})
+
+test('a key is invalidated if there is no room to track it', async () => {
+  const { keys } = node.http.services.memory
+  const others = keys.begin(null)
+  others.force(keys.totalBytesMax)
+  const reader = await connect('CLIENT TRACKING ON; GET a')
+  others.release()
+
+  expect(await eventually('it has arrived', () => reader.pushes[0])).toEqual(['invalidate', null])
+})
+
+test('SORT cannot reach other keys through a pattern', async () => {
+  await run(writer, 'SET secret 1; RPUSH own:list secret')
+
+  expect(await (await node.connect(await restrictedKey())).line('SORT_RO own:list BY none GET *')).toBeInstanceOf(Error)
+})
