@@ -1,11 +1,11 @@
-// The list of commands in docs/REDIS.md.
+// The list of commands in docs/REDIS-REFERENCE.md.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { COMMANDS } from '../src/redis/commands/table.ts'
 import { ROOT, code, markdownFile, replaceSection } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const FILE = 'docs/REDIS.md'
+const FILE = 'docs/REDIS-REFERENCE.md'
 const TITLES: Readonly<Record<string, string>> = {
   string: 'Strings',
   bitmap: 'Bits',

@@ -181,6 +181,34 @@ test.each([
     expect(await repliesOf(node.port, [['AUTH', ROOT_KEY]], version)).toEqual(await repliesOf(valkeyPort, [], version))
 })
 
+test.each([0, 50, 20_000])('a HyperLogLog of %d elements can move in both directions', async (count) => {
+  const clients = [await node.connect(), await RedisClient.open(valkeyPort)]
+  const elements = Array.from({ length: count }, (_, at) => at)
+  const sketches = await Promise.all(
+    clients.map((one) =>
+      one.sendAll([
+        ['DEL', 'p'],
+        ['PFADD', 'p', ...elements],
+        ['GET', 'p'],
+      ]),
+    ),
+  )
+  const [ours, theirs] = await Promise.all(
+    clients.map((one, at) =>
+      one.sendAll([
+        ['SET', 'p', sketches[1 - at]![2] as Buffer],
+        ['PFADD', 'p', ...elements],
+        ['PFADD', 'p', 'more'],
+        ['PFCOUNT', 'p'],
+      ]),
+    ),
+  )
+  for (const one of clients) one.close()
+
+  expect(ours).toEqual(theirs)
+  expect(ours![1]).toBe(0)
+})
+
 describe('valkey-cli', () => {
   let login: readonly string[]
   beforeAll(async () => {

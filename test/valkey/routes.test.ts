@@ -1,4 +1,5 @@
 // Runs every command alone, in pipelines, in transactions and in a script. The results must agree wherever those of Valkey do.
+import { readFile } from 'node:fs/promises'
 import { inspect } from 'node:util'
 import { COMMANDS, lookUp } from '../../src/redis/commands/table.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
@@ -162,4 +163,19 @@ test('COMMAND describes the arguments and keys as Valkey does', async () => {
     ]
   }
   expect(await factsOf(await node.connect())).toEqual(await factsOf(await RedisClient.open(valkey.port)))
+})
+
+test('the reference lists exactly the commands of Valkey that are missing', async () => {
+  const client = await RedisClient.open(valkey.port)
+  const all = ((await client.line('COMMAND LIST')) as string[]).map((one) => one.toUpperCase().split('|'))
+  client.close()
+  const missing = all.filter(([name = '', child]) =>
+    child === undefined ? !COMMANDS.has(name) : child !== 'HELP' && COMMANDS.get(name)?.children?.has(child) === false,
+  )
+  const page = await readFile(new URL('../../docs/REDIS-REFERENCE.md', import.meta.url), 'utf8')
+  const table = /^## What does not work[^|]*((?:\|.*\n)+)/m.exec(page)![1]!
+
+  expect(Array.from(table.matchAll(/`(.+?)`/g), ([, name]) => name!).toSorted()).toEqual(
+    missing.map((words) => words.join(' ')).toSorted(),
+  )
 })
