@@ -113,7 +113,7 @@ const ANSWERS = {
     return true
   },
 
-  figures(tenant: Own, _: object): Record<string, number> {
+  figures(tenant: Own, _details: object): Record<string, number> {
     const all = [...tenant.connections.values()]
     return {
       connected_clients: all.length,

@@ -16,7 +16,7 @@ async function connect(nodeId: string, ...lines: readonly string[]): Promise<Red
   return client
 }
 const until = (isDone: () => boolean) => eventually('the messages have arrived', () => isDone() || undefined)
-const lastOf = (message: Reply): Reply | undefined => (message as Reply[]).at(-1)
+const lastOf = (message: Reply): string | undefined => (message as string[]).at(-1)
 
 test.each([0, 1])(
   'in database %d, each node reports every event in order, also for a large command',
@@ -52,12 +52,11 @@ test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () =>
   const id = (await worker.line('CLIENT ID')) as number
   for (const nodeId of ['node1', 'node2']) await connect(nodeId, 'PSUBSCRIBE a*', 'SSUBSCRIBE shard')
   const popped = worker.line('BLPOP jobs 0')
+  const info = async () => (await asking.line('INFO all')) as string
   await eventually(
     'it blocks',
     async () =>
-      /connected_clients:4\r[^]*cmdstat_psubscribe:calls=2,/
-        .exec(String((await asking.line('INFO all')) as string))
-        ?.input.match('blocked_clients:1') ?? undefined,
+      /blocked_clients:1\r\nconnected_clients:4\r[^]*cmdstat_psubscribe:calls=2,/.test(await info()) || undefined,
   )
 
   expect(await asking.send('CLIENT', 'LIST', 'ID', id)).toMatch(

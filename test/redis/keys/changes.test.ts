@@ -95,7 +95,8 @@ test('a key that expires or is flushed is invalidated', async () => {
   const reader = await connect('SET a 1; CLIENT TRACKING ON BCAST')
   await writer.line('SET b 1 PX 1')
   node.http.services.purgeDriver.start()
-  await eventually('it has expired', () => reader.pushes[1]).finally(() => node.http.services.purgeDriver.stop())
+  await eventually('it has expired', () => reader.pushes[1])
+  await node.http.services.purgeDriver.stop()
   await writer.line('FLUSHALL')
 
   expect(await heardBy(reader)).toEqual(['b', 'b', 'a'])

@@ -75,8 +75,9 @@ export class Sketch {
     const bytes = [...HEADER].with(ENCODING_AT, 1)
     for (let index = 0; index < REGISTER_COUNT; index += 1) {
       const value = this.#registers[index] ?? 0
+      const moreMax = value === 0 ? Infinity : 3
       let more = 0
-      for (; this.#registers[index + 1] === value && (value === 0 || more < 3); index += 1) more += 1
+      for (; this.#registers[index + 1] === value && more < moreMax; index += 1) more += 1
       if (value > 0) bytes.push(0x80 | ((value - 1) << 2) | more)
       else if (more < 0x40) bytes.push(more)
       else bytes.push(0x40 | (more >> 8), more & 0xff)
