@@ -168,7 +168,7 @@ export const entitySchema = z
         'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new entity.',
     }),
     keyOverlap: option(duration({ minMs: 0, maxMs: KEY_OVERLAP_MS_MAX }).optional(), {
-      description: 'How long the previous key stays valid after you change it. Default: 24h.',
+      description: 'How long the previous key stays valid after you change it. Default: it stops working at once.',
     }),
     limits: section('Limits that are left out keep their values. A new entity gets those of entityDefaults.', {
       disk: option(sizeOrUnlimited().optional(), SAME_LIMIT),

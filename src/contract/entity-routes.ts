@@ -231,7 +231,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     optionalField(
       'key_overlap_ms',
       'overlap',
-      'How long the key that `api_key` replaces remains valid, in milliseconds. Default: a day. With 0, all previous ones stop working at once.',
+      'How long the key that `api_key` replaces remains valid, in milliseconds. If absent or 0, all previous ones stop working at once.',
     ),
     optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
   ],

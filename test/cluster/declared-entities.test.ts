@@ -19,7 +19,7 @@ const until = (what: string, holds: () => Promise<boolean>) =>
 async function startWithValue(nodeCount: number): Promise<void> {
   cluster = await ProcessCluster.create({
     nodeCount,
-    extraYaml: 'entities: { default: { keyOverlap: 0s, flushProtection: true, limits: { disk: 1MiB } } }\n',
+    extraYaml: 'entities: { default: { flushProtection: true, limits: { disk: 1MiB } } }\n',
   })
   for (const nodeId of cluster.nodeIds) start(nodeId, OLD)
   await until('the key works', async () => {

@@ -104,7 +104,7 @@ test.each(['utf8', 'latin1'] as const)('a header can have the key in %s', async 
 })
 
 test('a replaced chosen key works until its overlap ends, or until it is deleted or revoked', async () => {
-  const choose = (apiKey: string | null, keyOverlapMs?: number) =>
+  const choose = (apiKey: string | null, keyOverlapMs = 3_600_000) =>
     root.entities.ensure('shop', { apiKey, keyOverlapMs })
   const valid = async () =>
     (await Promise.all(['a', 'b', 'c', 'd'].map(async (key) => ((await entityOf(key)) === 'shop' ? key : '')))).join('')
@@ -124,12 +124,15 @@ test('a replaced chosen key works until its overlap ends, or until it is deleted
   await choose('b', 1)
   await eventually('the overlap ends', async () => (await valid()) === 'b' || undefined)
   await choose('c')
+  await root.entities.ensure('shop', { apiKey: 'd' })
+  expect(await valid()).toBe('d')
+  await choose('c')
   await choose(null)
   expect(await valid()).toBe('')
 })
 
-test('declarations need no new command while the formats of the previous release are kept', async () => {
-  Object.defineProperty(node.http.replicator.channel, 'commandVersion', { value: 6 })
+test.each([6, 8])('changing a chosen key keeps a rollback possible at command version %d', async (value) => {
+  Object.defineProperty(node.http.replicator.channel, 'commandVersion', { value })
   for (const apiKey of ['one', 'two']) await root.entities.ensure('shop', { apiKey, flushProtection: false })
   expect([await entityOf('one'), node.http.state.reader.hasLargeCommits]).toEqual(['AUTHENTICATION_FAILED', false])
 })
@@ -139,7 +142,7 @@ test('changing a chosen key without an overlap revokes the old one, also on open
   await root.entities.ensure('shop', { apiKey: 'one' })
   const redis = await node.connect('one')
   expect(await root.entities.ensure('shop')).toMatchObject({ key: generated, outcome: 'unchanged' })
-  await root.entities.ensure('shop', { apiKey: 'two', keyOverlapMs: 0 })
+  await root.entities.ensure('shop', { apiKey: 'two' })
   expect(await Promise.all(['one', 'two', generated].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'shop', 'shop'])
   expect(await redis.send('GET', 'k')).toBeInstanceOf(Error)
   await root.entities.ensure('shop', { apiKey: 'one' })

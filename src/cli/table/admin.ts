@@ -238,9 +238,9 @@ export const ADMIN_COMMANDS = commandsOf('root', {
       flag('--flush-protection <state>', 'Refuse to flush its durable databases: on or off.'),
       flag(
         '--key-file <path>',
-        'File with an API key of your choice, or - for standard input. Replaces the previous one.',
+        'File with an API key of your choice, or - for standard input. Revokes the previous one.',
       ),
-      flag('--overlap <duration>', 'How long the previous chosen key stays valid. Default: 24h.'),
+      flag('--overlap <duration>', 'Keep the previous chosen key valid for this long.'),
       flag('--revoke-key', 'Revoke the key that was chosen.'),
       flag('--id <uuid>', 'Key UUID of an existing entity, to take it over or to rename it.'),
       KEY_ONLY,

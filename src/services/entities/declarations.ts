@@ -7,11 +7,9 @@ import { secretWeakness } from '../../config/secret-strength.ts'
 import type { ENTITY_ENSURE } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEY_UUID } from '../../contract/key-shapes.ts'
-import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
-import { SETTINGS_VERSION } from '../../state/commands/command-codec.ts'
 import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
 import { bitsOfDatabases } from '../../state/database-keys.ts'
 import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
@@ -107,16 +105,14 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const chosen = chosenOf(wanted.apiKey, requester)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
-    const { cacheBits = null, id, isProtected = null, limits, name } = declaration
+    const { cacheBits = null, id, isProtected = null, limits, name, overlapMs = 0 } = declaration
     const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
     const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
     // The newest command is only used if it is needed. The formats of earlier releases have no overlap.
-    const isSupported = replicator.channel.commandVersion >= SETTINGS_VERSION
-    const overlapMs = declaration.overlapMs ?? (isSupported ? KEY_OVERLAP_MS_DEFAULT : 0)
-    const mayRotate = plan.type === 'update' && chosen.type === 'set' && (isSupported || overlapMs > 0)
+    const mayOverlap = plan.type === 'update' && chosen.type === 'set' && overlapMs > 0
     const changesProtection = isProtected !== null && isProtected !== ('entity' in plan && plan.entity.isProtected)
     const command =
-      mayRotate || changesProtection
+      mayOverlap || changesProtection
         ? ({ type: 'entity.declare-all', ...fields, cacheBits, isProtected, overlapMs } as const)
         : cacheBits === null
           ? ({ type: 'entity.declare', ...fields } as const)

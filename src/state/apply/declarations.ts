@@ -20,7 +20,7 @@ export interface Declaration {
   // Settings without a value stay as they are.
   readonly cacheBits?: number | null | undefined
   readonly isProtected?: boolean | null | undefined
-  /** How long a replaced chosen key stays valid. 0 also revokes those that were replaced earlier. */
+  /** How long a replaced chosen key stays valid. The default, 0, also revokes those that were replaced earlier. */
   readonly overlapMs?: number | undefined
 }
 
@@ -43,7 +43,7 @@ export type DeclarationPlan =
     }
 
 export function planOf(entities: Entities, declaration: Declaration): DeclarationPlan {
-  const { cacheBits, chosenDigest, id, isProtected, limits, name, overlapMs } = declaration
+  const { cacheBits, chosenDigest, id, isProtected, limits, name, overlapMs = 0 } = declaration
   const named = entities.entitiesNamed(name)
   const declared = named.find(({ keyUuid }) => entities.key(keyUuid)?.name === DECLARED_KEY_NAME)
   const owner = ownerOf(entities, id === null ? undefined : entities.key(id))
@@ -85,7 +85,7 @@ export function applyEntityDeclare(
   if (plan.type === 'keep') return accepted(tx.index, { entityId: plan.entity.entityId })
   const kept = chosenDigest ? entities.chosenKey(chosenDigest) : undefined
   const newKey = chosen.type === 'set' && kept === undefined ? chosen : undefined
-  const overlapMs = chosen.type === 'none' ? 0 : declaration.overlapMs
+  const overlapMs = chosen.type === 'none' ? 0 : (declaration.overlapMs ?? 0)
   if (newKey && overlapMs && 'entity' in plan && plan.entity.otherKeyUuids.length >= KEYS_PER_ENTITY_MAX)
     return rejected('KEY_LIMIT_REACHED')
   const newKeyUuids = [plan.type === 'create' ? command.keyUuid : [], newKey?.keyUuid ?? []]
@@ -103,7 +103,7 @@ export function applyEntityDeclare(
     if (keyUuid === kept?.keyUuid) {
       if (expiresAtMs !== 0) entities.putKey(tx, { ...old, expiresAtMs: 0 })
     } else if (expiresAtMs === 0 && overlapMs) entities.putKey(tx, { ...old, expiresAtMs: tx.timeMs + overlapMs })
-    else if (expiresAtMs === 0 || overlapMs === 0) applyKeyDelete(tx, { type: 'key.delete', timeMs, entityId, keyUuid })
+    else if (overlapMs === 0) applyKeyDelete(tx, { type: 'key.delete', timeMs, entityId, keyUuid })
   }
   if (newKey !== undefined) {
     const { digest, isGuessable, keyUuid } = newKey
