@@ -138,6 +138,7 @@ module.exports = {
         'metrics/',
         'peers/',
         'tls/',
+        'state/key-events.ts',
         'state/state-reader.ts',
         'state/collection-records.ts',
         'state/thread-reader.ts',

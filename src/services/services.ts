@@ -163,7 +163,7 @@ export function createServices(given: ServicesDeps) {
     },
     onMoved: () => {
       waiters.wakeAll()
-      keyWrites.onMissed('cache')
+      for (const feed of [keyNotices, keyWrites]) feed.onMissed('cache')
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
   })

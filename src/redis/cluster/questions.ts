@@ -1,15 +1,16 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
+import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import {
-  listOf,
-  optional,
   anything,
   choice,
   count,
   integer,
+  listOf,
   mapOf,
   named,
   object,
+  optional,
   string,
 } from '../../contract/shape.ts'
 import type { Shape } from '../../contract/shape.ts'
@@ -22,6 +23,7 @@ import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './loaded-scripts.ts'
 
 const ANSWER_WAIT_MS = 1_000
+const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
 
@@ -88,9 +90,10 @@ export class ClusterQuestions {
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
     this.#channel = deps.replicator.channel
-    this.#channel.respond('redis', ({ json }) => {
+    this.#channel.respond('redis', async ({ json }) => {
       try {
-        return { type: 'redis', json: this.#answer(questionOf(json)) }
+        const answer = await this.#answer(questionOf(json))
+        return Buffer.byteLength(answer) > ANSWER_BYTES_MAX ? null : { type: 'redis', json: answer }
       } catch {
         return null
       }
@@ -152,8 +155,8 @@ export class ClusterQuestions {
     }
   }
 
-  #answer(question: Question): string {
-    if ('about' in question) return JSON.stringify(this.answerAboutClients(question))
+  async #answer(question: Question): Promise<string> {
+    if ('about' in question) return JSON.stringify(await this.answerAboutClients(question))
     if ('channelsOf' in question) return JSON.stringify(this.countsOf(question.channelsOf))
     if ('script' in question) {
       return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)

@@ -11,7 +11,7 @@ const TRANSPARENT: ReadonlySet<string> = new Set(['CLIENT', 'MULTI', 'EXEC'])
 export function track(tracker: Tracker, requests: readonly Request[], isTransaction = false): void {
   for (const { args, command, context, error } of requests) {
     const { access, fullName, name } = command
-    tracker.isException ||= isTransaction && fullName === 'client|caching' && tracker.options.flags.has('optin')
+    tracker.isOverridden ||= isTransaction && fullName === 'client|caching' && tracker.options.flags.has('optin')
     // Invalidations would have to wait for as long as a command blocks.
     if (error === null && (access === 'get' || command.script) && waitOf(command, args) === null)
       tracker.onRead(
@@ -19,7 +19,7 @@ export function track(tracker: Tracker, requests: readonly Request[], isTransact
         Math.max(requests.length, args.length) > BRIEF_KEYS_MAX ? null : keyNamesOf(command, args),
       )
     if (error === null && needsDatabase(access) && !onlyReads(access)) tracker.onWrite(context.space)
-    tracker.isException &&= isTransaction || TRANSPARENT.has(name)
+    tracker.isOverridden &&= isTransaction || TRANSPARENT.has(name)
   }
-  if (isTransaction) tracker.isException = false
+  if (isTransaction) tracker.isOverridden = false
 }

@@ -25,6 +25,7 @@ const FULL_VISITS = 500_000
 const OPERATION_BYTES = 64
 /** The memory for a record besides its bytes. */
 const RECORD_BYTES = 448
+const NOTICE_BYTES = 160
 /** The share of its memory in which a large job keeps what it has read. */
 const CACHED_SHARE = 1 / 6
 const NAMED_KEYS_MAX = 64
@@ -297,7 +298,7 @@ export class Overlay {
     // A large commit checks its quota in advance, so it has to know all that it replaces.
     const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
     // The state machine would report a change of only the expiration once more.
-    const keepsPayload = !isLarge && this.batch.notifyBits === 0
+    const keepsPayload = !isLarge && !isNotified(this.batch.notifyBits, 'expire')
     this.storeCount += 1
     this.#changes.set(id, {
       space,
@@ -317,7 +318,11 @@ export class Overlay {
   }
 
   get #changedBytes(): number {
-    return this.#commitBytes + RECORD_BYTES * (this.#changes.size + this.#events.length)
+    return (
+      this.#commitBytes +
+      NOTICE_BYTES * this.#notices.length +
+      RECORD_BYTES * (this.#changes.size + this.#events.length)
+    )
   }
 
   #check(): void {
@@ -328,7 +333,10 @@ export class Overlay {
     this.noteCopy(0)
     if (usedBytes > memoryBytesMax) throw tooMuchMemory(usedBytes, memoryBytesMax)
     if (this.#workBytes > this.batch.room.usedBytesMax) throw new NoRoom()
-    if (this.#commitBytes > changedBytesMax || (!isLarge && Math.max(this.#reads.size, changeCount) > keyCountMax))
+    if (
+      this.#commitBytes > changedBytesMax ||
+      (!isLarge && Math.max(this.#reads.size, changeCount, this.#notices.length) > keyCountMax)
+    )
       throw new NoRoom()
   }
 }

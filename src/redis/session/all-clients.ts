@@ -8,16 +8,27 @@ import { Tenant } from './tenants.ts'
 import type { Invalidation } from './tracker.ts'
 
 const MS_PER_SECOND = 1_000
+const LINES_PER_TURN = 128
 
-/** Connections that match all of these. `fields` are those of CLIENT LIST. */
+/** Connections that match all of these.  */
 export interface ClientFilter {
   ids?: readonly number[]
   exceptId?: number | undefined
   type?: string
-  readonly fields: Record<string, string>
+  readonly fields: Partial<Record<keyof typeof NAMES, string>>
 }
 
 type Own = Tenant<RedisConnection>
+
+/** The fields by which connections can be selected. */
+const NAMES = {
+  addr: ({ remoteAddress }) => formatAddress(remoteAddress),
+  laddr: ({ localAddress }) => formatAddress(localAddress),
+  name: ({ name }) => name,
+  user: () => 'default',
+  'lib-name': ({ library }) => library.name,
+  'lib-ver': ({ library }) => library.version,
+} satisfies Record<string, (connection: RedisConnection) => string>
 
 function fieldsOf(connection: RedisConnection): Record<string, number | string> {
   const { blocked, database, deps, library, subscriptions, tracker, transaction, waitingBytes } = connection
@@ -31,8 +42,8 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
   }
   return {
     id: connection.id,
-    addr: formatAddress(connection.remoteAddress),
-    laddr: formatAddress(connection.localAddress),
+    addr: NAMES.addr(connection),
+    laddr: NAMES.laddr(connection),
     // In Redis too, this means that there is none to show.
     fd: -1,
     name: connection.name,
@@ -55,7 +66,7 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
     'tot-mem': connection.memory.sizeBytes,
     events: waitingBytes[1] > 0 ? 'rw' : 'r',
     cmd: connection.lastCommand,
-    user: 'default',
+    user: NAMES.user(),
     redir: tracker?.options.redirectId ?? -1,
     resp: connection.out.version,
     'lib-name': library.name,
@@ -75,12 +86,19 @@ function matching({ connections }: Own, { exceptId, fields, ids, type }: ClientF
     (one) =>
       one.id !== exceptId &&
       (type === undefined || type === (one.subscriptions.count > 0 ? 'pubsub' : 'normal')) &&
-      Object.entries(fields).every(([name, value]) => fieldsOf(one)[name] === value),
+      Object.entries(fields).every(([name, value]) => NAMES[name as keyof typeof NAMES](one) === value),
   )
 }
 
 const ANSWERS = {
-  list: (tenant: Own, filter: ClientFilter): string => matching(tenant, filter).map(lineOf).join(''),
+  async list(tenant: Own, filter: ClientFilter): Promise<string> {
+    let text = ''
+    for (const [at, one] of matching(tenant, filter).entries()) {
+      if ((at + 1) % LINES_PER_TURN === 0) await one.nextTurn()
+      text += lineOf(one)
+    }
+    return text
+  },
 
   kill: (tenant: Own, filter: ClientFilter): number => matching(tenant, filter).map((one) => one.quit()).length,
 
@@ -150,10 +168,13 @@ export function clientsOf({ caller: { entityId }, deps }: RedisConnection) {
   const at = async <About extends Topic>(address: string, about: About, details: DetailsOf<About>, waitMs?: number) =>
     ((await deps.questions.ask(address, { about, entityId, details }, anything, waitMs)) ?? undefined) as
       AnswerTo<About> | undefined
-  const everywhere = <About extends Topic>(about: About, details: DetailsOf<About>): Promise<AnswerTo<About>[]> =>
+  const everywhere = <About extends Topic>(
+    about: About,
+    details: DetailsOf<About>,
+  ): Promise<Awaited<AnswerTo<About>>[]> =>
     deps.questions.longAnswers.run(entityId, async () => {
       const others = await Promise.all(deps.replicator.channel.otherAddresses().map((one) => at(one, about, details)))
-      return [here(about, details), ...others.filter((one) => one !== undefined)]
+      return [await Promise.resolve(here(about, details)), ...others.filter((one) => one !== undefined)]
     })
   return { at, everywhere, here }
 }

@@ -302,6 +302,8 @@ export class RedisConnection {
       this.quit()
       throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)
     }
+    // What it tracks depends on the permissions of the previous key.
+    if (this.tracker !== null && token !== this.#token) this.finish()
     this.#setCaller(caller)
     this.#token = token
     this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
@@ -319,8 +321,9 @@ export class RedisConnection {
   }
 
   endTracking(): void {
-    this.tracker?.end()
+    const { tracker } = this
     this.tracker = null
+    tracker?.end()
   }
 
   #leaveTenant(): void {
@@ -498,6 +501,8 @@ export class RedisConnection {
 
   /** Messages can arrive while a reply is being written. `write` returns whether their memory is already counted. */
   sendMessage(write: (out: ReplyWriter) => boolean, onSent?: () => void): void {
+    // An error would drop the replies that have not been sent yet.
+    if (this.#socket.writableEnded) return
     const message = new ReplyWriter()
     message.version = this.out.version
     const sizeBytes = write(message) ? 0 : WRITE_BYTES + message.sizeBytes

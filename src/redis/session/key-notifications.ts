@@ -9,10 +9,16 @@ import { literalStart } from '../protocol/glob.ts'
 const CHANNEL_START = '__key'
 const [KEYSPACE_BIT, KEYEVENT_BIT] = [bitOfFlag('K'), bitOfFlag('E')]
 
-/** Whether a subscription to this channel or pattern can get any. */
+/** Whether a subscription to this channel or pattern can get notifications. */
 export function mayBeAboutKeys(name: string, isPattern: boolean): boolean {
   const start = isPattern ? literalStart(name) : name
   return start.startsWith(CHANNEL_START) || (isPattern && CHANNEL_START.startsWith(start))
+}
+
+/** The database that a channel or pattern is about. Null unless it is a single one. */
+export function databaseNumberIn(name: string): number | null {
+  const text = /^__key(?:space|event)@(\d|1[0-5])__/.exec(name)?.[1]
+  return text === undefined ? null : Number(text)
 }
 
 export function* notificationsOf(

@@ -20,7 +20,7 @@ import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { UNSENT_MESSAGES_BYTES_MAX } from './connection-memory.ts'
-import { mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
+import { databaseNumberIn, mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
 
 /** Characters that are compared again while the patterns of a connection are matched with an event. */
 const REDIS_EVENT_EFFORT_MAX = 100_000
@@ -133,7 +133,12 @@ export class Subscriptions {
   }
 
   async #begin(caller: Caller): Promise<EventSubscriber> {
-    const admission = await this.#options.events.admit(caller, { topics: [], since: null, takesBinary: true })
+    const admission = await this.#options.events.admit(caller, {
+      topics: [],
+      since: null,
+      takesBinary: true,
+      takesSharded: true,
+    })
     if (this.#isClosed) {
       admission.cancel()
       throw new RedisError('ERR the connection was closed')
@@ -160,13 +165,23 @@ export class Subscriptions {
       onChanges: (changes) =>
         send((out) => {
           for (const [topic, message] of notificationsOf(changes, caller, notifyBits())) {
-            if (out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) break
-            if (this.#wants(topic)) for (const head of this.headsOf(topic)) writeMessage(out, head, message)
+            const patterns = mayReceive(caller, topic) ? this.#patternsFor(topic) : undefined
+            if (patterns === null) return (onEnd(), false)
+            for (const head of patterns ? this.headsOf(topic, patterns) : []) {
+              if (out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) return false
+              writeMessage(out, head, message)
+            }
           }
           return false
         }),
       onMissed: (space) => {
-        if (notifyBits() !== 0 && (space === 'value' || reader.usage(caller.entityId).memoryBytes > 0)) onEnd()
+        const isAffected = (name: string): boolean => {
+          const number = databaseNumberIn(name)
+          if (number !== null) return reader.databaseOf(caller.entityId, number).space === space
+          // A disconnection makes it miss more, and many tenants do not use their cache.
+          return mayBeAboutKeys(name, true) && (space === 'value' || reader.usage(caller.entityId).memoryBytes > 0)
+        }
+        if (notifyBits() !== 0 && [this.channels, this.patterns].some((all) => all.keys().some(isAffected))) onEnd()
       },
     })
   }
@@ -208,9 +223,9 @@ export class Subscriptions {
   }
 
   /** How each of the messages begins that the connection gets for an event. */
-  headsOf(topic: string): readonly (readonly string[])[] {
+  headsOf(topic: string, patterns = this.#patternsFor(topic)): readonly (readonly string[])[] {
     if (this.shards.has(topic)) return [['smessage', topic]]
-    const heads = (this.#patternsFor(topic) ?? []).map((pattern) => ['pmessage', pattern, topic])
+    const heads = (patterns ?? []).map((pattern) => ['pmessage', pattern, topic])
     return this.channels.has(topic) ? [['message', topic], ...heads] : heads
   }
 
@@ -220,7 +235,9 @@ export class Subscriptions {
     const effort = { left: REDIS_EVENT_EFFORT_MAX }
     const latin1 = latin1OfTopic(topic)
     try {
-      return [...this.patterns].flatMap(([pattern, matches]) => (matches(latin1, effort) ? pattern : []))
+      const found: string[] = []
+      for (const [pattern, matches] of this.patterns) if (matches(latin1, effort)) found.push(pattern)
+      return found
     } catch {
       return null
     }

@@ -35,7 +35,7 @@ export class Tracker {
   readonly id: number
   options: TrackingOptions
   /** CLIENT CACHING has made an exception for the next command. */
-  isException = false
+  isOverridden = false
   isRedirectBroken = false
   readonly #connection: Tracked
   readonly #keys: TrackedKeys
@@ -63,7 +63,7 @@ export class Tracker {
   /** Call this before keys are read. Null if there are too many. */
   onRead(space: Space, names: readonly Buffer[] | null): void {
     const { flags } = this.options
-    if (flags.has('optin') !== this.isException) return
+    if (flags.has('optin') !== this.isOverridden) return
     this.#isReading = true
     this.#readSpaces.add(space)
     if (space === 'cache' && this.#connection.deps.services.cacheGroup.isBehind) this.#pending = null
@@ -121,7 +121,8 @@ export class Tracker {
     if ((leaderAddress ?? leadsSinceMs) === null || cacheBits !== this.#cacheBits) this.forgetAll()
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits
-    if (!this.#isSending) this.#deliver([])
+    // A slow read must not delay them for long. They are sent again after its reply.
+    if (!this.#isSending) this.#deliver(this.#pending && [...this.#pending])
   }
 
   send(): void {

@@ -32,6 +32,7 @@ export interface SubscribeRequest {
   readonly topics: readonly string[]
   /** Whether patterns also match topics that are not text. */
   readonly takesBinary?: boolean
+  readonly takesSharded?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
 }
@@ -81,7 +82,10 @@ export class EventService {
    * Reserves a slot for a subscriber before its connection is opened. Rejects with INVALID_TOPIC, TOO_MANY_CONNECTIONS,
    * SUBSCRIBER_LIMIT_EXCEEDED, INVALID_PARAMETER if `since` is newer than the newest event, or with any error of a proposal.
    */
-  async admit(caller: Caller, { since, takesBinary = false, topics }: SubscribeRequest): Promise<EventAdmission> {
+  async admit(
+    caller: Caller,
+    { since, takesBinary = false, takesSharded = false, topics }: SubscribeRequest,
+  ): Promise<EventAdmission> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
     this.#places.check(caller.entityId)
@@ -93,7 +97,7 @@ export class EventService {
       this.#slots.release(caller.entityId, epoch)
       throw error
     }
-    return this.#admission(caller, since, { filters, takesBinary }, epoch)
+    return this.#admission(caller, since, { filters, takesBinary, takesSharded }, epoch)
   }
 
   /** Closes the caller's subscriptions on this node and returns their number. */
@@ -132,7 +136,7 @@ export class EventService {
   #admission(
     caller: Caller,
     since: number | null,
-    wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary'>,
+    wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary' | 'takesSharded'>,
     epoch: number,
   ): EventAdmission {
     const { reader } = this.#deps

@@ -10,7 +10,7 @@ import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import { isBinaryTopic } from './binary-topics.ts'
+import { isBinaryTopic, isSharded } from './binary-topics.ts'
 import { FramesInFlight, gapFrame } from './frame.ts'
 import type { EventFrame, UnsentFrames } from './frame.ts'
 import type { EventPages } from './pages.ts'
@@ -52,6 +52,8 @@ export interface SubscriberRequest {
   readonly filters: readonly TopicFilter[]
   /** Otherwise, it only receives topics that are text. */
   readonly takesBinary?: boolean
+  /** The sharded channels of Redis clients. */
+  readonly takesSharded?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
   /** Epoch of its slot. A shake starts a new epoch and closes all subscribers of earlier ones. */
@@ -162,7 +164,7 @@ export class EventSubscriber {
   }
 
   #takes(topic: string): boolean {
-    return this.request.takesBinary === true || !isBinaryTopic(topic)
+    return !isBinaryTopic(topic) || this.request[isSharded(topic) ? 'takesSharded' : 'takesBinary'] === true
   }
 
   #enqueue(frame: EventFrame): void {

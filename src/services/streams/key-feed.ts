@@ -12,7 +12,7 @@ import type { Parts } from '../parts.ts'
 
 const TURN_MS = 2
 /** A listener gets this many at a time. */
-const CHANGES_PER_STEP = 32
+const CHANGES_PER_STEP = 16
 const CHANGE_BYTES = 128
 
 export interface KeyChange extends Database {

@@ -138,3 +138,22 @@ test('SORT cannot reach other keys through a pattern', async () => {
 
   expect(await (await node.connect(await restrictedKey())).line('SORT_RO own:list BY none GET *')).toBeInstanceOf(Error)
 })
+
+test('a RESP2 connection is closed when the target of its invalidations is gone', async () => {
+  const reader = await node.connect(token)
+  expect(await reader.send('CLIENT', 'TRACKING', 'ON', 'REDIRECT', (await writer.line('CLIENT ID')) as number)).toBe(
+    'OK',
+  )
+  writer.close()
+
+  await reader.ended()
+})
+
+test('a new copy of the cache only disconnects the subscribers of the cache', async () => {
+  await writer.line('CONFIG SET notify-keyspace-events AE')
+  const [ofValues, ofCache] = [await subscriber('__keyevent@0__:*'), await subscriber('__keyevent@1__:*')]
+  node.http.services.keyNotices.onApplied('cache', [{ type: 'installed', index: 1 }])
+
+  await ofCache.ended()
+  expect(await heardBy(ofValues)).toEqual([])
+})

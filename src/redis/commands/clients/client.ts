@@ -73,7 +73,10 @@ async function list(connection: RedisConnection, [, , ...args]: readonly Buffer[
   // A restricted key may belong to a user who must not see the addresses of others.
   const { grants } = await connection.authenticated()
   if (grants.length === 0) out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
-  else out.bytes(clientsOf(connection).here('list', { ...filter, ids: filter.ids?.includes(id) === false ? [] : [id] }))
+  else
+    out.bytes(
+      await clientsOf(connection).here('list', { ...filter, ids: filter.ids?.includes(id) === false ? [] : [id] }),
+    )
 }
 
 async function kill(connection: RedisConnection, [, , ...args]: readonly Buffer[]): Promise<void> {

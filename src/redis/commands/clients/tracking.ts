@@ -24,13 +24,13 @@ export const TRACKING_SUBCOMMANDS: Commands = {
     const needed = oneOf(word(given), 'YES', 'NO') === 'YES' ? 'optin' : 'optout'
     if (mode !== needed)
       fail(`ERR CLIENT CACHING ${word(given)} is only valid when tracking is enabled in ${upper(needed)} mode.`)
-    tracker.isException = !isInReply
+    tracker.isOverridden = !isInReply
   }),
   GETREDIR: served(2, ({ out, tracker }) => out.integer(tracker?.options.redirectId ?? -1)),
   TRACKINGINFO: served(2, ({ out, tracker }) => {
     const { flags = [], prefixes = [], redirectId = -1 } = tracker?.options ?? {}
     const all = [tracker === null ? 'off' : 'on', ...flags]
-    if (tracker?.isException) all.push(all.includes('optin') ? 'caching-yes' : 'caching-no')
+    if (tracker?.isOverridden) all.push(all.includes('optin') ? 'caching-yes' : 'caching-no')
     if (tracker?.isRedirectBroken) all.push('broken_redirect')
     out.map(3)
     out.text('flags')
@@ -80,7 +80,7 @@ async function setTracking(connection: RedisConnection, args: readonly Buffer[])
   const options = { ...given, deliver }
   const keys = (connection.tenant.trackedKeys ??= new TrackedKeys(connection.deps.services, entityId))
   const tracker = (connection.tracker ??= new Tracker(connection, keys, options))
-  Object.assign(tracker, { options, isException: false, isRedirectBroken: false })
+  Object.assign(tracker, { options, isOverridden: false, isRedirectBroken: false })
   // The other commands of a transaction have already run.
   if (connection.isInReply) tracker.onRead(connection.database.space, null)
 }
@@ -97,13 +97,13 @@ async function redirectTo(connection: RedisConnection, id: number): Promise<Trac
   const onAnswer = (isFound: boolean | undefined): void => {
     const { tracker } = connection
     if (isFound === true || tracker?.options.redirectId !== id || tracker.isRedirectBroken) return
-    // The other node has not answered. It notices by itself that this connection is gone.
-    if (isFound === undefined) {
+    // A node that has not answered notices by itself that this connection is gone. RESP2 has no other way to tell the client.
+    if (isFound === undefined || connection.out.version === 2) {
       connection.endTracking()
-      return connection.quit()
+      return connection.finish()
     }
     tracker.isRedirectBroken = true
-    if (connection.out.version === 2) return
+
     connection.sendMessage((out) => {
       out.push(2)
       out.text('tracking-redir-broken')

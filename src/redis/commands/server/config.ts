@@ -1,4 +1,5 @@
 // CONFIG, with the parameters of Redis that have a meaning here.
+import { InsiError } from '../../../base/errors.ts'
 import { SETTING_ROUTES } from '../../../contract/entity-routes.ts'
 import { DATABASE_COUNT, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
 import { NOTIFY_FLAGS, bitOfFlag } from '../../../state/key-events.ts'
@@ -69,8 +70,15 @@ async function set(connection: RedisConnection, args: readonly Buffer[]): Promis
     else if (current.get(lower(name)) !== lower(value))
       refuse(name, `Clients can only change ${NOTIFY}. See docs/CONFIG.md`)
   }
-  if (notifyBits !== undefined)
-    await connection.deps.services.settings.setNotifyBits(connection.auditedCaller(SETTING_ROUTES.set), notifyBits)
+  if (notifyBits === undefined) return
+  await connection.deps.services.settings
+    .setNotifyBits(connection.auditedCaller(SETTING_ROUTES.set), notifyBits)
+    .catch((error: unknown) => {
+      // This can last for days, so clients must not try again at once.
+      if (error instanceof InsiError && error.code === 'UPGRADE_PENDING')
+        refuse(NOTIFY, 'The upgrade of the cluster has not been finished and confirmed yet.')
+      throw error
+    })
 }
 
 export const CONFIG = family({ GET: served(-3, get), SET: acting(-4, set, { access: 'subscribe' }) })
