@@ -26,6 +26,28 @@ export function hasMoreValues(json: Buffer, countMax: number): boolean {
   return json.length > countMax && countValues(json, countMax) > countMax
 }
 
+/** Splits a JSON array into arrays of at most `countMax` values. A larger item is alone. If `json` is invalid, a piece is invalid or empty. */
+export function* piecesOfArray(json: Buffer, countMax: number): Generator<Buffer, void> {
+  let [start, end, count, countAtEnd, levels] = [0, 0, 1, 0, 0]
+  const piece = (stop: number, closing: string): Buffer =>
+    Buffer.concat([Buffer.from(start === 0 ? '' : '['), json.subarray(start, stop), Buffer.from(closing)])
+  for (let at = 0; at < json.length; at += 1) {
+    const byte = json[at]
+    if (byte === QUOTE) at = stringEnd(json, at)
+    else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) levels -= 1
+    else if (byte === COMMA || byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
+      if (byte !== COMMA) levels += 1
+      else if (levels === 1) [end, countAtEnd] = [at, count]
+      count += 1
+      if (count <= countMax || end <= start) continue
+      yield piece(end, ']')
+      start = end + 1
+      count -= countAtEnd - 1
+    }
+  }
+  yield piece(json.length, '')
+}
+
 /** Whether the arrays and objects in `json` are nested in more than `levelsMax` levels. The result is arbitrary for invalid JSON. */
 export function isDeeperThan(json: Uint8Array, levelsMax: number): boolean {
   // Every level needs two brackets.

@@ -1,32 +1,65 @@
 // Converts between JSON and the commands and replies of the Redis protocol.
 import { isUtf8 } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
+import { messageOf } from '../base/errors.ts'
+import { hasMoreValues, piecesOfArray } from '../base/json-values.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { decodeBase64 } from '../contract/encoded-value.ts'
 import { insiError } from '../contract/errors.ts'
 import { LONG_TEXT } from './long-answers.ts'
 import type { LongText } from './long-answers.ts'
-import { JSON_VALUES_MAX, REQUEST_WORDS, isObject, parseJson } from './request-fields.ts'
+import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX, REQUEST_WORDS, isObject, parseJson } from './request-fields.ts'
 
 const EXAMPLE = '["SET","user","Alice"]'
 /** Items of replies that are converted before others get a turn. */
 const ITEMS_PER_TURN = 20_000
 const BYTES_PER_TURN = 1024 * 1024
+const INVALID_COMMANDS_MAX = 1000
 const BASE64_START = /^"base64"\s*:\s*"/
 const BASE64_START_BYTES_MAX = 32
 
-/** The commands in a body. Numbers keep their digits. Only long arguments in base64 can make it larger than `parsedBytesMax`. */
-export async function commandsIn(body: Buffer, isList: boolean, parsedBytesMax: number): Promise<Buffer[][]> {
+export const isFromUpstash = (headers: object): boolean =>
+  Object.keys(headers).some((name) => name.startsWith('upstash-'))
+
+/**
+ * The commands in a body. Numbers keep their digits. Only long arguments in base64 can make it larger than `parsedBytesMax`. With `invalid`,
+ * the errors of invalid commands are put there by position, and the others are returned.
+ */
+export async function commandsIn(
+  body: Buffer,
+  isList: boolean,
+  parsedBytesMax: number,
+  invalid?: Map<number, ReplyError>,
+): Promise<Buffer[][]> {
   const long = new Map<unknown, Buffer | undefined>()
   const rest = body.length > parsedBytesMax ? await withoutLong(body, long, parsedBytesMax) : body
-  const json = parseJson(rest, REQUEST_WORDS, (name, value, { source } = {}) => {
-    if (typeof value !== 'number') return value
-    const bytes = long.get(value)
-    return name === 'base64' && long.delete(value) ? bytes : source
-  })
-  if (!isList) return [commandOf(json, 'The body')]
-  if (Array.isArray(json) && json.length > 0) return json.map((one, at) => commandOf(one, `Command ${at + 1}`))
-  throw insiError('INVALID_FIELD', `The body must be an array of commands, such as [${EXAMPLE}]`)
+  const parse = (piece: Buffer): unknown =>
+    parseJson(piece, REQUEST_WORDS, (name, value, { source } = {}) => {
+      if (typeof value !== 'number') return value
+      const bytes = long.get(value)
+      return name === 'base64' && long.delete(value) ? bytes : source
+    })
+  if (!isList) return [commandOf(parse(rest), 'The body')]
+  const isLong = hasMoreValues(rest, JSON_VALUES_MAX)
+  if (isLong && hasMoreValues(rest, PIPELINE_VALUES_MAX))
+    throw insiError('INVALID_JSON', `${REQUEST_WORDS.invalid}: the body has more than ${PIPELINE_VALUES_MAX} values`)
+  const commands: Buffer[][] = []
+  for (const piece of isLong ? piecesOfArray(rest, ITEMS_PER_TURN) : [rest]) {
+    const json = parse(piece)
+    if (!Array.isArray(json) || (isLong && json.length === 0))
+      throw insiError('INVALID_FIELD', `The body must be an array of commands, such as [${EXAMPLE}]`)
+    for (const one of json) {
+      const at = commands.length + (invalid?.size ?? 0)
+      try {
+        commands.push(commandOf(one, `Command ${at + 1}`))
+      } catch (error) {
+        if (invalid === undefined || invalid.size === INVALID_COMMANDS_MAX) throw error
+        invalid.set(at, { error: `ERR ${messageOf(error)}` })
+      }
+    }
+    if (isLong) await setImmediate()
+  }
+  return commands
 }
 
 /** Decodes long arguments into `long`, and replaces them with their numbers there. */

@@ -11,6 +11,8 @@ import { rawMember } from './raw-member.ts'
 
 /** Number of values in one JSON body, including nested ones. */
 export const JSON_VALUES_MAX = 50_000
+/** A list of Redis commands is parsed in steps, so it can have more. Upstash's client merges up to 1,000 calls into one. */
+export const PIPELINE_VALUES_MAX = 250_000
 
 /** Topics or prefixes per stream. */
 const STREAM_FILTERS_MAX = 32

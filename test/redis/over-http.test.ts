@@ -146,6 +146,33 @@ describe('the libraries of Upstash', () => {
     await expect(new Redis({ url, token: 'wrong' }).get('user')).rejects.toThrow('Unauthorized')
   })
 
+  test('calls that are merged into a pipeline do not fail each other', async () => {
+    const redis = new Redis({ url, token })
+    const fields = Object.fromEntries(Array.from({ length: 25 }, (_, at) => [`],"${at}`, at]))
+    const calls = Array.from({ length: 1000 }, (_, at) =>
+      redis.hset(at === 500 ? '\ud83d' : `h${at}`, fields).catch(({ message }: Error) => message.slice(0, 100)),
+    )
+    expect(await Promise.all(calls)).toEqual(
+      calls.map((_, at) => (at === 500 ? expect.stringContaining('must be text') : 25)),
+    )
+  })
+
+  test('a pipeline can be empty, but not endless or malformed', async () => {
+    for (const path of ['/pipeline', '/multi-exec']) expect(await post(path, [])).toEqual([200, []])
+    expect(await post('/pipeline', `[${'["PING"],'.repeat(125_000)}["PING"]]`)).toEqual([400, failure('250000')])
+    expect((await post('/pipeline', `[${`["DEL"${',1'.repeat(30_000)}],`.repeat(2)}]`))[0]).toBe(400)
+  })
+
+  test('scan can return types, and subscribe says why it fails', async () => {
+    const redis = new Redis({ url, token })
+    await redis.rpush('withtype', 1)
+    expect(await redis.scan(0, { withType: true })).toEqual(['0', [{ key: 'withtype', type: 'list' }]])
+    expect(await redis.scan(0, { match: 'withtype' })).toEqual(['0', ['withtype']])
+    expect(String(await new Promise((resolve) => redis.subscribe('news').on('error', resolve)))).toContain(
+      'use a Redis connection',
+    )
+  })
+
   // The windows are so long that none ends during the test.
   test.each([
     ['fixedWindow', Ratelimit.fixedWindow(3, '36500 d')],

@@ -16,7 +16,7 @@ import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.
 import { Turns } from '../../services/fairness/turns.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { joined } from '../joined-bytes.ts'
-import { JSON_VALUES_MAX } from '../request-fields.ts'
+import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../request-fields.ts'
 import { requireMemory } from './hold-memory.ts'
 
 /**
@@ -116,10 +116,11 @@ async function collectThen(
 function holdParsed(ctx: RequestContext): void {
   const { body } = ctx.state
   if (body.length <= TINY_BODY_BYTES_MAX) return
+  const valuesMax = ctx.state.endpoint?.route.commands === true ? PIPELINE_VALUES_MAX : JSON_VALUES_MAX
   // Searching all of a longer body would block other requests.
   requireMemory(
     ctx,
-    2 * body.length + VALUE_BYTES * countValues(body.subarray(0, OPERATIONS_BODY_BYTES_MAX), JSON_VALUES_MAX),
+    2 * body.length + VALUE_BYTES * countValues(body.subarray(0, OPERATIONS_BODY_BYTES_MAX), valuesMax),
   )
 }
 

@@ -8,6 +8,7 @@ import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { reasonOf } from '../../services/observe/refusals.ts'
 import { sendError } from '../answers.ts'
 import type { HttpDeps, Middleware } from '../context.ts'
+import { isFromUpstash } from '../redis-json.ts'
 import { refuseStream } from '../event-stream.ts'
 import { RequestAborted } from './body.ts'
 
@@ -27,6 +28,8 @@ const DETAIL_HEADERS: Partial<Record<ErrorCode, Readonly<Record<string, string>>
 
 /** Retry-After value if the node is temporarily unable to serve the request. */
 const UNAVAILABLE_RETRY_SECONDS = '1'
+
+const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec. To subscribe, use a Redis connection'
 
 export function errors({ clock, log, services }: HttpDeps): Middleware {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
@@ -49,7 +52,12 @@ export function errors({ clock, log, services }: HttpDeps): Middleware {
         log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
       }
       if (refuseStream(ctx, code, message)) return
-      const more = endpoint?.route.commands === true ? { error: message } : {}
+      const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
+      const more = isUpstashPath
+        ? { error: NO_PATH_COMMANDS }
+        : endpoint?.route.commands === true
+          ? { error: message }
+          : {}
       sendError(ctx, status, errorBody(code, message, requestId, more), headers)
     }
   }

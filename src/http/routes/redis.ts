@@ -11,7 +11,7 @@ import { sendLongJson } from '../long-answers.ts'
 import type { LongText } from '../long-answers.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
-import { commandsIn, repliesIn } from '../redis-json.ts'
+import { commandsIn, isFromUpstash, repliesIn } from '../redis-json.ts'
 import type { JsonReply, ReplyError } from '../redis-json.ts'
 import { isObject } from '../request-fields.ts'
 import { abortSignalOf, writerOf } from '../route-handler.ts'
@@ -28,7 +28,11 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
   /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. */
   const run = async (ctx: RequestContext, route: Route, texts: LongText[]): Promise<JsonReply[]> => {
     writerOf(ctx, route)
-    const commands = await commandsIn(ctx.state.body, route !== REDIS.command, parsedBytesMax)
+    const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
+    // Upstash's client merges unrelated calls into a pipeline, so an invalid one must not fail the others.
+    const invalid =
+      route === REDIS.pipeline && isFromUpstash(ctx.req.headers) ? new Map<number, ReplyError>() : undefined
+    const commands = await commandsIn(ctx.state.body, route !== REDIS.command, parsedBytesMax, invalid)
     if (route === REDIS.command && /^select$/i.test(String(commands[0]?.[0])))
       throw insiError('COMMAND_FAILED', LONE_SELECT_REPLY)
     const isTransaction = route === REDIS.transaction
@@ -45,14 +49,15 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
     }
     const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }
     await runRedis({ ...client, commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
-    const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
     const replies = await repliesIn(await joined(parts.splice(0), sizeBytes), isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
       if (convertedBytes > CONVERTED_BYTES_MAX) throw lost(`larger than ${CONVERTED_BYTES_MAX} bytes`)
       hold(MEMORY_PER_CONVERTED_BYTE * moreBytes)
     })
     const length = commands.length + (isTransaction ? 2 : 0)
-    return Array.from({ length }, (_, at) => (at < replies.length ? (replies[at] ?? null) : UNKNOWN))
+    const all = Array.from({ length }, (_, at) => (at < replies.length ? (replies[at] ?? null) : UNKNOWN))
+    for (const [at, error] of invalid ?? []) all.splice(at, 0, error)
+    return all
   }
   const handler = (route: Route, answerOf: (replies: JsonReply[]) => unknown): Handlers => ({
     [route.name]: async (ctx) => {

@@ -32,13 +32,20 @@ const flushing = (numbers?: readonly number[]): Command =>
 
 export const KEY_LIST_COMMANDS: Commands = {
   SCAN: listing(-2, 'iterate', (lists, args, out) => {
-    const { typeName, ...options } = scanOptionsOf(args)
+    const { typeName, withType, ...options } = scanOptionsOf(args)
     return once(lists.scan(options), ({ cursor, keys }) =>
-      once(typeName === null ? [] : lists.read(keys), (found) => {
-        const hasType = (at: number): boolean => found[at]?.ok === true && typeOf(found[at]) === typeName
+      once(typeName === null && !withType ? [] : lists.read(keys), (found) => {
+        const types = found.map((one) => (one.ok ? typeOf(one) : 'none'))
         out.array(2)
         out.bytes(String(cursor))
-        replyKeys(out, typeName === null ? keys : keys.filter((_, at) => hasType(at)))
+        const shown = [...keys.entries()].filter(([at]) =>
+          typeName === null ? types[at] !== 'none' : types[at] === typeName,
+        )
+        out.array(shown.length * (withType ? 2 : 1))
+        for (const [at, key] of shown) {
+          out.bytes(nameOf(key))
+          if (withType) out.bytes(String(types[at]))
+        }
       }),
     )
   }),
@@ -56,13 +63,15 @@ function replyKeys(out: Replies, keys: readonly Buffer[]): void {
   for (const key of keys) out.bytes(nameOf(key))
 }
 
-/** `typeName` is null for all types. */
+/** `typeName` is null for all types. Upstash's libraries can add WITHTYPE as the last option. */
 function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]) {
   const cursor = integerOf(cursorText, 'ERR invalid cursor')
   if (!Number.isSafeInteger(cursor) || cursor < 0) throw new RedisError('ERR invalid cursor')
   let pattern: Buffer = ALL_KEYS
   let limit = PAGE_KEYS_MIN
   let typeName: string | null = null
+  const withType = options.length % 2 === 1 && word(options.at(-1)) === 'WITHTYPE'
+  if (withType) options.pop()
   for (let at = 0; at < options.length; at += 2) {
     const [name, value] = [word(options[at]), options[at + 1]]
     if (value === undefined) throw new RedisError(SYNTAX_ERROR)
@@ -72,5 +81,5 @@ function scanOptionsOf([, cursorText, ...options]: readonly Buffer[]) {
     } else if (name === 'TYPE') typeName = word(value).toLowerCase()
     else throw new RedisError(SYNTAX_ERROR)
   }
-  return { cursor, pattern, limit, typeName }
+  return { cursor, pattern, limit, typeName, withType }
 }
