@@ -1,4 +1,4 @@
-// Reads the rows of a CSV file for `import`, as spreadsheets save it. The first line names the columns.
+// Reads the rows of a CSV file for `import`, as spreadsheets save it. A header names the columns.
 import { isUtf8 } from 'node:buffer'
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
@@ -17,6 +17,7 @@ const CHOOSE = 'Choose the columns with --key-column and --value-column'
 export interface Columns {
   readonly key: string | undefined
   readonly value: string | undefined
+  readonly warn?: (text: string) => void
 }
 
 export interface Row {
@@ -34,9 +35,18 @@ export async function* rowsOf(
   skippedLines: number,
 ): AsyncGenerator<Row, void> {
   const declared = DELIMITER_LINE.exec(start)?.[1]
+  const header = headerIn(start, columns)
+  const delimiter = declared ?? delimiterOf(header?.text ?? start)
   let nextLine = 1
   const parser = parse({
-    delimiter: declared ?? delimiterOf(start),
+    delimiter,
+    // If the header has a space after each separator, those in the rows are not data either.
+    ltrim:
+      delimiter !== '\t' &&
+      header?.text
+        .split(delimiter)
+        .slice(1)
+        .every((name) => name.startsWith(' ')) === true,
     // One character for each byte, so that invalid text is noticed.
     encoding: 'latin1',
     record_delimiter: ['\r\n', '\n', '\r'],
@@ -53,7 +63,12 @@ export async function* rowsOf(
     for await (const record of pipeline(chunks, parser, () => {}) as AsyncIterable<string[] & { line: number }>) {
       const { line } = record
       if (record.join('').trim() === '' || (line === 1 && declared !== undefined)) continue
-      if (names !== undefined && line <= skippedLines) continue
+      if (line <= skippedLines && (names !== undefined || line < (header?.line ?? 0))) continue
+      if (header !== undefined && line < header.line) {
+        const isTitle = record.filter((cell) => cell.trim() !== '').length === 1
+        if (isTitle) continue
+        throw invalidArgument(`line ${line} is above the header. To ignore such lines, add --skip ${header.line - 1}`)
+      }
       const cells = record.map((cell) => textOf(cell, line))
       if (names === undefined) names = namesOf(cells, columns, line)
       else yield { members: membersOf(names, cells, line), line }
@@ -62,6 +77,23 @@ export async function* rowsOf(
     if (!(error instanceof CsvError)) throw error
     throw invalidArgument(`line ${nextLine}: a quote is misplaced or not closed, or the row is too long`)
   }
+}
+
+/** The first row that names both columns. */
+function headerIn(
+  start: string,
+  { key = 'key', value = 'value' }: Columns,
+): { line: number; text: string } | undefined {
+  let line = 1
+  // A line break in quotes belongs to its row.
+  for (const [text] of Buffer.from(start, 'latin1')
+    .toString()
+    .matchAll(/(?:"[^"]*"|[^\r\n])*(?:\r\n|\r|\n|$)/g)) {
+    const names = new Set(text.split(delimiterOf(text)).map((name) => normalized(name.replaceAll('"', ''))))
+    if (names.has(normalized(key)) && names.has(normalized(value))) return { line, text }
+    line += text.match(LINE_BREAK)?.length ?? 0
+  }
+  return undefined
 }
 
 /** The most frequent one in the first line, outside of quotes. */
@@ -94,15 +126,16 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
   }
   if (key === value) throw invalidArgument('the key and the value need different columns')
   const isChosen = (columns.key ?? columns.value) !== undefined
-  const names = all.map((name) =>
-    name === key
-      ? 'key'
-      : name === value
-        ? 'value'
-        : OPTIONAL.test(name) && (name !== '' || !isChosen)
-          ? name
-          : undefined,
-  )
+  const names = all.map((name, at) => {
+    if (name === key || name === value) return name === key ? 'key' : 'value'
+    const field = name.replaceAll(/[ -]+/g, '_')
+    if (OPTIONAL.test(field) && (name !== '' || !isChosen)) return field
+    if (isChosen && /expir|(?<![a-z])ttl/.test(name))
+      columns.warn?.(
+        `The column ${JSON.stringify(header[at])} is ignored. To make keys expire, name it expires_at or ttl_ms.`,
+      )
+    return undefined
+  })
   const unknown = isChosen ? undefined : header[names.indexOf(undefined)]
   if (unknown !== undefined) throw invalidArgument(`line ${line}: unknown column ${JSON.stringify(unknown)}. ${CHOOSE}`)
   const twice = names.findIndex((name, at) => name !== undefined && name !== '' && names.indexOf(name) < at)
