@@ -112,21 +112,6 @@ export class RedisClient {
     }
   }
 
-  /** Sends two commands for each key. Returns each key with its replies. */
-  async askAbout<Key extends string | Buffer>(
-    keys: readonly Key[],
-    first: string,
-    second: string,
-  ): Promise<[Key, Reply | undefined, Reply | undefined][]> {
-    const replies = await this.ask(
-      keys.flatMap((key) => [
-        [first, key],
-        [second, key],
-      ]),
-    )
-    return keys.map((key, at) => [key, replies[2 * at], replies[2 * at + 1]])
-  }
-
   close(): void {
     this.#socket.destroy()
   }

@@ -20,6 +20,8 @@ export class RedisServer {
   /** Replies to send instead of the usual ones, by complete command. An empty one closes the connection. */
   readonly replies = new Map<string, string>()
   readonly commands: string[] = []
+  /** Delays the reply to a command that is sent alone. */
+  readonly delays = new Map<string, () => Promise<unknown>>()
   #db = '0'
   readonly #server = createServer((socket) => this.#serve(socket))
 
@@ -45,7 +47,9 @@ export class RedisServer {
         input = input.slice(list(words.map(bulk)).length)
         this.commands.push(words.join(' '))
         const reply = this.replies.get(words.join(' ')) ?? this.#replyTo(words)
+        const delay = this.delays.get(words.join(' '))
         if (reply === '') socket.destroy()
+        else if (delay) void delay().then(() => socket.write(reply, 'latin1'))
         else socket.write(reply, 'latin1')
       }
     })
@@ -61,6 +65,8 @@ export class RedisServer {
         const end = Number(word) + KEYS_PER_PAGE
         return list([bulk(end < keys.length ? String(end) : '0'), list(keys.slice(Number(word), end))])
       }
+      case 'INFO':
+        return bulk('role:master\r\nrdb_changes_since_last_save:0\r\n')
       case 'DBSIZE':
         return `:${this.#db === '0' ? this.keys.size : 0}\r\n`
       case 'TYPE':

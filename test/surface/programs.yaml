@@ -150,6 +150,8 @@ insic:
           default: '0'
         --key-column: text
         --value-column: text
+        --compare: no value
+        --extra: text
         --db: integer
     cache get:
       requires: <key>
@@ -276,6 +278,8 @@ insic:
           default: '0'
         --key-column: text
         --value-column: text
+        --compare: no value
+        --extra: text
         --db: integer
     blob upload:
       requires: <key> <file>

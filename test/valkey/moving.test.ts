@@ -2,6 +2,9 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { connect } from '../../src/client/client.ts'
 import { freePorts } from '../support/connections/ports.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import type { Reply } from '../support/connections/redis-client.ts'
@@ -10,6 +13,7 @@ import { expectLongValues, storeLongValues } from '../support/large-collections.
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { run } from '../unit/cli/run.ts'
 import type { Ran } from '../unit/cli/run.ts'
+import { startValkey } from './valkey.ts'
 
 type Word = string | number | Buffer
 
@@ -127,12 +131,18 @@ test('all types in three databases are the same after an import, an export and a
       expect(await insic(second, `${store}import`, stdout)).toMatchObject({ code: 0, stderr: '' })
   }
   expect(await contentOf(copy)).toEqual(original)
+  expect(await insic(second, `import ${address} --compare`)).toEqual({
+    code: 0,
+    stdout: 'Compared 27 entries. No differences.\n',
+    stderr: '',
+  })
 })
 
 test('long strings and members are imported', async () => {
   await storeLongValues(valkey)
   const key = await node.http.createKey()
   expect(await insic(key, `import ${address}`)).toMatchObject({ code: 0 })
+  expect(await insic(key, `import ${address} --compare`)).toMatchObject({ code: 0 })
   await expectLongValues(await node.connect(key))
 })
 
@@ -179,4 +189,113 @@ test('whatever cannot be copied is listed, and leaves nothing behind', async () 
   ])
   expect(await client.line('KEYS *')).toEqual(['hash', 'large', 'stream'])
   expect(await client.line('LRANGE large 0 -1')).toEqual(['old'])
+})
+
+const failure = (text: string): object => ({ code: 1, stdout: expect.stringContaining(text) })
+const commandsIn = (text: string): string[][] => text.split('; ').map((line) => line.split(' '))
+
+test('the commands of the guide make a copy without the jobs that were finished after the trial', async () => {
+  const guide = /^## From Redis$(.*?)^##/ms.exec(readFileSync('docs/IMPORT.md', 'utf8'))![1]!
+  const lines = Array.from(guide.matchAll(/^ +insic (.*)/gm), ([, line]) => line!.replace('redis://localhost', address))
+  expect(lines).toHaveLength(4)
+  await fill(
+    ...commandsIn('RPUSH jobs a; PFADD visits a b; GEOADD places 13 52 a; SELECT 1; SET a 1; SELECT 5; RPUSH jobs b'),
+  )
+  const key = await node.http.createKey()
+  for (const line of lines) {
+    if (line.includes('--extra')) {
+      await fill(...commandsIn('LPOP jobs; SELECT 0; LPOP jobs; SET new 1'))
+      expect(await insic(key, `import ${address}`)).toMatchObject(
+        failure('only in insi: 2 ("jobs", "jobs in database 5")'),
+      )
+      expect(await insic(key, `import ${address} --extra keep`)).toMatchObject({ code: 0 })
+      expect((await insic(key, 'redis LRANGE jobs 0 -1')).stdout).toBe('a\n')
+    }
+    expect(await insic(key, line)).toMatchObject({ code: 0 })
+  }
+  const copy = await node.connect(key)
+  expect(await contentOf(copy)).toEqual(await contentOf(valkey))
+  expect(await copy.sendAll(commandsIn('SELECT 0; PFCOUNT visits'))).toEqual(['OK', 2])
+})
+
+test('a comparison finds each kind of difference, and changes nothing', async () => {
+  await fill(
+    ...commandsIn('MSET a 1 b 1 c 1; RPUSH l a b; ZADD z inf a; HSET h a 1; XADD x 1-1 a b; XGROUP CREATE x g 0'),
+  )
+  const key = await node.http.createKey()
+  await insic(key, `import ${address}`)
+  await fill(
+    ...commandsIn('MSET a 2 d 1; EXPIRE b 9000; DEL c; RPOPLPUSH l l; ZADD z -inf a; HSET h a 2; XGROUP SETID x g $'),
+  )
+  const before = await insic(key, 'export')
+  const { code, stdout } = await insic(key, `-o json import ${address} --compare`)
+  const differences = {
+    different_value: { count: 5 },
+    different_ttl: { examples: ['b'] },
+    only_in_insi: { examples: ['c'] },
+    missing_in_insi: { examples: ['d'] },
+  }
+  expect([code, JSON.parse(stdout)]).toMatchObject([1, { differences }])
+  expect((await insic(key, `import ${address} --compare --extra delete`)).stderr).toContain('changes nothing')
+  expect(await insic(key, 'export')).toEqual(before)
+})
+
+test('only keys with the prefix in the same store are deleted, and none if the source seems to be wrong', async () => {
+  const key = await node.http.createKey()
+  const copy = await node.connect(key)
+  await copy.line('MSET a:old 1 b:old 1')
+  expect(await insic(key, `import ${address} --extra delete`)).toMatchObject(failure('deletes nothing'))
+  await fill(['SET', 'a:1', 1])
+  expect(await insic(key, `import ${address} *:1`)).toMatchObject(failure('no key begins with: 1 ("*:1")'))
+  expect(await insic(key, `import ${address} a: b: --extra delete`)).toMatchObject(failure('deletes nothing'))
+  expect((await insic(key, `cache import ${address} --db 0 --extra delete`)).stderr).toContain('cannot compare')
+  expect(await insic(key, `import ${address} a: --extra delete`)).toMatchObject({ code: 0 })
+  expect(await copy.line('KEYS *')).toEqual(['a:1', 'b:old'])
+})
+
+test.each([{ permissions: ['write'] }, { permissions: ['read', 'write'], keyPrefixes: ['a:'] }] as const)(
+  'a key with %j can import',
+  async (grant) => {
+    const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, await node.http.createKey())
+    const { key } = await insi.keys.create('importer', grant)
+    insi.close()
+    await fill(['SET', 'a:1', 1])
+    expect(await insic(key, `import ${address}`)).toMatchObject({ code: 0, stdout: 'Imported 1 entry.\n' })
+  },
+)
+
+test('small hashes keep the order of their fields', async () => {
+  const fields = times(512, (at) => `field${(at * 37) % 512}`)
+  await fill(
+    ['CONFIG', 'SET', 'hash-max-listpack-entries', 512],
+    ['HSET', 'h', ...fields.flatMap((one) => [one, 'x'.repeat(60)])],
+  )
+  const [first, second] = [await node.http.createKey(), await node.http.createKey()]
+  await insic(first, `import ${address}`)
+  await insic(second, 'import', (await insic(first, 'export')).stdout)
+  for (const key of [first, second]) expect(await (await node.connect(key)).line('HKEYS h')).toEqual(fields)
+})
+
+test.each([
+  ['other cluster node', '--cluster-enabled yes --cluster-port'],
+  ['may be outdated', '--replicaof 127.0.0.1'],
+])('an import fails with "%s", also for a user who may only read', async (reason, options) => {
+  const dir = mkdtempSync(`${tmpdir()}/insi-import-`)
+  const { child, port } = await startValkey('--dir', dir, ...options.split(' '), String((await freePorts(1))[0]))
+  try {
+    const admin = await RedisClient.open(port)
+    for (const info of ['+info', '-info']) {
+      await admin.line(`ACL SETUSER reader on >secret ~* +@read +@connection ${info}`)
+      const { code, stderr, stdout } = await insic(
+        await node.http.createKey(),
+        `import redis://reader:secret@127.0.0.1:${port}`,
+      )
+      expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(reason)])
+    }
+    admin.close()
+  } finally {
+    child.kill()
+    await once(child, 'exit')
+    rmSync(dir, { recursive: true })
+  }
 })

@@ -5,11 +5,11 @@ import { freePorts } from '../support/connections/ports.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 
-export async function startValkey() {
+export async function startValkey(...options: string[]) {
   const port = (await freePorts(1))[0]!
   const child = spawn(
     'valkey-server',
-    ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--locale-collate', 'C'],
+    ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--locale-collate', 'C', ...options],
     {
       stdio: 'ignore',
     },

@@ -11,6 +11,8 @@ const TOGETHER_KEYS_MAX = 250
 const PAGE_BYTES = 2 * 1024 * 1024
 const PAGE_ROWS_FIRST = 128
 const PAGE_ROWS_MAX = 4096
+/** Hashes up to this size keep the order of their fields. */
+const ORDERED_FIELDS_MAX = 512
 /** What PTTL returns for a missing key. */
 const MISSING = -2
 
@@ -31,8 +33,8 @@ export interface CollectionKey {
   readonly type: CollectionType
 }
 
-/** The last part has the reply to PTTL. */
-type ReadPart = Part & { readonly ttlMs?: number }
+/** The last part has the reply to PTTL, and the time of that request. */
+type ReadPart = Part & { readonly ttlMs?: number; readonly readMs?: number }
 type Page = readonly [Section, readonly Row[]]
 type Ask = <Reply extends SourceReply>(...command: Row) => Promise<Reply>
 
@@ -98,8 +100,9 @@ async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey):
         if (!needsTtlCheck) source.leftOut.add('ttls_of_hash_fields', key)
       }
     }
+    const readMs = Date.now()
     const ttlMs = await ask<number>('PTTL', key)
-    if (ttlMs !== MISSING && part !== undefined) yield { ...part, isLast: true, ttlMs }
+    if (ttlMs !== MISSING && part !== undefined) yield { ...part, isLast: true, ttlMs, readMs }
     else if (ttlMs !== MISSING || (part?.number ?? 0) > 0) source.leftOut.add('changed_while_reading', key)
   } catch (error) {
     if (!matches(error, TOO_LARGE) && !matches(error, CHANGED)) throw error
@@ -132,22 +135,28 @@ async function* scan(ask: Ask, key: Buffer, type: 'hash' | 'set' | 'zset'): Asyn
   const command = { hash: 'HSCAN', set: 'SSCAN', zset: 'ZSCAN' }[type]
   const width = type === 'set' ? 1 : 2
   let cursor = '0'
+  let isByName = false
   try {
     yield* paged('members', async (count) => {
       const [next, words] = await ask<[string, Word[]]>(command, key, cursor, 'COUNT', String(count))
+      // A scan of several pages loses the order of the fields.
+      isByName =
+        type === 'hash' && cursor === '0' && next !== '0' && (await ask<number>('HLEN', key)) <= ORDERED_FIELDS_MAX
       cursor = next
-      return { rows: runsOf(words, width, () => 1), hasMore: next !== '0' }
+      return isByName ? { rows: [], hasMore: false } : { rows: runsOf(words, width, () => 1), hasMore: next !== '0' }
     })
   } catch (error) {
     if (type !== 'hash' || !matches(error, TOO_LARGE)) throw error
     // A scan can return more than it was asked for. Fields that are read twice do no harm.
-    const left = await ask<Word[]>('HKEYS', key)
-    yield* paged('members', async (count) => {
-      const values = await ask<(Word | null)[]>('HMGET', key, ...left.slice(-count))
-      const rows = left.splice(-count).map((field, at) => [field, values[at]])
-      return { rows: rows.filter((row): row is Word[] => row[1] !== null), hasMore: left.length > 0 }
-    })
+    isByName = true
   }
+  const left = isByName ? await ask<Word[]>('HKEYS', key) : []
+  if (left.length === 0) return
+  yield* paged('members', async (count) => {
+    const values = await ask<(Word | null)[]>('HMGET', key, ...left.slice(0, count))
+    const rows = left.splice(0, count).map((field, at) => [field, values[at]])
+    return { rows: rows.filter((row): row is Word[] => row[1] !== null), hasMore: left.length > 0 }
+  })
 }
 
 /** Each page begins with the last member of the one before. If that differs, the members have moved. */
@@ -193,14 +202,20 @@ async function* streamPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
     let start = '-'
     return paged(section, async (count) => {
       const page = await read(start, String(count))
-      start = `(${page.lastId}`
+      start = idAfter(page.lastId ?? '0-0')
       return { rows: page.rows, hasMore: page.rows.length === count && page.lastId !== lastId }
     })
   }
 }
 
-/** Looks up the facts in a reply of XINFO by name. */
-function factsOf(reply: readonly SourceReply[]): (name: string, otherwise?: Word) => Word {
+/** Before version 6.2, Redis has no exclusive ranges. */
+function idAfter(id: string): string {
+  const [time = 0n, sequence = 0n] = id.split('-').map(BigInt)
+  return sequence === 2n ** 64n - 1n ? `${time + 1n}-0` : `${time}-${sequence + 1n}`
+}
+
+/** Looks up the facts in a reply of XINFO or HELLO by name. */
+export function factsOf(reply: readonly SourceReply[]): (name: string, otherwise?: Word) => Word {
   return (name, otherwise = '') => {
     const fact = reply.find((_, at) => at % 2 === 1 && reply[at - 1] === name) as Word | number | null | undefined
     return typeof fact === 'number' ? String(fact) : (fact ?? otherwise)

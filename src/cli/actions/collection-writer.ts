@@ -7,6 +7,7 @@ import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
+import { hasExpired, ttlOf } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
 import type { LeftOut } from './left-out.ts'
 import type { RedisDatabases } from './redis-databases.ts'
@@ -59,7 +60,7 @@ export class CollectionWriter {
     if (isEnd) this.#giveUp()
     await this.#run(steps, signal)
     const ended = [...this.#drafts].filter((draft) => draft !== this.#open)
-    const complete = ended.filter(({ latest: { part, ttlMs = 1 } }) => part.isLast && ttlMs > 0)
+    const complete = ended.filter(({ latest }) => latest.part.isLast && !hasExpired(latest))
     // The steps of a collection stay in one request, so that a temporary key never remains without a TTL.
     const measure = (draft: Draft): number => sizeOf(replacingSteps(draft).flatMap(([, command]) => command))
     for (const run of runsOf(complete, REQUEST_SIZE_MAX, measure)) await this.#run(run.flatMap(replacingSteps), signal)
@@ -114,7 +115,8 @@ export class CollectionWriter {
           const message = reply instanceof Error ? reply.message : undefined
           if (draft.problem !== undefined) continue
           if (message === 'ERR no such key' || (reply === 0 && (command === 'EXISTS' || command === 'PEXPIRE')))
-            draft.problem = (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
+            draft.problem =
+              hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
           else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
           else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.place}: ${message}`)
           else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0)
@@ -151,7 +153,7 @@ export class CollectionWriter {
 function replacingSteps(draft: Draft): Step[] {
   const { key, latest, name } = draft
   return [
-    [draft, latest.ttlMs === undefined ? ['PERSIST', name] : ['PEXPIRE', name, String(latest.ttlMs)]],
+    [draft, latest.ttlMs === undefined ? ['PERSIST', name] : ['PEXPIRE', name, String(ttlOf(latest))]],
     [draft, ['RENAME', name, key]],
   ]
 }

@@ -16,7 +16,12 @@ export class Evictions {
   /** `sentMs` is a time before the entries were stored. */
   remember(entries: readonly ImportedEntry[], sentMs: number): void {
     for (const run of runsOf(entries, BATCH_COMMANDS_MAX, () => 1)) {
-      const keys = run.map(({ db, key, keyEncoding, ttlMs }) => [key, keyEncoding, db, ttlMs && sentMs + ttlMs])
+      const keys = run.map(({ db, expiresMs, key, keyEncoding, ttlMs }) => [
+        key,
+        keyEncoding,
+        db,
+        expiresMs ?? (ttlMs && sentMs + ttlMs),
+      ])
       this.#batches.push(Buffer.from(deflateSync(JSON.stringify(keys))))
     }
   }

@@ -74,9 +74,17 @@ export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
   readonly value: string
   readonly encoding: 'base64' | undefined
   readonly ttlMs: number | undefined
+  /** When it expires, unless its TTL counts from the import. */
+  readonly expiresMs?: number | undefined
   /** Called if the value is too large for the server. Without it, the import fails. */
   readonly leaveOut?: () => void
 }
+
+export const hasExpired = ({ expiresMs = Infinity }: ImportedEntry): boolean => expiresMs <= Date.now()
+
+/** The TTL to send now. An entry can wait a long time for its batch. */
+export const ttlOf = ({ expiresMs, ttlMs }: ImportedEntry): number | undefined =>
+  expiresMs === undefined ? ttlMs : Math.max(1, expiresMs - Date.now())
 
 /** Enough to recognize a format. */
 const START_BYTES = 4096
@@ -119,9 +127,11 @@ async function* recordsIn(
   }
 }
 
-/** Skipped lines can have anything. */
+/** Skipped lines can have anything. A comment above JSON does not make it CSV. */
 const isJson = (start: string, skippedLines: number): boolean =>
-  /^\s*[[{]/.test(start) || /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
+  /^\s*[[{]/.test(start) ||
+  /^(?:\s*(?:\/\/|#).*\r?\n)+[\s[]*\{\s*"/.test(start) ||
+  /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
 
 /** Only a server can read such a file. */
 export class RedisFile extends Error {
@@ -193,7 +203,7 @@ function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' |
     if (typeof expiresAt !== 'string')
       return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : (ttlMs ?? undefined) }
     const leftMs = leftUntil(expiresAt)
-    return leftMs > 0 || part !== undefined ? { ...entry, ttlMs: leftMs } : undefined
+    return leftMs > 0 || part !== undefined ? { ...entry, ttlMs: leftMs, expiresMs: Date.parse(expiresAt) } : undefined
   } catch (error) {
     throw invalidArgument(`${place}: ${messageOf(error)}`)
   }

@@ -15,12 +15,14 @@ import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
 import { TOO_LARGE, sizeOf } from './collection-parts.ts'
 import { CollectionWriter } from './collection-writer.ts'
+import { Comparison } from './import-comparison.ts'
 import { Evictions, missingOf } from './import-evictions.ts'
-import { RedisFile, entriesIn } from './import-file.ts'
+import { RedisFile, entriesIn, hasExpired, ttlOf } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
-import { entriesInRedis, isWholeServer } from './import-redis.ts'
+import { entriesInRedis } from './import-redis.ts'
 import { LeftOut } from './left-out.ts'
 import { RedisDatabases } from './redis-databases.ts'
+import { isWholeServer, withRedisSource } from './redis-source.ts'
 
 /** Length of the keys and values in a batch. Well below the limits of the API, because a character can take six bytes of JSON. */
 const BATCH_CHARS_MAX = 1024 * 1024
@@ -43,14 +45,23 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const [path = STDIO, ...prefixes] = context.args
   const isAddress = /^\w+:\/\//.test(path)
   if (prefixes.length > 0 && !isAddress) throw new UsageFailure('import: takes one file, and prefixes only for Redis')
+  const [isComparing, extra] = [context.flags.compare === true, textFlag(context, 'extra')]
+  if (!isAddress && (isComparing || extra !== undefined))
+    throw new UsageFailure('import: --compare and --extra need the address of a Redis server')
+  if (extra !== undefined && extra !== 'keep' && (extra !== 'delete' || isComparing))
+    throw new UsageFailure(
+      `import: --extra must be keep${isComparing ? ', because --compare changes nothing' : ' or delete'}`,
+    )
   const leftOut = new LeftOut()
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
   let skip = Number(context.flags.skip)
-  const columns = { key: textFlag(context, 'key-column'), value: textFlag(context, 'value-column') }
+  const warn = (text: string): void => output.complain({ text: `Warning: ${text}`, color: 'yellow' })
+  const columns = { warn, key: textFlag(context, 'key-column'), value: textFlag(context, 'value-column') }
   const insi = new InsiClient(context.http())
   const databases = new RedisDatabases(context.http())
   const collections = new CollectionWriter(databases, leftOut)
+  const comparison = new Comparison(context, databases)
   const evictions = new Evictions()
   const [space, db] = [context.command.path[0] === 'cache' ? 'cache' : 'value', integerFlag(context, 'db')] as const
   const warnIfHidden = hiddenKeysWarner(context, space)
@@ -59,13 +70,10 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const replacedLines = (): string[] =>
     replacedCount === 0 ? [] : [`Replaced ${entriesText(replacedCount)} that already existed.`]
   const progress = (): string =>
-    entriesText(count) +
+    (comparison.comparedCount > 0 ? `compared ${entriesText(comparison.comparedCount)}` : entriesText(count)) +
     (expectedCount > 0 ? ` of ${expectedCount}` : '') +
     (memberCount > 0 ? `, ${memberCount} members` : '')
-  const work = async (): Promise<void> => {
-    const entries = isAddress
-      ? entriesInRedis(context, interruption(), leftOut, databases, (number) => (expectedCount = number))
-      : entriesIn(readText(context, path, 'JSON', interruption), skip, columns)
+  const storeAll = async (entries: AsyncIterable<ImportedEntry>): Promise<void> => {
     for await (const batch of batchesOf(entries)) {
       const sentMs = Date.now()
       const placed = batch.entries.map((entry): PlacedEntry => ({ space, ...entry, db: entry.db ?? db }))
@@ -95,10 +103,23 @@ export async function importEntries(context: CommandContext): Promise<void> {
     }
     evictedCount = await evictions.count(insi.transactions, leftOut, signal).catch((error: unknown) => {
       if (!(error instanceof ClientError) || error.facts.status !== 403) throw error
-      output.complain({ text: 'Warning: The API key cannot read, so evictions were not checked.', color: 'yellow' })
+      warn('The API key cannot read, so evictions were not checked.')
       return 0
     })
   }
+  const work = (): Promise<void> =>
+    isAddress
+      ? withRedisSource(context, databases, leftOut, interruption(), async (source) => {
+          if (prefixes.length === 0) expectedCount = source.pairs.reduce((sum, { keyCount = 0 }) => sum + keyCount, 0)
+          if (!isComparing) await storeAll(entriesInRedis(context, source))
+          await comparison.run(source, signal)
+        })
+      : storeAll(entriesIn(readText(context, path, 'JSON', interruption), skip, columns))
+  const findings = (): string[] => [
+    ...replacedLines(),
+    ...leftOut.lines(isComparing ? 'Not compared:' : 'Not imported:'),
+    ...comparison.lines(),
+  ]
   try {
     await showingProgress(output, progress, work)
   } catch (error) {
@@ -108,28 +129,28 @@ export async function importEntries(context: CommandContext): Promise<void> {
     const lines = [
       // Errors about the file already start with it.
       `Error: ${signal.aborted ? 'interrupted' : errorText(error).replace(/^Error: /, '')}`,
-      `Imported ${entriesText(count)}. To continue, run the same command ${isAddress ? 'again' : `with --skip ${skip}`}`,
-      ...replacedLines(),
-      ...leftOut.lines('Not imported:'),
+      isComparing
+        ? 'The comparison is incomplete.'
+        : `Imported ${entriesText(count)}. To continue, run the same command ${isAddress ? 'again' : `with --skip ${skip}`}`,
+      ...findings(),
     ]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
   }
   const remaining = count - evictedCount
-  const text = `Imported ${entriesText(count)}${evictedCount === 0 ? '' : `, but the cache is full. Remaining: ${remaining}`}.`
-  context.result(
-    [
-      { text, color: evictedCount === 0 ? 'bright-green' : 'yellow' },
-      ...replacedLines(),
-      ...leftOut.lines('Not imported:'),
-    ],
-    {
-      entries: count,
-      ...(replacedCount === 0 ? {} : { replaced: replacedCount }),
-      ...(evictedCount === 0 ? {} : { remaining }),
-      ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
-    },
-  )
-  if (!leftOut.isEmpty) context.exitWith(EXIT.failure)
+  const { comparedCount, deletedCount, differences } = comparison
+  const isRight = leftOut.isEmpty && differences.isEmpty
+  const text = isComparing
+    ? `Compared ${entriesText(comparedCount)}.${isRight ? ' No differences.' : ''}`
+    : `Imported ${entriesText(count)}${evictedCount === 0 ? '' : `, but the cache is full. Remaining: ${remaining}`}.`
+  context.result([{ text, color: isRight ? 'bright-green' : 'yellow' }, ...findings()], {
+    entries: isComparing ? comparedCount : count,
+    ...(deletedCount === 0 ? {} : { deleted: deletedCount }),
+    ...(differences.isEmpty ? {} : { differences }),
+    ...(replacedCount === 0 ? {} : { replaced: replacedCount }),
+    ...(evictedCount === 0 ? {} : { remaining }),
+    ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
+  })
+  if (!isRight) context.exitWith(EXIT.failure)
 }
 
 /** Each database has values and a cache, but Redis clients see only one of them. Warns once for each database. */
@@ -152,9 +173,10 @@ function hiddenKeysWarner(context: CommandContext, space: Space): (db: number | 
 async function send(
   insi: InsiClient,
   databases: RedisDatabases,
-  entries: readonly PlacedEntry[],
+  all: readonly PlacedEntry[],
   signal: AbortSignal,
 ): Promise<PlacedEntry[]> {
+  const entries = all.filter((entry) => !hasExpired(entry))
   const [first, ...others] = entries
   if (first === undefined) return []
   if (others.length === 0 && Buffer.byteLength(first.value, first.encoding) > PEER_VALUE_SIZE_BYTES_MAX)
@@ -164,7 +186,7 @@ async function send(
     if (others.length > 0 || (isSmall(first) && (first.db ?? first.keyEncoding) !== undefined))
       await sendBatch(insi, entries, signal)
     else await sendOne(insi, first, signal)
-    return [...entries]
+    return entries
   } catch (error) {
     if (!isEntryError(error)) throw error
     if (others.length === 0) {
@@ -185,7 +207,12 @@ async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: A
   const key = decodeKey(entry.key, entry.keyEncoding ?? null)
   if (key === undefined || !entry.key.isWellFormed() || !value.isWellFormed())
     throw new ClientError('INVALID_ARGUMENT', `${place}: the key or the value is not encoded correctly`)
-  const command = ['SET', key, Buffer.from(value, encoding), ...(ttlMs === undefined ? [] : ['PX', String(ttlMs)])]
+  const command = [
+    'SET',
+    key,
+    Buffer.from(value, encoding),
+    ...(ttlMs === undefined ? [] : ['PX', String(ttlOf(entry))]),
+  ]
   const [reply] =
     (await databases.spaceOf(db, signal)) === space
       ? await databases.ask(db, [command], signal)
@@ -201,9 +228,10 @@ async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: A
 const isSmall = ({ key, value }: ImportedEntry): boolean => key.length + value.length <= BATCH_CHARS_MAX
 
 async function sendOne(insi: InsiClient, entry: PlacedEntry, signal: AbortSignal): Promise<void> {
-  const { db, encoding, key, keyEncoding, space, ttlMs, value } = entry
+  const { db, encoding, key, keyEncoding, space, value } = entry
   const store = (space === 'cache' ? insi.cache : insi.values).in({ db, keyEncoding })
-  const set = (): Promise<unknown> => store.set(key, encoding === undefined ? value : bytesOf(entry), { signal, ttlMs })
+  const set = (): Promise<unknown> =>
+    store.set(key, encoding === undefined ? value : bytesOf(entry), { signal, ttlMs: ttlOf(entry) })
   await set().catch(async (error: unknown) => {
     // Over HTTP, a string does not replace a collection.
     if (!(error instanceof ClientError) || error.code !== 'WRONG_TYPE') throw error
@@ -213,10 +241,10 @@ async function sendOne(insi: InsiClient, entry: PlacedEntry, signal: AbortSignal
 }
 
 async function sendBatch(insi: InsiClient, entries: readonly PlacedEntry[], signal: AbortSignal): Promise<void> {
-  const operations = entries.map(
-    ({ space, key, keyEncoding, db, value, encoding, ttlMs }) =>
-      ({ op: 'set', space, db, key, keyEncoding, value, encoding, ttlMs }) as const,
-  )
+  const operations = entries.map((entry) => {
+    const { space, key, keyEncoding, db, value, encoding } = entry
+    return { op: 'set', space, db, key, keyEncoding, value, encoding, ttlMs: ttlOf(entry) } as const
+  })
   const results = await insi.transactions.batch(operations, { signal })
   for (const [at, entry] of entries.entries()) {
     if (results[at]?.errorType === 'WRONG_TYPE') await sendOne(insi, entry, signal)

@@ -12,10 +12,10 @@ export const shortKey = (key: string | Buffer): string =>
 export class LeftOut {
   readonly #reasons = new Map<string, { count: number; readonly examples: string[] }>()
 
-  add(reason: string, name: string | Buffer): void {
+  add(reason: string, name: string | Buffer, db = 0): void {
     const found = this.#reasons.get(reason) ?? { count: 0, examples: [] }
     found.count += 1
-    if (found.count <= EXAMPLES_MAX) found.examples.push(shortKey(name))
+    if (found.count <= EXAMPLES_MAX) found.examples.push(shortKey(name) + (db === 0 ? '' : ` in database ${db}`))
     this.#reasons.set(reason, found)
   }
 

@@ -228,6 +228,11 @@ const VALUES = {
       flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
       flag('--key-column <name>', 'For CSV: the column with the keys. Unknown columns are then ignored.'),
       flag('--value-column <name>', 'For CSV: the column with the values.'),
+      flag('--compare', 'For Redis: change nothing, and list the keys that differ.'),
+      flag(
+        '--extra <action>',
+        'For Redis: keep or delete the keys that only Insi has. By default, they are listed, and the exit code is 1.',
+      ),
     ],
     scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],
     isPatient: true,

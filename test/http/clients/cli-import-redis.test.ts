@@ -1,5 +1,6 @@
 // insic import with the address of a Redis server, against a real node.
 import { TTL_MS_MAX } from '../../../src/contract/limits.ts'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { RedisServer } from '../../support/redis-server.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -179,4 +180,28 @@ test('an import fails if other databases may have keys that it cannot see', asyn
     stdout: expect.stringContaining('unreadable'),
   })
   expect(await insic(`import redis://${host}/0`)).toMatchObject({ code: 0 })
+})
+
+test('a key that expires during a slow scan is not imported', async () => {
+  redis.keys
+    .set('lock', { value: '1', ttlMs: 200 })
+    .set('session', { value: '1', ttlMs: 900_000 })
+    .set('last', { value: '1' })
+  redis.delays.set('SCAN 2 COUNT 1000', () => {
+    const endMs = Date.now() + 200
+    return eventually('the lock has expired', () => Date.now() > endMs || undefined)
+  })
+  expect(await insic(`import redis://${host}`)).toMatchObject({ code: 0, stdout: 'Imported 2 entries.\n' })
+})
+
+test('an import fails if a key changes after it was copied', async () => {
+  for (const key of ['a', 'b', 'c']) redis.keys.set(key, { value: '1' })
+  redis.delays.set('SCAN 2 COUNT 1000', async () => {
+    redis.keys.set('a', { value: '2' })
+    redis.replies.set('INFO', '$41\r\nrole:master\nrdb_changes_since_last_save:1\r\n')
+  })
+  expect(await insic(`import redis://${host}/0`)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('different value: 1 ("a")\nStop all writers'),
+  })
 })

@@ -139,9 +139,17 @@ describe('CSV', () => {
     '\uFEFF"Key";"Value"\r\n"ü";"A, ""B""\nC"\r\n;\r\n\r\n"b";""',
     'sep=;\r\nvalue;key;\r\n"A, ""B""\nC";ü;\r\n;b;\r\n',
     'key\tvalue\tttl_ms\rü\t"A, ""B""\nC"\t\rb\t\t60000\r',
+    'key, value, expires_at\nü, "A, ""B""\nC", 2131-01-02T03:04:05Z\nb, ,\n',
+    'Users, 2031;\n;\nKey;Value\nü;"A, ""B""\nC"\nb;\n',
+    'Key,Value,Expires At\nü,"A, ""B""\nC",\nb,,\nold,1,2001-01-02T03:04:05Z',
   ])('%j is imported', async (text) => {
     expect(await insic('import', text)).toMatchObject({ code: 0, stdout: 'Imported 2 entries.\n' })
     expect(await entries()).toBe('b\t\nü\tA, "B"\\nC\n')
+  })
+
+  test('rows above the header can be skipped, and a warning names an ignored expiration', async () => {
+    const { code, stderr } = await insic('import --key-column id --skip 1', 'By,Al\nid,value,Expiry\na, 1,soon')
+    expect([code, stderr, await entries()]).toEqual([0, expect.stringContaining('"Expiry" is ignored'), 'a\t 1\n'])
   })
 
   test('columns can be chosen, and rows skipped', async () => {
@@ -157,6 +165,8 @@ test('JSON can follow skipped lines that are not JSON', async () => {
 
 test.each<[string | Uint8Array, string]>([
   ['key,value\r\na,"1\r\n2"\r\nuser:1,Alice, Smith\r\n', 'line 4 has 3 columns instead of 2'],
+  ['// exported today\n{"key":"a","value":"1"}', 'line 1: not a JSON object'],
+  ['By,Al\n\nkey,value\na,1', 'line 1 is above the header. To ignore such lines, add --skip 2'],
   ['user:1,Alice\n', 'line 1: not a JSON object, and not a CSV header with a column "key"'],
   ['key,value,tll\na,1,2\n', 'line 1: unknown column "tll". Choose the columns'],
   ['key,value,Value\na,1,2\n', 'line 1: there are two columns "value"'],
