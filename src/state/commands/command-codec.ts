@@ -69,7 +69,7 @@ export const OUTDATED_COMMAND_VERSION = 0
 export const LARGE_COMMITS_VERSION = 7
 
 /** The version that added flush protection, keyspace notifications, and an overlap for chosen keys. */
-export const SETTINGS_VERSION = 8
+const SETTINGS_VERSION = 8
 
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
