@@ -20,7 +20,7 @@ import { measureSteadyJobs } from './steady-jobs.ts'
 import { parseCommandLine, wholeNumber } from '../scripts/command-line.ts'
 
 const HELP = `npm run bench -- [options]
-Compares three nodes with etcd, Valkey and an earlier commit.
+Compares three nodes with etcd and Valkey.
   --seconds N      seconds per measurement (default 3)
   --runs N         measurements per row, of which the median is printed (default 3)
   --only TEXT      measure only the rows that contain TEXT

@@ -31,7 +31,7 @@ interface Pair {
 }
 
 /** Puts the source of a commit into `folder`, with the dependencies of this checkout. */
-export function checkOut(commit: string, folder: string): void {
+function checkOut(commit: string, folder: string): void {
   const archive = path.join(folder, 'source.tar')
   execFileSync('git', ['archive', '--output', archive, commit, 'src', 'package.json'], { cwd: ROOT })
   execFileSync('tar', ['-xf', archive, '-C', folder])

@@ -1,4 +1,4 @@
-// `npm run bench`: the throughput of three nodes, divided by that of etcd, Valkey and an earlier commit in the same run.
+// `npm run bench`: the throughput of three nodes, divided by that of etcd and Valkey in the same run.
 import { execFile, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
@@ -6,10 +6,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
-import { checkOut } from './compare.ts'
-import { insiRequests } from './http.ts'
-import { load } from './load.ts'
-import type { LoadRequest } from './load.ts'
+
 import { addedPerSecond, processedPerSecond } from './queue.ts'
 import { ROOT, findEtcd, startEtcd, startInsi, startValkey } from './targets.ts'
 import type { Target } from './targets.ts'
@@ -18,10 +15,13 @@ const run = promisify(execFile)
 const CONNECTIONS = 64
 const KEYS = 100_000
 const VALUE_BYTES = 100
+const VALUE = 'v'.repeat(VALUE_BYTES)
+/** Those that valkey-benchmark uses. */
+const NAMES = Array.from({ length: KEYS }, (_, at) => `key:${String(at).padStart(12, '0')}`)
 const FILL_COUNT = 500
 const PROBE_REQUESTS = 10_000
-/** The last release without a listener for Redis clients. */
-const EARLIER_COMMIT = 'b11ac11e'
+/** gRPC can have many requests in flight on one connection. etcd gets the number with which it is fastest. */
+const ETCD_CONNECTIONS = [1, 8, 64]
 const LIMITER = `redis.call('set', KEYS[1], 0, 'EX', 60, 'NX')
 return {redis.call('incrby', KEYS[1], 1), redis.call('pttl', KEYS[1])}`
 
@@ -32,7 +32,6 @@ const PEERS = {
   etcd: 'etcd, 3 nodes',
   durable: 'Valkey, syncing every write',
   memory: 'Valkey, no disk',
-  earlier: EARLIER_COMMIT,
 } as const
 
 type Row = readonly [name: string, peer: keyof typeof PEERS, ours: Measure, theirs?: Measure]
@@ -76,7 +75,9 @@ export async function measureRatios({ only, runCount, seconds }: Settings): Prom
               .slice(1)
               .map(of)
               .toSorted((one, next) => one - next)[Math.floor(runCount / 2)] ?? 0
-          const [speed, peerSpeed] = [median(([one]) => one), median(([, one]) => one)].map(Math.round)
+          const [speed, peerSpeed] = [median(([one]) => one), median(([, one]) => one)].map(
+            (one) => `${Math.round(one)}${name.startsWith('one client') ? ` (${(1_000 / one).toFixed(2)} ms)` : ''}`,
+          )
           const ratio = median(([one, next]) => one / next).toFixed(2)
           console.log(`| ${name} | ${speed} | ${PEERS[peer]} | ${peerSpeed} | ${ratio} |`)
         }
@@ -90,28 +91,33 @@ export async function measureRatios({ only, runCount, seconds }: Settings): Prom
 }
 
 function rowsOf(folder: string): Row[] {
-  const etcd =
-    (depth: number, ...flags: string[]): Measure =>
-    async ({ url }, seconds) => {
-      const sizes = [`-connections=${CONNECTIONS}`, `-depth=${depth}`, `-keys=${KEYS}`, `-value-bytes=${VALUE_BYTES}`]
-      const args = [`-url=${url}`, `-duration=${seconds}s`, ...sizes, ...flags]
-      return Number((await run(path.join(folder, 'etcd-load'), args)).stdout)
+  const etcd = (depth: number, ...flags: string[]): Measure => {
+    let choices = ETCD_CONNECTIONS
+    return async ({ url }, seconds) => {
+      const speeds: number[] = []
+      for (const count of choices) {
+        const sizes = [
+          `-connections=${count}`,
+          `-depth=${(depth * CONNECTIONS) / count}`,
+          `-keys=${KEYS}`,
+          `-value-bytes=${VALUE_BYTES}`,
+        ]
+        speeds.push(
+          Number(
+            (await run(path.join(folder, 'etcd-load'), [`-url=${url}`, `-duration=${seconds}s`, ...sizes, ...flags]))
+              .stdout,
+          ),
+        )
+      }
+      choices = choices.filter((_, at) => speeds[at] === Math.max(...speeds))
+      return Math.max(...speeds)
     }
+  }
   const onFollower =
     (measure: Measure): Measure =>
     (target, seconds) =>
       measure({ ...target, redisPort: target.followerRedisPort ?? target.redisPort ?? 0 }, seconds)
-  const hasKeys = new Set<string>()
-  const http =
-    (operation: 'set' | 'get'): Measure =>
-    async ({ token, url }, seconds) => {
-      const requests = insiRequests(url, token)
-      if (!hasKeys.has(url)) await writeKeys(requests.set)
-      hasKeys.add(url)
-      const { errors, requestsPerSecond } = await load(requests[operation], CONNECTIONS, seconds)
-      if (errors > 0) throw new Error(`${errors} requests failed`)
-      return requestsPerSecond
-    }
+
   // Insi's cache is database 1.
   const cache = ['--dbnum', '1', '-t']
   return [
@@ -123,27 +129,71 @@ function rowsOf(folder: string): Row[] {
     ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
     ['BullMQ, adding jobs', 'durable', addedPerSecond],
     ['BullMQ, processing jobs', 'durable', processedPerSecond],
+    [
+      'HSET through a follower',
+      'durable',
+      withMembers('HSET', onFollower(redis(1, 'HSET', 'HSET', 'key:__rand_int__', '__rand_int__'))),
+    ],
+    [
+      'ZADD through a follower',
+      'durable',
+      withMembers('ZADD', onFollower(redis(1, 'ZADD', 'ZADD', '__rand_int__', 'key:__rand_int__'))),
+    ],
+    ['one client through a follower: GET', 'durable', onFollower(oneClient(0, 'GET', 'one'))],
+    ['one client through a follower: SET', 'durable', onFollower(oneClient(0, 'SET', 'one', VALUE))],
+    ['one client through a follower: LPUSH', 'durable', onFollower(oneClient(0, 'LPUSH', 'list', VALUE))],
+    ['one client through a follower: cache GET', 'memory', onFollower(oneClient(1, 'GET', 'one'))],
+    ['one client through a follower: cache SET', 'memory', onFollower(oneClient(1, 'SET', 'one', VALUE))],
     ['cache SET', 'memory', redis(1, ...cache, 'set')],
     ['cache GET on a follower', 'memory', withKeys(1, onFollower(redis(1, ...cache, 'get')))],
     ['cache GET on a follower, 1,024 in flight', 'memory', withKeys(1, onFollower(redis(16, ...cache, 'get')))],
-    ['HTTP set', 'earlier', http('set')],
-    ['HTTP get', 'earlier', http('get')],
   ]
 }
 
-async function writeKeys({ body, headers, keyCount, method, url }: LoadRequest): Promise<void> {
-  for (let at = 0; at < keyCount; at += 1)
-    await (await fetch(url, { method, headers, body: body?.replace('%KEY%', String(at)) ?? null })).arrayBuffer()
+const connect = ({ redisPort = 0, token }: Target, db: number): Redis =>
+  new Redis({ port: redisPort, password: token, db })
+
+/** Waits for each reply, like a request to PHP or Rails. */
+function oneClient(db: number, name: string, ...args: string[]): Measure {
+  return async (target, seconds) => {
+    const client = connect(target, db)
+    try {
+      await client.set('one', VALUE)
+      const startMs = performance.now()
+      let count = 0
+      for (; performance.now() - startMs < (seconds * 1_000) / 2; count += 1) await client.call(name, ...args)
+      return (1_000 * count) / (performance.now() - startMs)
+    } finally {
+      client.disconnect()
+    }
+  }
 }
 
-/** Writes all keys first, with the names that valkey-benchmark uses. */
+/** Fills the collection that has the name of the command first. */
+function withMembers(name: 'HSET' | 'ZADD', measure: Measure): Measure {
+  return async (target, seconds) => {
+    const client = connect(target, 0)
+    try {
+      for (let at = (await client.exists(name)) * KEYS; at < KEYS; at += FILL_COUNT)
+        await client.call(
+          name,
+          name,
+          ...NAMES.slice(at, at + FILL_COUNT).flatMap((one, more) => (name === 'HSET' ? [one, at] : [at + more, one])),
+        )
+    } finally {
+      client.disconnect()
+    }
+    return measure(target, seconds)
+  }
+}
+
+/** Writes all keys first. */
 function withKeys(db: number, measure: Measure): Measure {
   return async (target, seconds) => {
-    const client = new Redis({ port: target.redisPort ?? 0, password: target.token, db })
-    const names = Array.from({ length: KEYS }, (_, at) => `key:${String(at).padStart(12, '0')}`)
+    const client = connect(target, db)
     try {
       for (let at = (await client.dbsize()) < KEYS ? 0 : KEYS; at < KEYS; at += FILL_COUNT)
-        await client.mset(names.slice(at, at + FILL_COUNT).flatMap((name) => [name, 'v'.repeat(VALUE_BYTES)]))
+        await client.mset(NAMES.slice(at, at + FILL_COUNT).flatMap((name) => [name, VALUE]))
     } finally {
       client.disconnect()
     }
@@ -175,11 +225,7 @@ function redis(depth: number, ...command: readonly string[]): Measure {
 /** Resolves with what is missing if the peer cannot be measured. */
 async function startPeer(peer: keyof typeof PEERS, folder: string, targets: Target[]): Promise<Target | string> {
   const has = (program: string, flag: string): boolean => spawnSync(program, [flag]).error === undefined
-  if (peer === 'earlier') {
-    if (spawnSync('git', ['cat-file', '-e', EARLIER_COMMIT], { cwd: ROOT }).status !== 0) return 'needs the Git history'
-    checkOut(EARLIER_COMMIT, folder)
-    return asTenant(added(targets, await startInsi(3, undefined, false, folder)))
-  }
+
   if (!has('valkey-server', '--version') || !has('valkey-benchmark', '--version'))
     return 'needs valkey-server and valkey-benchmark'
   if (peer !== 'etcd') return added(targets, await startValkey(peer === 'durable'))
