@@ -7,6 +7,7 @@ import { compareWith } from './compare.ts'
 import { insiRequests, measureHttp } from './http.ts'
 import { measureCollections } from './queue.ts'
 import { measureRatios } from './ratios.ts'
+import { measureDiskWrites } from './disk-writes.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
 import { measureGrowth } from './growth.ts'
@@ -32,6 +33,7 @@ To measure something else instead:
   --warm-up N      with --http, seconds of load before each row is measured (default 8)
   --connections N  with --http or --compare, connections of the load generator (default 64)
   --collections    the cost of commands on small and large collections
+  --disk           bytes written for each small commit. Needs Linux, and an idle disk for TMPDIR
   --events         event fan-out, and the memory of idle subscribers
   --growth         how the cost of common operations grows with the amount of data
   --keys N         keys at the largest size for --growth, values for --memory, or members for --collections (default 1000000)
@@ -67,6 +69,7 @@ const options = parseCommandLine(
     blobs: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
     collections: { type: 'boolean', default: false },
+    disk: { type: 'boolean', default: false },
     http: { type: 'boolean', default: false },
     memory: { type: 'boolean', default: false },
     'steady-jobs': { type: 'string' },
@@ -100,6 +103,7 @@ async function main(): Promise<void> {
   if (options['steady-jobs'] !== undefined)
     return measureSteadyJobs(wholeNumber('steady-jobs', options['steady-jobs'], 1, HELP), options.image)
   if (options.collections) return measureCollections(wholeNumber('keys', options.keys, 10_000, HELP))
+  if (options.disk) return measureDiskWrites()
   if (options.events) return measureEvents()
   if (options.growth) return measureGrowth(wholeNumber('keys', options.keys, 10_000, HELP))
   if (options.noisy) return measureNoisy(options.only)
