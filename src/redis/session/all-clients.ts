@@ -5,6 +5,7 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { ChannelCounts, ClientsQuestion } from '../cluster/questions.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 import { Tenant } from './tenants.ts'
+import type { SlowCommand } from './command-stats.ts'
 import type { Invalidation } from './tracker.ts'
 
 const MS_PER_SECOND = 1_000
@@ -147,7 +148,8 @@ const ANSWERS = {
     }
   },
 
-  slow: ({ stats }: Own, { isReset }: { readonly isReset: boolean }) => (isReset ? stats.slow.splice(0) : stats.slow),
+  slow: ({ stats }: Own, { isReset }: { readonly isReset: boolean }): SlowCommand[] =>
+    isReset ? stats.slow.splice(0) : stats.slow,
 }
 
 type Topic = keyof typeof ANSWERS

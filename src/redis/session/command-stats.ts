@@ -12,7 +12,7 @@ interface Calls {
   failedCount: number
 }
 
-interface SlowCommand {
+export interface SlowCommand {
   readonly id: number
   readonly timeMs: number
   readonly durationMs: number
