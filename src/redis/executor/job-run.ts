@@ -57,11 +57,15 @@ export class JobRun {
     this.#parts = parts
   }
 
+  get hasFlushed(): boolean {
+    return this.#outcome.flushedBits !== 0
+  }
+
   run(): Buffer {
     const { job, overlay } = this.#parts
     overlay.prepare(job.watched)
     if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
-    if (this.#outcome.flushedBits !== 0) this.#outcome.flushedAfter = this.#parts.batch.appliedIndex
+    if (this.hasFlushed) this.#outcome.flushedAfter = this.#parts.batch.appliedIndex
     const sizeBytes = (this.#outcome.replies ?? []).reduce((sum, { length }) => sum + length + LENGTH_BYTES_MAX, 0)
     overlay.noteCopy(sizeBytes)
     return outcomeFormat.encode(this.#outcome, OUTCOME_BYTES + sizeBytes)

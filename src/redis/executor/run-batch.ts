@@ -66,6 +66,11 @@ function effectsOf(
         const { storeCount } = overlay
         const run = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length })
         outcome = run.run()
+        // A flush begins a batch, so that a restore can stop between it and the jobs before it.
+        if (run.hasFlushed && jobCount > 0) {
+          undo(false)
+          break all
+        }
         if (overlay.storeCount > storeCount) counts[run.isWorker ? 'workerCount' : 'otherCount'] += 1
       } catch (error) {
         isCut = error instanceof NoRoom || error instanceof Ended

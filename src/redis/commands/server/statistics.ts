@@ -1,4 +1,4 @@
-// Shows a tenant the statistics of its commands , in Valkey's formats.
+// Shows a tenant the statistics of its commands, in Valkey's formats.
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
 import { requireAccess } from '../../../services/authorization/grants.ts'
 import { integerOf } from '../../protocol/arguments.ts'
