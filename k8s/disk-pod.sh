@@ -43,11 +43,15 @@ run_on_disk() { # POD NODE SECONDS WORDS [MOUNT VOLUME ENV_FROM], with the last 
   [ -z "$node" ] || disk="\"persistentVolumeClaim\": {\"claimName\": \"data-$node\"}"
   pod_log=''
   kube delete pod "$pod" --ignore-not-found --wait --grace-period=1 >/dev/null || stop "The old pod $pod could not be deleted."
+  # The archiver may be using the claim of the backups, and most claims can only be used on one machine at a time.
   kube create --filename - >/dev/null <<END || stop "The pod $pod could not be created."
 {"apiVersion": "v1", "kind": "Pod",
  "metadata": {"name": "$pod", "annotations": {"insi.io/node": "${node:-$pod}"},
   "labels": {"app.kubernetes.io/instance": "$release", "app.kubernetes.io/component": "restore"}},
  "spec": {"restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false, $pod_fields,
+  "affinity": {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "podAffinityTerm": {
+   "topologyKey": "kubernetes.io/hostname",
+   "labelSelector": {"matchLabels": {"app.kubernetes.io/instance": "$release", "app.kubernetes.io/component": "archive"}}}}]}},
   "containers": [{"name": "insid", "command": $words, "envFrom": ${7:-[]}, $container_fields,
    "volumeMounts": ${mounts%]}${5:+, $5}]}],
   "volumes": ${volumes%]}, {"name": "data", $disk}${6:+, $6}]}}

@@ -11,7 +11,7 @@ usage="k8s/restore.sh [options] SOURCE: create a new cluster from a backup
   --give-up CLUSTER      ID of the previous cluster in this release, if it is lost for good
   --cluster CLUSTER      first characters of a cluster ID, if SOURCE has backups of several clusters
   --at TIME              use the archived log up to this time, such as 2026-11-23T09:15:00Z
-  --before ID            use the archived log up to this record of the audit log
+  --before ID            use the archived log, and stop just before this audit record
   --timeout SECONDS      time limit for the restore (default 3600)
 Install the release first, with replicaCount=0 and the instance secret of the previous cluster. Needs kubectl.
 Examples:
@@ -59,6 +59,10 @@ fi
 node=$set-0
 
 echo "1/3 check that no data would be overwritten"
+if [ -n "$at$before" ]; then
+  echo "    Before you stop nodes or delete disks, take a backup, and check that this point can be restored:"
+  echo "    kubectl -n $namespace exec deployment/$set-archive -- insid replay ${source%/.}${claim:+/} /tmp/check.insi${at:+ --at $at}${before:+ --before $before}${cluster:+ --cluster $cluster}"
+fi
 replicas=$(json "statefulset/$set" '{.spec.replicas}')
 [ "$replicas" = 0 ] || stop "$set is running. Stop it first: kubectl -n $namespace scale statefulset/$set --replicas=0"
 pods=$(names pods)

@@ -288,4 +288,29 @@ export const DISK_ALERTS: readonly AlertRule[] = [
       },
     ],
   },
+  {
+    name: 'InsiLogArchiveGap',
+    severity: 'warning',
+    for: '1m',
+    expression: `time() - (max(max_over_time(${ours('insi_log_archive_gap_timestamp_seconds')}[1h])) > 0) < 3600`,
+    summary: 'The archive of the log has a new gap.',
+    advice:
+      'The cluster is not affected, but times inside the gap cannot be restored. The archiver was stopped or too slow.',
+    companions: ['InsiLogArchiveBehind'],
+    cases: [
+      {
+        when: 'there is a gap, and the node restarts',
+        series: onNodes('insi_log_archive_gap_timestamp_seconds', ['0 0 120 0x20', '0x23']),
+        pendingAtMinute: 2,
+        atMinute: 15,
+        fires: [{ labels: {}, summary: 'The archive of the log has a new gap.' }],
+      },
+      {
+        when: 'the gap is an hour old',
+        series: onNodes('insi_log_archive_gap_timestamp_seconds', ['60x70', '0x70']),
+        atMinute: 65,
+        fires: [],
+      },
+    ],
+  },
 ]

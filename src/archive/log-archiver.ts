@@ -1,4 +1,4 @@
-// Copies the log of a running cluster to the place of its backups. See docs/architecture/log-archive.md.
+// Copies the log of a running cluster to the location of its backups. See docs/architecture/log-archive.md.
 import { setMaxListeners } from 'node:events'
 import { pipeline } from 'node:stream/promises'
 import { must } from '../base/assert.ts'
@@ -21,8 +21,12 @@ const SEGMENT_BYTES = 8 * 2 ** 20
 /** How much of the log can wait in memory for a slow archive, and what a page takes besides its bytes. */
 const WAITING_BYTES_MAX = 64 * 2 ** 20
 const PAGE_BYTES = 1024
-const BACKUP_CHECK_MS = 60_000
-/** The pause after a base doubles up to this, so that constant gaps or errors neither fill the archive nor keep a node busy. */
+/** How often the archive is checked for new backups and missing objects. Less often if listing it takes many requests. */
+const CHECK_MS = 60_000
+const CHECK_MS_PER_OBJECT = 5
+/** How long a stopping process keeps storing what it has fetched. */
+const STOP_MS_MAX = 10_000
+/** The pause between bases doubles up to this, so that constant gaps or errors neither fill the archive nor keep a node busy. */
 const BASE_PAUSE_MS_MAX = 1_800_000
 
 type Bytes = AsyncIterable<Uint8Array>
@@ -58,6 +62,7 @@ export class LogArchiver {
   readonly #deps: ArchiverDeps
   readonly #folder: Archive
   readonly #waiting: { readonly page: LogPage; readonly run: Run }[] = []
+  readonly #givingUp = new AbortController()
   #waitingBytes = 0
   #run: Run | undefined
   /** The latest time that can be restored. Never 0, which means that nothing is archiving. */
@@ -67,6 +72,7 @@ export class LogArchiver {
   /** Monotonic times. */
   #segmentAtMs = 0
   #checkAtMs = 0
+  #listAtMs = 0
   #baseAtMs = 0
 
   constructor(deps: ArchiverDeps) {
@@ -74,11 +80,19 @@ export class LogArchiver {
     this.#folder = deps.archive.folder(LOG_FOLDER)
   }
 
-  /** Resolves after the signal has aborted. The next process fetches again what was not stored. */
+  /** Resolves after the signal has aborted. What was fetched is stored first, because the nodes may no longer have it. */
   async run(): Promise<void> {
-    setMaxListeners(0, this.#deps.signal)
+    const { clock, onError, signal } = this.#deps
+    setMaxListeners(0, this.#givingUp.signal)
+    signal.addEventListener('abort', () => clock.after(STOP_MS_MAX, () => this.#givingUp.abort(), { unref: true }))
     const steps = [() => this.#fetch(), () => this.#storeSegment(), () => this.#storeBaseIfDue()]
     await Promise.all(steps.map((step) => this.#repeat(step)))
+    try {
+      this.#segmentAtMs = 0
+      while (this.#waiting.length > 0) await this.#storeSegment()
+    } catch (error) {
+      onError(error)
+    }
   }
 
   /** `step` resolves with true if it has more to do. */
@@ -187,15 +201,28 @@ export class LogArchiver {
     const { archive, clock } = this.#deps
     const [run, nowMs] = [this.#run, clock.monotonicMs()]
     if (run?.stored === undefined || nowMs < this.#baseAtMs || (run.base && nowMs < this.#checkAtMs)) return
+    if (run.base && nowMs >= this.#listAtMs) await this.#forgetLostBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
     const isNew = backup !== undefined && backup.name !== this.#newestBackup
     if (run.base === undefined || (isNew && Date.parse(backup.createdAt) > run.base.timeMs)) {
+      const isRoutine = run.base !== undefined
       const isFrequent = nowMs - this.#baseAtMs < BASE_PAUSE_MS_MAX
       this.#basePauseMs = isFrequent ? Math.min(2 * this.#basePauseMs, BASE_PAUSE_MS_MAX) : RETRY_MS
       await this.#storeBase(run).finally(() => (this.#baseAtMs = clock.monotonicMs() + this.#basePauseMs))
+      if (isRoutine) [this.#baseAtMs, this.#basePauseMs] = [0, RETRY_MS]
     }
     this.#newestBackup = backup?.name
-    this.#checkAtMs = nowMs + BACKUP_CHECK_MS
+    this.#checkAtMs = nowMs + CHECK_MS
+  }
+
+  /** A base is of no use if it, or a segment after it, has been deleted. */
+  async #forgetLostBase(run: Run, stored: LogObject): Promise<void> {
+    const { clock, tell } = this.#deps
+    const objects = await listLog(this.#folder)
+    this.#listAtMs = clock.monotonicMs() + objects.length * CHECK_MS_PER_OBJECT
+    if (periodsOf(objects, run.cluster).some(({ end }) => end.through >= stored.through)) return
+    tell('WARN', 'The archive has a gap, because some of its files are missing', {})
+    run.base = undefined
   }
 
   async #storeBase(run: Run): Promise<void> {
@@ -213,14 +240,14 @@ export class LogArchiver {
       }
       await this.#write(base, incoming.bytes(), () => source.estimateBytes())
       run.base = base
-      tell('INFO', 'Stored a base', { name: objectName(base) })
+      tell('INFO', 'Stored a full copy of the data', { name: objectName(base) })
     } finally {
       ended.abort()
     }
   }
 
   #write(object: LogObject, bytes: Bytes | Buffer[], estimateBytes: () => Promise<number>): Promise<void> {
-    const { signal } = this.#deps
+    const { signal } = this.#givingUp
     return this.#folder.write(
       objectName(object),
       (target) => pipeline(bytes, compressor(), target, { signal }),

@@ -220,6 +220,9 @@ export const STORAGE_SERIES = seriesTable({
     labels: ['part'],
     help: 'Data checked for damage in the background: `files` by checksum, and `records` individually.',
   },
+  insi_log_archive_gap_timestamp_seconds: {
+    help: 'When this node last lacked log entries that the archiver needed, as a Unix timestamp. 0 if it never has.',
+  },
   insi_log_archived_timestamp_seconds: {
     help: 'Latest time that the archived log can restore, as a Unix timestamp. Use the maximum of all nodes. 0 if nothing has archived the log of this node.',
   },

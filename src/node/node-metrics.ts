@@ -159,6 +159,7 @@ function storeReadings({ services, state }: NodeParts): Readings {
     insi_state_lost_values: lostValueCount,
     insi_declarations_refused: services.declared.refusedCount,
     insi_log_archived_timestamp_seconds: services.logFeed.archivedMs / MS_PER_SECOND,
+    insi_log_archive_gap_timestamp_seconds: services.logFeed.gapMs / MS_PER_SECOND,
     insi_blobs_missing: services.blobs.missingCount,
     insi_scrub_completed_timestamp_seconds: completedAtMs === null ? null : completedAtMs / MS_PER_SECOND,
     insi_scrub_bytes_total: by('part', checkedBytes),

@@ -12,6 +12,7 @@ import { assert, must } from '../base/assert.ts'
 import { wholeState } from '../cache/whole-state.ts'
 import { encodeContentHead, encodeManifest, encodePiece } from '../contract/backup-stream.ts'
 import type { BackupManifest } from '../contract/backup-stream.ts'
+import { snapshotCorrupt } from '../contract/frames.ts'
 import { BLOB_READ_BYTES } from '../contract/limits.ts'
 import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
 import { ContentWriter } from '../services/blobs/content-writer.ts'
@@ -22,7 +23,7 @@ import type { StateMachine } from '../state/state-machine.ts'
 import { BlobFiles } from '../storage/blob-files.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { openState } from './node-files.ts'
-import { readSegment } from './replay-plan.ts'
+import { namingDamage, readSegment } from './replay-plan.ts'
 import type { ReplayPlan } from './replay-plan.ts'
 import { restoreBlobs } from './restore-node.ts'
 
@@ -35,8 +36,11 @@ export async function replayLog<Result>(
   { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
   use: (backup: IncomingBackup, facts: { readonly lostFiles: string[]; readonly sizeBytes: number }) => Promise<Result>,
 ): Promise<Result> {
-  const read = async (object: LogObject) =>
-    decompressed(addAbortSignal(signal, await plan.folder.read(objectName(object))))
+  let reading: LogObject | undefined
+  const read = async (object: LogObject) => {
+    reading = object
+    return decompressed(addAbortSignal(signal, await plan.folder.read(objectName(object))))
+  }
   const scratch = await mkdtemp(path.join(directory, 'insi-replay-'))
   let state: StateMachine | undefined
   let snapshot: StreamedSnapshot | undefined
@@ -51,6 +55,7 @@ export async function replayLog<Result>(
     await applyLog(state, plan, signal)
     await finishCommits(state)
     const lostFiles = await fetchFiles(state, files, plan.objects, read)
+    reading = undefined
     const noCache = new ReplaceableMemoryStore().current().snapshot()
     snapshot = await state.openSnapshot(await wholeState(state.loaded.store.snapshot(), noCache, new Set()))
     const manifest = {
@@ -63,6 +68,8 @@ export async function replayLog<Result>(
     }
     const backup = await IncomingBackup.begin(backupOf(manifest, snapshot, files, signal))
     return await use(backup, { lostFiles, sizeBytes: state.contentBytes })
+  } catch (error) {
+    throw reading ? namingDamage(reading, error) : error
   } finally {
     await snapshot?.close()
     await state?.close()
@@ -132,8 +139,7 @@ async function fetchFiles(
     else {
       const writer = new ContentWriter(await files.create(name))
       for await (const chunk of await read(object)) await writer.add(chunk)
-      if (!(await writer.finish()).equals(blob.sha256))
-        throw new ArchiveError(`${objectName(object)} is damaged. Move it away to restore without this file`)
+      if (!(await writer.finish()).equals(blob.sha256)) throw snapshotCorrupt('a file has the wrong hash')
     }
   }
   return lost

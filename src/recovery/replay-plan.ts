@@ -8,7 +8,7 @@ import type { LogObject, Period } from '../archive/log-catalog.ts'
 import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
 import { delay, systemClock } from '../base/clock.ts'
-import { InsiError, messageOf } from '../base/errors.ts'
+import { InsiError } from '../base/errors.ts'
 import { VALUES_DELETED } from '../services/observe/audit-note.ts'
 import type { AuditNote } from '../services/observe/audit-note.ts'
 import { decodeCommand } from '../state/commands/command-codec.ts'
@@ -63,11 +63,17 @@ export async function readSegment(folder: Archive, segment: LogObject): Promise<
     if (pages[0]?.after === segment.after && pages.at(-1)?.through === segment.through) return pages
     throw new InsiError('SNAPSHOT_CORRUPT', 'It has other entries than its name says.')
   } catch (error) {
-    if (!(error instanceof InsiError)) throw error
-    throw new ArchiveError(
-      `${LOG_FOLDER}/${objectName(segment)} is damaged. ${messageOf(error)} Move it away to see which times still work`,
-    )
+    throw namingDamage(segment, error)
   }
+}
+
+/** Adds which object is damaged, and what to do. Other errors stay as they are. */
+export function namingDamage(object: LogObject, error: unknown): unknown {
+  if (!(error instanceof InsiError) || error.code !== 'SNAPSHOT_CORRUPT') return error
+  return new ArchiveError(
+    `${LOG_FOLDER}/${objectName(object)} is damaged. Move it away and try again, to see what can be restored without it`,
+    { cause: error },
+  )
 }
 
 function onlyCluster(objects: readonly LogObject[], place: string): string {
@@ -117,7 +123,7 @@ function notCovered(periods: readonly Period[], measure: 'through' | 'timeMs', w
   const before = periods.findLast(({ end }) => end[measure] <= wanted)?.end
   const after = periods.find(({ bases }) => bases[0][measure] > wanted)?.bases[0]
   const nearest = [before, after].flatMap((object) => (object ? `--at ${new Date(object.timeMs).toISOString()}` : []))
-  if (nearest.length === 0) return new ArchiveError('the archived log has no base yet')
+  if (nearest.length === 0) return new ArchiveError('the archived log has no full copy of the data to start from')
   const where = before && after ? 'in a gap' : before ? 'after the end' : 'before the beginning'
   return new ArchiveError(
     `this point is ${where} of the archived log. The nearest that you can restore: ${nearest.join(' or ')}`,

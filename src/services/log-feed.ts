@@ -12,8 +12,8 @@ import type { Parts } from './parts.ts'
 const PAGE_ENTRIES_MAX = 4_096
 const PAGE_BYTES_MAX = 2 ** 20
 
-export interface LogFeedDeps extends Parts<'clock' | 'replicator'> {
-  /** The first of the entries [from, to). Undefined if the log does not have them. */
+export interface LogFeedDeps extends Parts<'replicator'> {
+  /** The entries [from, to), as far as they fit. Undefined if the log does not have them. */
   readonly appliedEntries?: (from: number, to: number, sizeBytesMax: number) => readonly LogEntry[] | undefined
   readonly snapshots: Pick<StateMachine, 'loaded'>
   readonly blobs: Pick<BlobService, 'delayRemovals'>
@@ -22,6 +22,8 @@ export interface LogFeedDeps extends Parts<'clock' | 'replicator'> {
 export class LogFeed {
   /** The latest time that can be restored, as reported to this node. 0 without a report. */
   archivedMs = 0
+  /** When this node last lacked entries that it was asked for. */
+  gapMs = 0
   readonly #deps: LogFeedDeps
 
   constructor(deps: LogFeedDeps) {
@@ -30,10 +32,12 @@ export class LogFeed {
 
   /** The next entries after `wanted`. If this node does not have them, the page is empty and begins at the end of the log. */
   async page(wanted: number | null, archivedMs: number | null): Promise<Buffer> {
-    const { blobs, clock, replicator, snapshots } = this.#deps
-    this.archivedMs = archivedMs ?? this.archivedMs
+    const { blobs, replicator, snapshots } = this.#deps
+    // A time in the future would hide that the archiver has stopped.
+    this.archivedMs = Math.min(archivedMs ?? this.archivedMs, replicator.wallTimeMs ?? Infinity)
     blobs.delayRemovals()
-    const askedMs = Math.floor(clock.nowMs())
+    // The same clock as in the entries. That of this machine may be wrong.
+    const askedMs = replicator.clusterTimeMs ?? 0
     await replicator.readBarrier()
     const { index, stateHash } = snapshots.loaded.applied
     const first = (wanted ?? index) + 1
@@ -41,6 +45,7 @@ export class LogFeed {
       this.#deps.appliedEntries?.(first, Math.min(index + 1, first + PAGE_ENTRIES_MAX), PAGE_BYTES_MAX) ?? []
     const after = entries.length > 0 ? first - 1 : index
     const through = after + entries.length
+    if (after >= first) this.gapMs = replicator.wallTimeMs ?? askedMs
     const end =
       through === index ? { timeMs: askedMs, stateHash } : { timeMs: timeBeforeLast(entries), stateHash: null }
     const clusterId = must(replicator.status().clusterId, 'a node that serves reads has a cluster')

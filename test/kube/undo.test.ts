@@ -109,7 +109,7 @@ afterAll(() => Promise.all([release.remove(), minio.stop()]), TIMEOUT_MS)
 test(
   'an upgrade that keeps the previous formats is rolled back without an error',
   async () => {
-    const [upgrade = '', rollBack] = documentedCommands('Keep the way back', release.namespace, [], 'UPGRADING.md')
+    const [upgrade = '', rollBack] = documentedCommands('Keep rollback possible', release.namespace, [], 'UPGRADING.md')
     const jobs = startJobs('upgraded')
     await jobs.more()
     await bash(upgrade.replace(/image\.tag=\S+/, imageValues(IMAGE).join()))

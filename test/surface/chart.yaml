@@ -407,6 +407,7 @@ monitoring:
           - InsiLogArchiveBehind
           - InsiQuotaReached
           - InsiTenantRefused
+          - InsiLogArchiveGap
       default: '[]'
     runbookBaseUrl:
       type: string

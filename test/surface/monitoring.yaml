@@ -303,6 +303,9 @@ metrics:
     unit: bytes
     labels:
       part: any
+  insi_log_archive_gap_timestamp_seconds:
+    type: gauge
+    unit: seconds
   insi_log_archived_timestamp_seconds:
     type: gauge
     unit: seconds
@@ -601,6 +604,7 @@ alerts:
   InsiSnapshotsFail: warning
   InsiBlobsMissing: warning
   InsiLogArchiveBehind: warning
+  InsiLogArchiveGap: warning
   InsiReconcilerStalled: warning
   InsiReconcilerAbsent: warning
   InsiReconcilerApiErrors: warning

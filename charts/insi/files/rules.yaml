@@ -517,6 +517,17 @@ groups:
           summary: The archive of the log is minutes behind.
           description: The cluster is not affected, but recent writes cannot be restored. The log of the archiver says why.
           runbook: docs/runbooks/InsiLogArchiveBehind.md
+      - alert: InsiLogArchiveGap
+        expr: time() - (max(max_over_time(insi_log_archive_gap_timestamp_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h])) > 0) < 3600
+        for: 1m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: The archive of the log has a new gap.
+          description: The cluster is not affected, but times inside the gap cannot be restored. The archiver was stopped or too slow.
+          runbook: docs/runbooks/InsiLogArchiveGap.md
   - name: insi-reconciler
     rules:
       - alert: InsiReconcilerStalled

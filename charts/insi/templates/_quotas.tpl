@@ -7,7 +7,7 @@
 {{- include "insi.bytes" (toString $amount | nospace | replace "KB" "k" | trimSuffix "B") | default "unlimited" -}}
 {{- end -}}
 
-{{- /* Such a quota for people. */ -}}
+{{- /* The same quota as readable text. */ -}}
 {{- define "insi.sizeText" -}}
 {{- $text := toString . -}}
 {{- $size := float64 . -}}

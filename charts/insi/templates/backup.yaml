@@ -159,6 +159,10 @@ metadata:
     {{- include "insi.labels" (list . "archive") | nindent 4 }}
 spec:
   replicas: 1
+  {{- if .Values.backup.location }}
+  # The old pod continues until the new one has caught up.
+  minReadySeconds: 20
+  {{- end }}
   strategy:
     type: {{ ternary "Recreate" "RollingUpdate" (empty .Values.backup.location) }}
   selector:

@@ -124,7 +124,7 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
   const at = new Option('--at <time>', 'use the archived log up to this time, such as 2026-11-23T09:15:00Z').argParser(
     parseTime,
   )
-  const before = new Option('--before <id>', 'use the archived log up to this record of the audit log')
+  const before = new Option('--before <id>', 'use the archived log, and stop just before this audit record')
     .argParser(parseId)
     .conflicts('at')
   program.hook('preSubcommand', endBySignals)

@@ -39,7 +39,8 @@ Tenant keys still work. The root key, and tokens that were signed with tenant ke
 Writes that were acknowledged after ${manifest.createdAt} are not in the backup.
 API keys that were deleted or replaced since then work again. Delete leaked ones again.
 `)
-    if (restored.lostFiles.length > 0) process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles)}.\n`)
+    if (restored.lostFiles.length > 0)
+      process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles, point !== null)}.\n`)
     return 0
   } catch (error) {
     return complain(stopped, 'restored', error, adviceOn(error, source))
@@ -85,7 +86,7 @@ export async function replay(source: string, destination: string, flags: SourceF
         process.stdout.write(
           `Backup:  ${name}\nTime:    ${backup.manifest.createdAt}\nEntry:   ${backup.manifest.index}\n`,
         )
-        if (lostFiles.length > 0) process.stdout.write(`Warning: ${lostFilesText(lostFiles)}.\n`)
+        if (lostFiles.length > 0) process.stdout.write(`Warning: ${lostFilesText(lostFiles, true)}.\n`)
       },
     )
     return 0
@@ -171,7 +172,8 @@ function adviceOn(error: unknown, source: string): string {
 }
 
 /** `keys` has at least one element. */
-function lostFilesText(keys: readonly string[]): string {
+function lostFilesText(keys: readonly string[], isFromLog = false): string {
   const files = keys.length === 1 ? `the file ${keys[0]}` : `${keys.length} files, such as ${keys[0]}`
+  if (isFromLog) return `the archived log lacks the content of ${files}`
   return `the backup lacks ${files}. No node had an intact copy when the backup was made`
 }

@@ -334,7 +334,7 @@ function restoredLines(restored: RestoredEntity): Line[] {
     `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
     ...warn(
       lostValues + lostFiles > 0,
-      `Lost:    values: ${lostValues}, files: ${lostFiles} (damaged before the backup)`,
+      `Lost:    values: ${lostValues}, files: ${lostFiles} (missing from the backup)`,
     ),
     ...warn(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
   ]

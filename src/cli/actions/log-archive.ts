@@ -6,16 +6,20 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { isSea } from 'node:sea'
 import { shortClusterId } from '../../archive/archive.ts'
+import type { Archive } from '../../archive/archive.ts'
 import { openSource } from '../../archive/location.ts'
 import { LogArchiver } from '../../archive/log-archiver.ts'
 import { LAG_MS_MAX, LOG_FOLDER, listLog, periodsOf } from '../../archive/log-catalog.ts'
-import { systemClock } from '../../base/clock.ts'
+import { readPages } from '../../archive/log-page.ts'
+import { must } from '../../base/assert.ts'
+import { delay, systemClock } from '../../base/clock.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { Cluster } from '../../client/cluster.ts'
 import { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { textFlag } from '../arguments.ts'
+import { singleLine } from '../columns.ts'
 import { CommandFailure, argument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
@@ -24,6 +28,9 @@ import { NOT_RESTORED, archiveAt, confirmRestore, estimateBytes, restoreFrom, re
 const ERROR_INTERVAL_MS = 10_000
 /** Then another node is asked. */
 const PAGE_TIMEOUT_MS = 3_000
+/** How long a restore waits for the archiver. */
+const WAIT_MS_MAX = 20_000
+const POLL_MS = 250
 
 export async function archiveLog(context: CommandContext): Promise<void> {
   const archive = await archiveAt(argument(context, 0), 'nothing was archived')
@@ -67,27 +74,64 @@ export async function restoreEntity(context: CommandContext): Promise<void> {
   const directory = await mkdtemp(path.join(tmpdir(), 'insi-restore-'))
   try {
     const file = path.join(directory, 'replayed.insi')
-    const cluster = `--cluster=${textFlag(context, 'cluster') ?? live}`
-    await runInsid(['replay', ...point, cluster, '--', place, file], context.interruption())
+    const replay = (cluster: string, words: readonly string[]) =>
+      runInsid(['replay', ...words, `--cluster=${cluster}`, '--', place, file], context.interruption())
     const isInPlace = textFlag(context, 'as') === undefined
-    if (
-      isInPlace &&
-      systemClock.nowMs() - (periodsOf(await listLog(folder), live).at(-1)?.end.timeMs ?? 0) > LAG_MS_MAX
-    ) {
-      throw new CommandFailure([
-        `Error: ${NOT_RESTORED}: the archive is behind, so the data that would be replaced could not be brought back.`,
-        'Run insic cluster archive, or add --as NEW-NAME.',
-      ])
+    if (isInPlace) {
+      // Only a replay shows that no object is damaged.
+      const now = new Date(await requireArchived(context, folder, 'timeMs')).toISOString()
+      const { failure, warning } = await replay(live, [`--at=${now}`])
+      const problem = failure ?? warning
+      if (problem !== undefined)
+        throw noWayBack(problem, 'Run insic cluster backup with this location, and try again in a few minutes')
+      await rm(file)
     }
+    const { failure, warning } = await replay(textFlag(context, 'cluster') ?? live, point)
+    if (failure !== undefined) throw new CommandFailure([`Error: ${NOT_RESTORED}: ${failure}`])
+    if (warning !== undefined) context.output.complain({ text: `Warning: ${warning}.`, color: 'yellow' })
+    const safeMs = isInPlace ? await requireArchived(context, folder, 'through') : null
     const name = await restoreFrom(context, await openSource(file, null))
-    if (isInPlace) await showWayBack(context, name, place)
+    if (safeMs === null) return
+    // The restore has succeeded, whatever happens here.
+    await showWayBack(context, name, place)
+    await requireArchived(context, folder, 'through', safeMs).catch(() => {
+      const text = `Warning: the archive has not kept up with the restore. Check the archiver now, or replaced writes after ${new Date(safeMs).toISOString()} may be lost.`
+      context.output.complain({ text, color: 'yellow' })
+    })
   } finally {
     await rm(directory, { recursive: true, force: true })
   }
 }
 
+const noWayBack = (problem: string, advice: string): CommandFailure =>
+  new CommandFailure([
+    `Error: ${NOT_RESTORED}, because the data that would be replaced could not be brought back: ${problem}.`,
+    `${advice}. Or add --as NEW-NAME.`,
+  ])
+
+/** Waits until the archive has reached the present, without a gap since `sinceMs`. Returns the time at which it ends. */
+async function requireArchived(
+  context: CommandContext,
+  folder: Archive,
+  measure: 'through' | 'timeMs',
+  sinceMs = Infinity,
+): Promise<number> {
+  const now = must((await readPages(await context.http().open(CLUSTER.log, {})))[0], 'there is a page')
+  const endMs = systemClock.monotonicMs() + WAIT_MS_MAX
+  for (;;) {
+    const periods = periodsOf(await listLog(folder), shortClusterId(now.clusterId))
+    const end = periods.findLast(({ bases }) => bases[0].timeMs <= sinceMs)?.end
+    if (end !== undefined && end[measure] >= now[measure]) return end.timeMs
+    if (now.timeMs - (end?.timeMs ?? 0) > LAG_MS_MAX || systemClock.monotonicMs() > endMs)
+      throw noWayBack(
+        'the archive lacks the latest writes',
+        'Make sure that insic cluster archive is running with this location',
+      )
+    await delay(systemClock, POLL_MS, context.interruption())
+  }
+}
+
 async function showWayBack(context: CommandContext, entity: string, place: string): Promise<void> {
-  // The restore has succeeded, whatever happens here.
   const page = await new Insight(context.http()).audit({ entity, action: 'entity.restore', limit: 1 }).catch(() => null)
   const words = [
     textFlag(context, 'into') ?? argument(context, 0),
@@ -106,14 +150,14 @@ async function showWayBack(context: CommandContext, entity: string, place: strin
 }
 
 /** Only insid can apply log entries. It is installed next to insic. */
-function runInsid(words: readonly string[], signal: AbortSignal): Promise<void> {
+function runInsid(words: readonly string[], signal: AbortSignal): Promise<{ failure?: string; warning?: string }> {
   const own = isSea() ? null : path.parse(realpathSync(process.argv[1] ?? ''))
   const program = own === null ? 'insid' : path.join(own.dir, `insid${own.ext}`)
-  return new Promise((resolve, reject) => {
-    execFile(process.execPath, [program, ...words], { signal }, (error, _, said) => {
-      if (error === null) return resolve()
-      const reason = /^(?:insid|error): (.*)/m.exec(said)?.[1] ?? error.message
-      reject(new CommandFailure([`Error: ${NOT_RESTORED}: ${reason}`]))
+  return new Promise((resolve) => {
+    execFile(process.execPath, [program, ...words], { signal }, (error, printed, said) => {
+      if (error !== null) return resolve({ failure: /^(?:insid|error): (.*)/m.exec(said)?.[1] ?? error.message })
+      const warning = /^Warning: (.*)\./ms.exec(printed)?.[1]
+      resolve(warning === undefined ? {} : { warning: singleLine(warning) })
     })
   })
 }

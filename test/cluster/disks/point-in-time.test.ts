@@ -127,11 +127,8 @@ test(
     await expectFiles(cluster)
 
     // Its record comes after the flush itself.
-    await again.sendAll([
-      ['SELECT', 0],
-      ['RPUSH', 'jobs', 'c'],
-    ])
-    await again.sendAll([['MULTI'], ['FLUSHDB'], ['EXEC']])
+    await again.send('SELECT', 0)
+    await again.sendAll([['MULTI'], ['RPUSH', 'jobs', 'c'], ['EXEC'], ['MULTI'], ['FLUSHDB'], ['EXEC']])
     await again.send('PING')
     const replaced = await copyAt(...(/--before \d+/.exec(said)?.[0].split(' ') ?? []))
     expect(await replaced.send('LRANGE', 'jobs', 0, -1)).toEqual(['after'])
@@ -215,6 +212,27 @@ test(
   TIMEOUT_MS,
 )
 
+test(
+  'a damaged object is named, and prevents a restore in place that would need it for the way back',
+  async () => {
+    const { base, objects, segments } = await planReplay(place, null, { beforeId: Number(flushId) })
+    for (const [object, flag] of [
+      [base, '--as=copy'],
+      [objects.find(({ timeMs }) => timeMs === 0), '--as=copy'],
+      [segments.at(-1), '--yes'],
+    ] as const) {
+      const name = `log/${objectName(must(object, 'there is one'))}`
+      const intact = await readFile(place + name)
+      await writeFile(place + name, intact.subarray(0, -20))
+      await expect(root('entity', 'restore', 'shop', place, '--before', flushId, flag)).rejects.toThrow(
+        `${name} is damaged`,
+      )
+      await writeFile(place + name, intact)
+    }
+  },
+  TIMEOUT_MS,
+)
+
 if (HAS_ALL_CASES)
   test(
     'the archive continues after a restart or a gap, refuses times in the gap, and is removed with old backups',
@@ -225,6 +243,9 @@ if (HAS_ALL_CASES)
       }
       await stop()
       await (await redis(shop)).send('SET', 'when', 'before')
+      await expect(root('entity', 'restore', 'shop', place, '--before', flushId, '--yes')).rejects.toThrow(
+        'lacks the latest writes',
+      )
       startArchiver()
       expect(await archivedUntil(Date.now())).toMatchObject([{ bases: [{}] }])
       await stop()

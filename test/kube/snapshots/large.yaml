@@ -606,6 +606,8 @@ metadata:
     team: blue
 spec:
   replicas: 1
+  # The old pod continues until the new one has caught up.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
   selector:

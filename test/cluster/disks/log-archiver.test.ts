@@ -1,0 +1,98 @@
+// The archiver when a clock is wrong, files disappear, backups are frequent, or it is stopped. Its time only passes when a test says so.
+import { rm, writeFile } from 'node:fs/promises'
+import { must } from '../../../src/base/assert.ts'
+import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
+import { LogArchiver } from '../../../src/archive/log-archiver.ts'
+import { listLog, objectName } from '../../../src/archive/log-catalog.ts'
+import { readPages } from '../../../src/archive/log-page.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
+
+const TIMEOUT_MS = 120_000
+const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000]
+const WRONG_CLOCK = `const { now } = Date; if (process.argv.includes('node1')) Date.now = () => now() + ${HOUR_MS}`
+const stopping = new AbortController()
+let cluster: ProcessCluster
+let place: string
+let running: Promise<void>
+let [elapsedMs, fetchedIndex] = [0, 0]
+
+const get = (path: string) =>
+  fetch(`http://127.0.0.1:${cluster.node('node1').privatePort}${path}`, { headers: { authorization: cluster.rootKey } })
+const open = async (path: string) => must((await get(`/db/api/v1${path}`)).body, 'there is a body')
+const stored = async (kind: string) =>
+  (await listLog(new DirectoryArchive(`${place}/log`))).filter((object) => object.kind === kind)
+const told: string[] = []
+const afterBases = (count: number) =>
+  eventually('the base is finished', () => told.filter((text) => text.includes('full copy'))[count - 1])
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.running(3, { preload: `data:text/javascript,${encodeURIComponent(WRONG_CLOCK)}` })
+  place = `${cluster.layout.home}/backups`
+  running = new LogArchiver({
+    archive: new DirectoryArchive(place),
+    clock: { ...systemClock, monotonicMs: () => elapsedMs },
+    signal: stopping.signal,
+    source: {
+      page(after) {
+        fetchedIndex = after ?? 0
+        return open(`/cluster/log${after === undefined ? '' : `?after=${after}`}`)
+      },
+      base: () => open('/cluster/log/base'),
+      file: () => Promise.reject(new Error('there are no files')),
+      estimateBytes: async () => 0,
+    },
+    tell: (_, message) => told.push(message),
+    onError: () => (elapsedMs += MINUTE_MS),
+  }).run()
+  await afterBases(1)
+}, TIMEOUT_MS)
+afterAll(async () => {
+  stopping.abort()
+  await running
+  await cluster.destroy()
+})
+
+test('the wrong clock of a node does not get into the archive', async () => {
+  expect((await stored('log')).at(-1)?.timeMs).toBeLessThan(Date.now() + HOUR_MS / 2)
+})
+
+test(
+  'a deleted base is replaced',
+  async () => {
+    const base = must((await stored('base'))[0], 'there is one')
+    await rm(`${place}/log/${objectName(base)}`)
+    elapsedMs += MINUTE_MS
+    await afterBases(2)
+    expect(await stored('base')).toHaveLength(1)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'each of many backups gets a base',
+  async () => {
+    const [base] = await stored('base')
+    for (let count = 3; count <= 9; count++) {
+      await writeFile(`${place}/insi-${base?.cluster}-2999010${count}T000000Z.insi`, '')
+      elapsedMs += MINUTE_MS
+      await afterBases(count)
+    }
+    expect(await stored('base')).toHaveLength(8)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'what was fetched is stored before the archiver stops',
+  async () => {
+    await cluster.createKey('shop')
+    const { through } = must((await readPages(await open('/cluster/log')))[0], 'there is a page')
+    await eventually('it is fetched', () => fetchedIndex >= through || undefined)
+    stopping.abort()
+    await running
+    expect((await stored('log')).at(-1)?.through).toBeGreaterThanOrEqual(through)
+  },
+  TIMEOUT_MS,
+)
