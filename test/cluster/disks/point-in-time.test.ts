@@ -126,13 +126,13 @@ test(
     ])
     await expectFiles(cluster)
 
-    // Its record comes after the flush itself.
+    // Its record comes after the flush itself, and the other commands could share its batch.
     await again.send('SELECT', 0)
-    await again.sendAll([['MULTI'], ['RPUSH', 'jobs', 'c'], ['EXEC'], ['MULTI'], ['FLUSHDB'], ['EXEC']])
+    await again.sendAll([...['c', 'd', 'e'].map((job) => ['RPUSH', 'jobs', job]), ['EVAL', 'redis.call("FLUSHDB")', 0]])
     await again.send('PING')
     const replaced = await copyAt(...(/--before \d+/.exec(said)?.[0].split(' ') ?? []))
     expect(await replaced.send('LRANGE', 'jobs', 0, -1)).toEqual(['after'])
-    expect(await (await copyAt('--before', await lastFlush())).send('LRANGE', 'jobs', 0, -1)).toEqual(['a', 'b', 'c'])
+    expect(await (await copyAt('--before', await lastFlush())).send('LRANGE', 'jobs', 0, -1)).toEqual('abcde'.split(''))
   },
   TIMEOUT_MS,
 )
@@ -258,6 +258,10 @@ if (HAS_ALL_CASES)
       for (let count = 0; count < 300; count++) await client.send('SET', 'when', 'after')
       startArchiver()
       expect(await archivedUntil(Date.now())).toHaveLength(2)
+      const metrics = await Promise.all(
+        cluster.nodeIds.map((nodeId) => cluster.call(nodeId, '/metrics', { private: true })),
+      )
+      expect(JSON.stringify(metrics)).toMatch(/insi_log_archive_gap_timestamp_seconds [1-9]/)
       const refusal = await copyAt('--at', inGap).then(() => '', String)
       const [, before = '', after = ''] = /in a gap .* --at (\S+) or --at (\S+)/.exec(refusal) ?? []
       expect(await (await copyAt('--at', before)).send('GET', 'when')).toBe('before')
