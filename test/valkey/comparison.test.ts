@@ -181,6 +181,20 @@ test.each([
     expect(await repliesOf(node.port, [['AUTH', ROOT_KEY]], version)).toEqual(await repliesOf(valkeyPort, [], version))
 })
 
+test.each(['SUM', 'MIN', 'MAX'])('ZINTER with %s treats 0 times infinity as Valkey does', async (name) => {
+  const commands = [
+    'DEL a b',
+    'ZADD a 1 x -1 y',
+    'ZADD b 0 x 0 y 0 z',
+    `ZINTER 2 a b WEIGHTS 1 inf AGGREGATE ${name} WITHSCORES`,
+  ]
+  const clients = [await node.connect(), await RedisClient.open(valkeyPort)]
+  const [ours, theirs] = await Promise.all(clients.map((one) => one.sendAll(commands.map((line) => line.split(' ')))))
+  for (const one of clients) one.close()
+
+  expect(ours!.at(-1)).toEqual(theirs!.at(-1))
+})
+
 test.each([0, 50, 20_000])('a HyperLogLog of %d elements can move in both directions', async (count) => {
   const clients = [await node.connect(), await RedisClient.open(valkeyPort)]
   const elements = Array.from({ length: count }, (_, at) => at)

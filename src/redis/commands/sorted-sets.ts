@@ -217,7 +217,11 @@ type Source = Pick<SortedSet, 'count' | 'range' | 'scoreOf'>
 type Operation = 'UNION' | 'INTER' | 'DIFF'
 
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score)
-const AGGREGATES = { SUM: (one: number, other: number) => orZero(one + other), MIN: Math.min, MAX: Math.max }
+const AGGREGATES = {
+  SUM: (one: number, other: number) => orZero(one + other),
+  MIN: (one: number, other: number) => (other < one ? other : one),
+  MAX: (one: number, other: number) => (other > one ? other : one),
+}
 
 function sourceOf(call: Call, key: string): Source {
   if (call.typeOf(key) !== 'set') return open(call, key)
@@ -261,7 +265,7 @@ function* combined(
     let score = orZero(own * (first?.weight ?? 1))
     const isIncluded = others.every(({ source, weight }) => {
       const other = source.scoreOf(member)
-      if (other !== undefined) score = aggregate(score, orZero(other * weight))
+      if (other !== undefined) score = aggregate(score, other * weight)
       return (other === undefined) === (operation === 'DIFF')
     })
     if (isIncluded) yield [member, score]
