@@ -6,6 +6,7 @@ import { InsiError } from '../../src/base/errors.ts'
 import { BOTH_SPACES } from '../../src/contract/limits.ts'
 import { THRESHOLDS } from '../../src/redis/executor/room.ts'
 import { LargeCommits } from '../../src/services/large-commits/large-commits.ts'
+import type { KeyFeed } from '../../src/services/streams/key-feed.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
@@ -48,10 +49,12 @@ return {n, ARGV[2]}`
 class Trial {
   readonly faults = new Set<string>()
   readonly counts = { scripts: 0, reads: 0, backups: 0 }
+  noticeCount = 0
   readonly #cluster: PlainCluster
   readonly #random: SimRandom
   /** What clients have got from each counter, how many requests have no known outcome, and the newest value that anyone has seen. */
   readonly #known = new Map(GROUPS.map((group) => [group, { numbers: [] as number[], openCount: 0, newest: 0 }]))
+  readonly #heard = new WeakSet<KeyFeed>()
   #isOver = false
 
   constructor(seed: number) {
@@ -61,10 +64,14 @@ class Trial {
     this.#random = new SimRandom(seed)
   }
 
-  async run(faultCount: number): Promise<this> {
+  async run(faultCount: number, hasNotices = false): Promise<this> {
     const cluster = this.#cluster
     await cluster.formed()
     await cluster.clock.run(2_000)
+    if (hasNotices)
+      await this.#finish(
+        must(cluster.pick('leader').redis, 'it runs')(0, [['CONFIG', 'SET', 'notify-keyspace-events', 'KA']]),
+      )
     const actions = [this.#script, this.#increment, this.#read, this.#list, this.#backUp]
     const clients = Promise.all(cluster.nodes.flatMap((node) => actions.map((action) => this.#client(node, action))))
     for (let count = 0; count < faultCount; count += 1) {
@@ -141,6 +148,7 @@ class Trial {
     for (; !this.#isOver; await delay(clock, this.#random.int(300))) {
       const { services } = node
       if (services === null || node.isPaused) continue
+      this.#listen(services.keyNotices)
       const death = Promise.withResolvers<void>()
       const check = clock.every(50, () => node.services === services || death.resolve())
       await Promise.race([action(node, this.#random.pick(GROUPS)), death.promise]).catch((error: unknown) => {
@@ -148,6 +156,25 @@ class Trial {
       })
       check.cancel()
     }
+  }
+
+  /** Each script sets the keys of its group in order. */
+  #listen(feed: KeyFeed): void {
+    if (this.#heard.has(feed)) return
+    this.#heard.add(feed)
+    const last = new Map<string, number>()
+    feed.listen(entityId, {
+      onMissed: () => last.clear(),
+      onChanges: (changes) => {
+        for (const { name, space } of changes.filter(({ event }) => event === 'set')) {
+          const [group, at] = [space + name.slice(0, -1), Number(name.at(-1))]
+          if (at !== ((last.get(group) ?? at - 1) % KEY_COUNT) + 1)
+            this.faults.add('a notice that is missing or repeated')
+          last.set(group, at)
+          this.noticeCount += 1
+        }
+      },
+    })
   }
 
   /** Resolves with the reply to a command that adds one to the counter. Null if it has changed nothing. */
@@ -224,7 +251,9 @@ class Trial {
 test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
   'a large commit is atomic, takes effect once, and keeps its reply (seed %d)',
   async (seed) => {
-    const { counts, faults } = await new Trial(seed).run(5)
+    const hasNotices = seed % 2 === 0
+    const { counts, faults, noticeCount } = await new Trial(seed).run(5, hasNotices)
+    expect(noticeCount > 0).toBe(hasNotices)
     expect([...faults]).toEqual([])
     expect(Math.min(...Object.values(counts))).toBeGreaterThan(10)
   },
