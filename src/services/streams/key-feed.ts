@@ -5,7 +5,7 @@ import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Change } from '../../state/changes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
+import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { HeldBytes } from '../fairness/byte-budget.ts'
 import type { Parts } from '../parts.ts'
@@ -83,6 +83,8 @@ export class KeyFeed {
 
   /** Returns false if there is no room. */
   #add(audience: Audience, change: Extract<Change, { readonly type: 'notice' | 'write' }>): boolean {
+    // The cluster keeps some records among root's keys.
+    if ((change.key[0] ?? 0) >= TEXT_END_BYTE && !isMarked(change.key)) return true
     const { number, space } = databaseOfKey(change.space, change.key)
     // Redis clients see only one space for each number.
     if (this.#deps.reader.databaseOf(change.entityId, number).space !== space) return true

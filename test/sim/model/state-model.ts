@@ -174,7 +174,6 @@ export class StateModel {
       case 'entity.create':
         return this.create(step, command)
       case 'entity.declare-all':
-      case 'settings.change':
         throw new Error(`the model has no ${command.type}`)
       case 'entity.declare':
       case 'entity.declare-settings':
@@ -228,7 +227,6 @@ export class StateModel {
           | 'entity.declare'
           | 'entity.declare-settings'
           | 'entity.declare-all'
-          | 'settings.change'
           | 'entity.delete'
           | 'entity.purge'
           | 'expiry.sweep'
@@ -265,6 +263,15 @@ export class StateModel {
       case 'settings.set':
         entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
         return { ok: true, revision: index }
+      case 'settings.change': {
+        const { isProtected, notifyBits } = entity.profile
+        entity.profile = {
+          ...entity.profile,
+          isProtected: command.isProtected ?? isProtected,
+          notifyBits: command.notifyBits ?? notifyBits,
+        }
+        return { ok: true, revision: index }
+      }
       case 'key.create':
         return this.keys.create(entity, step, command)
       case 'key.rotate':
