@@ -12,6 +12,7 @@ import type { LeftOut } from './left-out.ts'
 import type { RedisDatabases } from './redis-databases.ts'
 
 export const KEYS_PER_PAGE = '1000'
+const NOTIFY = 'notify-keyspace-events'
 /** A primary pings its replicas every 10 seconds, but they report a broken link only after 60. */
 const PRIMARY_SILENCE_SECONDS_MAX = 15
 
@@ -68,6 +69,12 @@ async function sourceOf(
   let hasKeys = false
   const first = await stateOf(ask)
   const [fieldTtls] = await ask([['HTTL', 'key', 'FIELDS', '1', 'field']])
+  const [setting] = await ask([['CONFIG', 'GET', NOTIFY]])
+  const flags: unknown = Array.isArray(setting) && setting[1]
+  if (typeof flags === 'string' && /^[a-z$]+$/i.test(flags))
+    warn(
+      `The source has keyspace notifications. To turn them on in Insi, run: insic redis CONFIG SET ${NOTIFY} '${flags.replace('m', '')}'`,
+    )
   const isWhole = isWholeServer(context)
   const only = databaseIn(address) ?? 0
   const { counts, canSelect, isForbidden } = await databasesOf(redis)
