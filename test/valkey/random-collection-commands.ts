@@ -85,7 +85,7 @@ export class RandomCollectionCommands {
     const unit = maybe(any('BYTE', 'bit'))
     const timeout = rarely(any('-1', 'x'), any('0', '0.5'))
     const [sketch, places] = [
-      rarely(any('list1', 'a'), any('seen1', 'seen2', 'seen3')),
+      rarely(any('single', 'float'), any('seen1', 'seen2', 'seen3')),
       any('places', 'places', 'spots'),
     ]
     const elements = () =>
