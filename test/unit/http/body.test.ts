@@ -23,7 +23,7 @@ test('a body that arrives in tiny chunks needs little more memory than its conte
     heldBytes = usedBytes() - beforeBytes
   }
   const req = Object.assign(Readable.from(chunks()), { method: 'POST', headers: {} })
-  const state = { endpoint: { bodyBytesMax: COUNT }, caller: null, trace: null, body: Buffer.alloc(0) }
+  const state = { endpoint: { bodyBytesMax: COUNT, route: {} }, caller: null, trace: null, body: Buffer.alloc(0) }
   await readBody({ clock: systemClock }, new ByteBudget(2 * COUNT))(
     { req, res: {}, state } as unknown as RequestContext,
     async () => {},

@@ -126,7 +126,12 @@ test('a backup that keeps replaced content is told when the disk gets too full',
 test('a backup can still read a file that was deleted while this node was copying it', async () => {
   const blob = { contentId: Buffer.alloc(16), key: Buffer.from('a') } as unknown as StoredBlob
   const repair = {} as ContentKeeperDeps['repair']
-  const keeper = new ContentKeeper({ files, repair, reader: { blob: () => undefined } } as unknown as ContentKeeperDeps)
+  const keeper = new ContentKeeper({
+    clock: node.clock,
+    files,
+    repair,
+    reader: { blob: () => undefined },
+  } as unknown as ContentKeeperDeps)
   const release = keeper.pin(() => {})
   for (const expected of [['copied'], []]) {
     files.contents.set(contentNameOf(blob.contentId), Buffer.from('copied'))
