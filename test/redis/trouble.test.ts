@@ -1,4 +1,5 @@
 // What clients see at a full quota, under a rate limit, during an outage, and with a queue in the cache.
+import { Queue } from 'bullmq'
 import { delay } from '../../src/base/clock.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
@@ -72,6 +73,18 @@ describe('at the quota', () => {
       (await node.http.call('public', '/db/api/v1/set', { token: key, body: { key: 'unacked_mutex', value: 'more' } }))
         .status,
     ).toBe(400)
+  })
+
+  test('BullMQ can pause, resume and delete a queue, but not add a job', async () => {
+    const queue = new Queue('q', { connection: { port: node.port, password: key }, skipMetasUpdate: true })
+    try {
+      await queue.pause()
+      await queue.resume()
+      await expect(queue.add('job', {})).rejects.toThrow('OOM')
+      await queue.obliterate()
+    } finally {
+      await queue.close()
+    }
   })
 
   test('the margin ends at 5%, and producers do not get what workers free in it', async () => {

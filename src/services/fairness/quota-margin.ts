@@ -33,6 +33,10 @@ function isDueJob(sent: string): boolean {
   return pushedMs - createdMs >= DUE_AGE_MS_MIN
 }
 
+/** BullMQ also pauses a queue before it deletes it. */
+const isPause = (sent: string, changed: readonly { readonly key: Buffer }[]): boolean =>
+  sent.includes('paused') && changed.every(({ key }) => isPageKey(key) || /:(meta|events|marker)$/.test(latin1Of(key)))
+
 export class QuotaMargin {
   readonly #deps: Parts<'clock' | 'reader'>
 
@@ -47,7 +51,8 @@ export class QuotaMargin {
     changed: readonly { readonly space: Space; readonly key: Buffer }[],
   ): boolean {
     const { clock, reader } = this.#deps
-    if (isDueJob(latin1Of(sent))) return true
+    const text = latin1Of(sent)
+    if (isDueJob(text) || isPause(text, changed)) return true
     return changed.some(({ key, space }) => {
       if (isPageKey(key)) return false
       // BullMQ has a lock beside the hash of an active job, whose progress and logs grow.
