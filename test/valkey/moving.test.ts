@@ -10,6 +10,7 @@ import { RedisClient } from '../support/connections/redis-client.ts'
 import type { Reply } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectLongValues, storeLongValues } from '../support/large-collections.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { run } from '../unit/cli/run.ts'
 import type { Ran } from '../unit/cli/run.ts'
@@ -298,4 +299,21 @@ test.each([
     await once(child, 'exit')
     rmSync(dir, { recursive: true })
   }
+})
+
+test('--extra delete is refused for a tenant that is protected against flushing', async () => {
+  const body = { key_name: 'protected', flush_protection: true }
+  const { key } = (
+    await node.http.call('private', '/db/api/v1/admin/api/ensure', { token: ROOT_KEY, body })
+  ).json() as { key: string }
+
+  expect((await insic(key, `import ${address} --extra delete`)).stderr).toContain('flushProtection')
+})
+
+test('a warning says how to turn on the notifications that the source has', async () => {
+  await fill(['SET', 'a', 1], ['CONFIG', 'SET', 'notify-keyspace-events', 'Ex'])
+  const { stderr } = await insic(await node.http.createKey(), `import ${address}`)
+  await fill(['CONFIG', 'SET', 'notify-keyspace-events', ''])
+
+  expect(stderr).toContain("CONFIG SET notify-keyspace-events 'xE'")
 })

@@ -52,6 +52,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
     throw new UsageFailure(
       `import: --extra must be keep${isComparing ? ', because --compare changes nothing' : ' or delete'}`,
     )
+  if (extra === 'delete') await requireUnprotected(context)
   const leftOut = new LeftOut()
   let { signal } = new AbortController()
   const interruption = (): AbortSignal => (signal = context.interruption())
@@ -151,6 +152,20 @@ export async function importEntries(context: CommandContext): Promise<void> {
     ...(leftOut.isEmpty ? {} : { left_out: leftOut }),
   })
   if (!isRight) context.exitWith(EXIT.failure)
+}
+
+/** With a wrong address, deleting the extra keys is like a flush. */
+async function requireUnprotected(context: CommandContext): Promise<void> {
+  const settings = await new SettingsClient(context.http()).get().catch((error: unknown) => {
+    // An older server has no protection.
+    if (error instanceof ClientError && error.facts.status === 404) return null
+    throw error
+  })
+  if (settings?.flushProtection === true)
+    throw new CommandFailure(
+      ['Error: --extra delete is refused while the tenant has flushProtection. Nothing was changed'],
+      { code: 'INVALID_ARGUMENT' },
+    )
 }
 
 /** Each database has values and a cache, but Redis clients see only one of them. Warns once for each database. */

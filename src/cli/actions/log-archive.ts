@@ -118,6 +118,7 @@ async function requireArchived(
 ): Promise<number> {
   const now = must((await readPages(await context.http().open(CLUSTER.log, {})))[0], 'there is a page')
   const endMs = systemClock.monotonicMs() + WAIT_MS_MAX
+  const signal = context.interruption()
   for (;;) {
     const periods = periodsOf(await listLog(folder), shortClusterId(now.clusterId))
     const end = periods.findLast(({ bases }) => bases[0].timeMs <= sinceMs)?.end
@@ -127,7 +128,7 @@ async function requireArchived(
         'the archive lacks the latest writes',
         'Make sure that insic cluster archive is running with this location',
       )
-    await delay(systemClock, POLL_MS, context.interruption())
+    await delay(systemClock, POLL_MS, signal)
   }
 }
 
