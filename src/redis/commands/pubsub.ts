@@ -10,6 +10,7 @@ import { checkValueSize } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
+import { revealsKey } from '../session/key-notifications.ts'
 import type { SubscriptionKind, Subscriptions } from '../session/subscriptions.ts'
 import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
@@ -125,7 +126,10 @@ async function listChannels(
   const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   const isListed = (topic: string): boolean =>
-    isSharded(topic) === (kind === 'ssubscribe') && matches(latin1OfTopic(topic), effort) && mayReceive(caller, topic)
+    isSharded(topic) === (kind === 'ssubscribe') &&
+    matches(latin1OfTopic(topic), effort) &&
+    mayReceive(caller, topic) &&
+    !revealsKey(topic, caller, connection.deps.reader)
   out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
 }
 

@@ -303,7 +303,7 @@ export class RedisConnection {
       throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)
     }
     // What it tracks depends on the permissions of the previous key.
-    if (this.tracker !== null && token !== this.#token) this.finish()
+    if ((this.tracker !== null || this.invalidations.isUsed) && token !== this.#token) this.finish()
     this.#setCaller(caller)
     this.#token = token
     this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
@@ -502,13 +502,17 @@ export class RedisConnection {
   /** Messages can arrive while a reply is being written. `write` returns whether their memory is already counted. */
   sendMessage(write: (out: ReplyWriter) => boolean, onSent?: () => void): void {
     // An error would drop the replies that have not been sent yet.
-    if (this.#socket.writableEnded) return
+    if (this.#socket.writableEnded || this.isClosed) return
     const message = new ReplyWriter()
     message.version = this.out.version
     const sizeBytes = write(message) ? 0 : WRITE_BYTES + message.sizeBytes
     if (message.sizeBytes === 0 && onSent === undefined) return
     const { messages } = this.memory
     if (sizeBytes > 0 && (messages.sizeBytes + sizeBytes > UNSENT_MESSAGES_BYTES_MAX || !messages.add(sizeBytes))) {
+      const { log, reader, services } = this.deps
+      services.events.hub.counters.slowSubscriberCount += 1
+      const tenant = reader.entity(this.#caller?.entityId ?? 0)?.name
+      log.info({ tenant, address: this.address }, 'disconnected a Redis client that does not read its messages')
       this.#socket.destroy()
       return
     }

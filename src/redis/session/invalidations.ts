@@ -13,6 +13,8 @@ interface Receiver {
 }
 
 export class Invalidations {
+  /** Whether a tracker has ever been allowed to write here. */
+  isUsed = false
   readonly #connection: Receiver
   /** By the ID of each tracker on another node. */
   #heardMs: Map<number, number> | undefined
@@ -23,6 +25,7 @@ export class Invalidations {
 
   write(names: Invalidation, remoteId?: number): void {
     const { deps, isSubscriber } = this.#connection
+    this.isUsed = true
     if (remoteId !== undefined) (this.#heardMs ??= new Map()).set(remoteId, deps.clock.monotonicMs())
     if (names?.length === 0) return
     this.#connection.sendMessage((out) => {

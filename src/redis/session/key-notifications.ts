@@ -1,9 +1,10 @@
 // Turns the notices about keys into the messages of Redis's keyspace notifications.
 import { mayRead } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
-import { topicOfBytes } from '../../services/events/binary-topics.ts'
+import { latin1OfTopic, topicOfBytes } from '../../services/events/binary-topics.ts'
 import type { KeyChange } from '../../services/streams/key-feed.ts'
 import { bitOfFlag } from '../../state/key-events.ts'
+import type { StateReader } from '../../state/state-reader.ts'
 import { literalStart } from '../protocol/glob.ts'
 
 const CHANNEL_START = '__key'
@@ -19,6 +20,14 @@ export function mayBeAboutKeys(name: string, isPattern: boolean): boolean {
 export function databaseNumberIn(name: string): number | null {
   const text = /^__key(?:space|event)@(\d|1[0-5])__/.exec(name)?.[1]
   return text === undefined ? null : Number(text)
+}
+
+/** Whether a channel has the name of a key that the caller may not read. */
+export function revealsKey(topic: string, caller: Caller, reader: StateReader): boolean {
+  const [, number, name] = /^__keyspace@(\d+)__:(.*)/s.exec(latin1OfTopic(topic)) ?? []
+  return (
+    name !== undefined && !mayRead(caller, { name, space: reader.databaseOf(caller.entityId, Number(number)).space })
+  )
 }
 
 export function* notificationsOf(

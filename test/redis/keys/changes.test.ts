@@ -157,3 +157,12 @@ test('a new copy of the cache only disconnects the subscribers of the cache', as
   await ofCache.ended()
   expect(await heardBy(ofValues)).toEqual([])
 })
+
+test('a restricted key does not learn names from the subscriptions or the redirections of others', async () => {
+  const [key, target] = [await restrictedKey(), await node.connect(token)]
+  await connect(`CLIENT TRACKING ON BCAST REDIRECT ${(await target.line('CLIENT ID')) as number}`)
+  await run(writer, 'SUBSCRIBE __keyspace@0__:secret; SUBSCRIBE __keyspace@0__:own:a')
+
+  expect(await run(target, `AUTH ${key}; PUBSUB CHANNELS`)).toEqual(['OK', ['__keyspace@0__:own:a']])
+  await target.ended()
+})
