@@ -59,7 +59,9 @@ export function ranksOf(first: number, last: number, count: number): [start: num
 
 export function pairsOf<Text>(command: string, texts: readonly Text[]): [Text, Text][] {
   if (texts.length % 2 !== 0) fail(wrongCount(command))
-  return Array.from({ length: texts.length / 2 }, (_, at) => [texts[2 * at] as Text, texts[2 * at + 1] as Text])
+  const pairs: [Text, Text][] = []
+  for (let at = 0; at < texts.length; at += 2) pairs.push([texts[at] as Text, texts[at + 1] as Text])
+  return pairs
 }
 
 /** The keys after their number, which is the first argument. */

@@ -44,6 +44,7 @@ interface Scope {
   number: number | null
   readonly isScript: boolean
   readonly isReadOnly: boolean
+  context?: PlanContext
 }
 
 export class JobRun {
@@ -142,7 +143,9 @@ export class JobRun {
       return 0
     }
     if (scope.number === null && needsDatabase(access)) throw new RedisError(NO_DATABASE)
-    const context = this.#contextOf(scope.number ?? job.number, scope)
+    if (scope.context?.number !== (scope.number ?? job.number))
+      scope.context = this.#contextOf(scope.number ?? job.number, scope)
+    const { context } = scope
     if (plan !== undefined) {
       const bytes = args.map(bytesOf)
       const { operations, reply } = plan(bytes, context)

@@ -273,8 +273,22 @@ function pagesAhead(parent: Node, at: number, aheadCount: number): number[] {
 
 function spliced(node: Node, at: number, count: number, keys: readonly string[], items: Node['items']): Node {
   const allKeys = node.keys.toSpliced(at, count, ...keys)
-  if (!node.isLeaf && allKeys.length > 0) allKeys[0] = ''
-  return nodeOf(node.isLeaf, allKeys, node.items.toSpliced(at, count, ...items))
+  const { isLeaf } = node
+  const next = {
+    isLeaf,
+    keys: allKeys,
+    items: node.items.toSpliced(at, count, ...items),
+    count: node.count,
+    sizeBytes: node.sizeBytes,
+  }
+  const add = (sign: number, key = '', item: string | Child = ''): void => {
+    next.count += sign * (typeof item === 'string' ? 1 : item.count)
+    next.sizeBytes += sign * sizeOfEntry(key, item)
+  }
+  for (let one = at; one < Math.min(at + count, node.items.length); one += 1) add(-1, node.keys[one], node.items[one])
+  items.forEach((item, one) => add(1, keys[one], item))
+  if (!isLeaf && allKeys[0]) [next.sizeBytes, allKeys[0]] = [next.sizeBytes - allKeys[0].length, '']
+  return next
 }
 
 const childrenOf = ({ nodes }: Pieces, firstPage: number): Child[] =>

@@ -112,6 +112,7 @@ export class Stream {
   }
 
   deleteFirst(count: number): void {
+    if (count === 0) return
     const { collection, entries } = this
     const allCount = collection.trees.reduce((sum, tree) => sum + tree.count, 0)
     if (!collection.isFasterToRefill(allCount, allCount - count)) return entries.deleteRange(0, count)
