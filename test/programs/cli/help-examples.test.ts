@@ -33,6 +33,7 @@ let node: HttpNode
 let folder: string
 beforeAll(async () => {
   node = await HttpNode.start()
+  for (const name of ['user:1', 'team:1']) redis.keys.set(name, { value: 'a' })
   redisPort = await redis.start()
   folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
   await writeFile(path.join(folder, 'insic'), `#!/bin/sh\nexec '${process.execPath}' '${INSIC}' "$@"\n`)
