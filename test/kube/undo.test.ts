@@ -186,7 +186,7 @@ test(
 )
 
 test(
-  'the whole cluster is restored to the moment before the flush, and gets an archive of its own',
+  'the whole cluster is restored to the moment before the flush, and gets its own archive',
   async () => {
     const { clusterId = '' } = await release.status()
     await release.scale(0)

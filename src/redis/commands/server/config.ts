@@ -11,7 +11,7 @@ import { fail, lower, pairsOf, shown } from '../options.ts'
 import { memoryOf } from './info.ts'
 
 const NOTIFY = 'notify-keyspace-events'
-/** What the flag A stands for. */
+/** The flags that A includes. */
 const ALL_FLAGS = NOTIFY_FLAGS.slice(0, NOTIFY_FLAGS.indexOf('n'))
 
 async function parametersOf(connection: RedisConnection): Promise<Map<string, string>> {
