@@ -184,9 +184,9 @@ describe('the thread that reads long ranges', () => {
     )
     const scan = store.scan(all)
     expect(await scan.next(1_000)).toHaveLength(1_000)
-    const answer = scan.next(1_000)
-    await threads[0]?.terminate()
-    await expect(answer).rejects.toMatchObject({ code: 'OVERLOADED' })
+    // Otherwise, the thread could answer before it ends.
+    for (const thread of threads) thread.postMessage = () => void thread.terminate()
+    await expect(scan.next(1_000)).rejects.toMatchObject({ code: 'OVERLOADED' })
     await scan.close()
     const second = store.scan(all)
     expect(await second.skip(10_000)).toBe(3_000)
