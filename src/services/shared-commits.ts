@@ -1,5 +1,6 @@
 // Puts the small writes that the connections of one API key send at the same time into one command. The overhead of a command is greater
 // than the cost of such a write. Only for callers that never see a revision, because the writes share theirs.
+import { whenGathered } from './fairness/gathering.ts'
 import { InsiError } from '../base/errors.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
@@ -45,8 +46,8 @@ export class SharedCommits {
     if (known?.caller.entityId === caller.entityId && known.waiting.length < BATCH_COMMANDS_MAX) return known
     const group: Group = { caller, waiting: [] }
     open.set(caller.presentedKeyUuid, group)
-    this.#deps.replicator.channel.schedule(() => {
-      open.delete(caller.presentedKeyUuid)
+    whenGathered(this.#deps.replicator.channel, group.waiting, () => {
+      if (open.get(caller.presentedKeyUuid) === group) open.delete(caller.presentedKeyUuid)
       this.#commit(group).catch((error: unknown) => group.waiting.forEach(({ reject }) => reject(error)))
     })
     return group

@@ -1,5 +1,6 @@
 // Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
 // Jobs that arrive in the meantime share the next one.
+import { whenGathered } from '../../services/fairness/gathering.ts'
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -84,7 +85,7 @@ export class JobSender {
     this.#lanes.set(lane, queue)
     while (queue.length > 0) {
       // Other connections may have sent jobs at the same time.
-      await new Promise<void>((resolve) => this.#deps.replicator.channel.schedule(resolve))
+      await new Promise<void>((resolve) => whenGathered(this.#deps.replicator.channel, queue, resolve))
       const taken = queue.splice(0, countWithRoom(queue)).filter((one) => this.#isWanted(one))
       if (taken.length === 0) continue
       const outcomes = await this.#outcomesOf(lane, space, taken).catch((error: unknown) =>
