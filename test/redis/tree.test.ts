@@ -17,6 +17,11 @@ class StoredTree implements PageStore {
     return decodeNode((this.pages.get(page) as Buffer).toString('latin1'))
   }
 
+  cached(_id: Buffer, page: number): Node | undefined {
+    const bytes = this.pages.get(page)
+    return bytes && decodeNode(bytes.toString('latin1'))
+  }
+
   piecesOf(): number[] {
     return []
   }
@@ -121,4 +126,13 @@ test('a queue needs a few pages for each step, and no more after many pops', () 
   }
   stored.commit((tree) => tree.deleteRange(1, tree.count))
   expect(stored.pages.size).toBe(0)
+})
+
+test('replacing a value writes only its leaf', () => {
+  const stored = new StoredTree()
+  stored.commit((tree) => Array.from({ length: 20_000 }, (_, at) => tree.set(`field ${at}`, 'old')))
+  expect(stored.commit((tree) => tree.set('field 777', 'new'))).toBe(1)
+  expect(stored.commit((tree) => tree.delete('field 778'))).toBeGreaterThan(1)
+  stored.commit((tree) => expect([tree.get('field 777'), tree.count]).toEqual(['new', 19_999]))
+  stored.check()
 })

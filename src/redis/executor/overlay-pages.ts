@@ -53,6 +53,10 @@ export class OverlayPages implements PageStore {
     return bytes.toString('latin1')
   }
 
+  cached(id: Buffer, number: number): Node | undefined {
+    return this.#nodes.get(id)?.get(number)
+  }
+
   /** Frees the memory of the nodes. */
   forget(): void {
     this.#nodes.clear()

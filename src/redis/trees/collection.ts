@@ -5,7 +5,7 @@
 import type { HeadType } from '../../contract/collection-types.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { PAGE_KEY_BYTES, PIECES_MARK, decodeHead, encodeHead } from '../../state/collection-records.ts'
-import { EMPTY_NODE, decodeNode, encodeNode, pack, unpack } from './nodes.ts'
+import { EMPTY_NODE, decodeNode, encodeNode, hasSameChildren, pack, unpack } from './nodes.ts'
 import type { Child, Node } from './nodes.ts'
 import { Tree } from './tree.ts'
 import type { Pages } from './tree.ts'
@@ -44,6 +44,8 @@ export interface CollectionState {
 /** The stored pages of all collections in a space. */
 export interface PageStore extends Pick<Pages, 'count' | 'visit'> {
   read(id: Buffer, page: number, following?: () => readonly number[]): Node
+  /** Like read(), if the node is still in memory. */
+  cached(id: Buffer, page: number): Node | undefined
   /** Of a page that has been read. */
   sizeBytesOf(id: Buffer, page: number): number
   /** The same for the pages that have its pieces. */
@@ -99,6 +101,10 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
   for (let { freed } = state; freed !== null; freed = freed.others) remove(freed.page)
   const pageOf = ({ node, page }: Child): number => {
     if (node === null) return page
+    if (state.id !== null && hasSameChildren(node, store.cached(state.id, page))) {
+      for (const child of node.items as readonly Child[]) pageOf(child)
+      return page
+    }
     id ??= newId()
     remove(page)
     const text = encodeNode(node, pageOf)

@@ -86,6 +86,15 @@ export function unpack(packed: string): string[] {
   return texts
 }
 
+/** Whether both are inner nodes with the same encoding. Children keep their pages, so replacing a value only changes its leaf. */
+export function hasSameChildren(node: Node, stored: Node | undefined): boolean {
+  if (node.isLeaf || stored?.isLeaf !== false || node.items.length !== stored.items.length) return false
+  return (node.items as readonly Child[]).every(({ count, page }, at) => {
+    const before = stored.items[at] as Child
+    return count === before.count && page === before.page && node.keys[at] === stored.keys[at]
+  })
+}
+
 /** `pageOf` stores a child if necessary. */
 export function encodeNode({ isLeaf, items, keys }: Node, pageOf: (child: Child) => number): string {
   let text = varint(Number(isLeaf))
