@@ -1,6 +1,6 @@
 // Remembers the scripts that clients have sent, by their SHA-1 hash, and forgets those that were not used for longest. Clients then send them
 // again.
-import { createHash } from 'node:crypto'
+import { hash as digest } from 'node:crypto'
 import type { EntityId } from '../../state/commands/commands.ts'
 
 const BYTES_MAX = 16 * 1024 * 1024
@@ -20,7 +20,7 @@ export class LoadedScripts {
 
   /** Returns the hash. */
   add(entityId: EntityId, text: Buffer): string {
-    const hash = createHash('sha1').update(text).digest('hex')
+    const hash = digest('sha1', text)
     if (this.get(entityId, hash) !== undefined) return hash
     const own = this.#entities.get(entityId) ?? { texts: new Map<string, Buffer>(), sizeBytes: 0 }
     this.#use(entityId, own)

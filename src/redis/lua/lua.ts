@@ -16,9 +16,21 @@ import { PRELUDE } from './prelude.ts'
 import type { Resp3Value, ScriptValue } from './script-values.ts'
 
 /** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
-type Api = Readonly<
-  Record<string, ApiFunction> & Record<'lua_gettop' | 'lua_pushlstring' | 'lua_tolstring' | 'lua_type', ApiFunction>
->
+type Api = Readonly<Record<string, ApiFunction> & Record<`lua_${FrequentName}`, ApiFunction>>
+/** These are called directly, which is faster than by name. */
+type FrequentName =
+  | 'createtable'
+  | 'gettop'
+  | 'pushlstring'
+  | 'pushnumber'
+  | 'pushstring'
+  | 'rawget'
+  | 'rawgeti'
+  | 'rawset'
+  | 'rawseti'
+  | 'settop'
+  | 'tolstring'
+  | 'type'
 type ApiFunction = (...args: readonly number[]) => number
 
 /** Fields of the tables for replies and errors. */
@@ -40,6 +52,7 @@ const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT, 
 
 const [REGISTRY, GLOBALS] = [-10_000, -10_002]
 const COUNT_HOOK = 8
+const COLLECT_ALL = 2
 const OUT_OF_MEMORY = 4
 /** How often the steps are counted. */
 const STEPS_PER_COUNT = 10_000
@@ -191,12 +204,12 @@ export class Lua {
       if ('failure' in compiled) return compiled.failure
       this.#begin(compiled)
       for (const [name, values] of Object.entries(lists)) {
-        this.#pushBytes(Buffer.from(name))
+        this.#pushBytes(name)
         this.#push(values)
-        this.#call('lua_rawset', this.#state, GLOBALS)
+        this.#api.lua_rawset(this.#state, GLOBALS)
       }
-      this.#call('lua_rawgeti', this.#state, REGISTRY, this.#randomSeed)
-      this.#call('lua_pushnumber', this.#state, seed)
+      this.#api.lua_rawgeti(this.#state, REGISTRY, this.#randomSeed)
+      this.#api.lua_pushnumber(this.#state, seed)
       this.#call('lua_call', this.#state, 1, 0)
       const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
       if (code === OUT_OF_MEMORY) throw scriptMemory.error()
@@ -220,6 +233,8 @@ export class Lua {
 
   /** The memory from the end of the heap up to `zerosEnd` must be zero. */
   #takeImage(zerosEnd = this.#bytes.length): Image {
+    // Otherwise, each script would repeat the same part of a collection.
+    this.#call('lua_gc', this.#state, COLLECT_ALL, 0)
     const all = new Uint8Array(this.#memory.buffer, 0, Math.min(zerosEnd, this.#bytes.length))
     let usedEnd = all.length
     while (ZEROS.equals(all.subarray(usedEnd - ZEROS.length, usedEnd))) usedEnd -= ZEROS.length
@@ -264,7 +279,7 @@ export class Lua {
     if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
     this.compileCount += 1
     this.#reset(this.#initial)
-    this.#call('lua_rawgeti', this.#state, REGISTRY, this.#dump)
+    this.#api.lua_rawgeti(this.#state, REGISTRY, this.#dump)
     const isCompiled = this.#load(text) === 0 && this.#call('lua_pcall', this.#state, 1, 1, 0) === 0
     // A buffer from the shared pool would keep a much larger one in memory.
     const code = isCompiled ? this.#bytesAt(-1) : undefined
@@ -279,7 +294,7 @@ export class Lua {
 
   /** The text of an error that nothing has caught. Those of commands also say where. */
   #failure(start: string): ScriptValue {
-    if (this.#call('lua_type', this.#state, -1) !== TABLE) {
+    if (this.#api.lua_type(this.#state, -1) !== TABLE) {
       const text = this.#bytesAt(-1)?.toString('latin1').replace(PRELUDE_LINE, '') ?? 'unknown error'
       return errorOf(Buffer.from(start), Buffer.from(text, 'latin1'))
     }
@@ -310,23 +325,23 @@ export class Lua {
       this.#bytesAt(-1)
         ?.toString()
         .replace(/^(.+): $/, ' ($1)') ?? ''
-    this.#call('lua_settop', this.#state, -2)
+    this.#api.lua_settop(this.#state, -2)
     this.#pushField('where', Buffer.from(where))
     return this.#call('lua_error', this.#state)
   }
 
   #push(value: ScriptValue): void {
     if (value === null) this.#call('lua_pushboolean', this.#state, 0)
-    else if (typeof value === 'number') this.#call('lua_pushnumber', this.#state, value)
+    else if (typeof value === 'number') this.#api.lua_pushnumber(this.#state, value)
     else if (typeof value === 'string' || value instanceof Uint8Array) this.#pushBytes(value)
     else if (Array.isArray(value)) {
-      this.#call('lua_createtable', this.#state, value.length, 0)
+      this.#api.lua_createtable(this.#state, value.length, 0)
       for (const [at, one] of (value as readonly ScriptValue[]).entries()) {
         this.#push(one)
-        this.#call('lua_rawseti', this.#state, -2, at + 1)
+        this.#api.lua_rawseti(this.#state, -2, at + 1)
       }
     } else {
-      this.#call('lua_createtable', this.#state, 0, 1)
+      this.#api.lua_createtable(this.#state, 0, 1)
       if ('ok' in value) this.#pushField('ok', value.ok)
       else if ('err' in value) this.#pushField('err', value.err)
     }
@@ -343,15 +358,15 @@ export class Lua {
 
   /** Sets a field of the table on top of the stack. */
   #pushField(name: FieldName, value: Uint8Array): void {
-    this.#call('lua_pushstring', this.#state, this.#names.get(name) ?? 0)
+    this.#api.lua_pushstring(this.#state, this.#names.get(name) ?? 0)
     this.#pushBytes(value)
-    this.#call('lua_rawset', this.#state, -3)
+    this.#api.lua_rawset(this.#state, -3)
   }
 
   /** What a script returns. Like in Redis, fractions are cut off, and lists end before the first nil. */
   #valueAt(at: number, level = 0): ScriptValue {
     this.#countReturned(VALUE_OVERHEAD_BYTES)
-    const type = this.#call('lua_type', this.#state, at)
+    const type = this.#api.lua_type(this.#state, at)
     if (type === NUMBER) return Math.trunc(this.#call('lua_tonumber', this.#state, at))
     if (type === BOOLEAN) return this.#call('lua_toboolean', this.#state, at) === 1 ? 1 : null
     if (type === STRING) return this.#returned(this.#bytesAt(at) ?? Buffer.alloc(0))
@@ -367,10 +382,10 @@ export class Lua {
     if (typed !== undefined) return typed
     const values: ScriptValue[] = []
     for (;;) {
-      this.#call('lua_rawgeti', this.#state, -1, values.length + 1)
-      const isEnd = this.#call('lua_type', this.#state, -1) === 0
+      this.#api.lua_rawgeti(this.#state, -1, values.length + 1)
+      const isEnd = this.#api.lua_type(this.#state, -1) === 0
       if (!isEnd) values.push(this.#valueAt(-1, level + 1))
-      this.#call('lua_settop', this.#state, -2)
+      this.#api.lua_settop(this.#state, -2)
       if (isEnd) return values
     }
   }
@@ -426,10 +441,10 @@ export class Lua {
 
   /** Calls `read` with a field of that table on top of the stack, if it has this type. */
   #withField<Value>(name: FieldName, type: number, read: () => Value): Value | undefined {
-    this.#call('lua_pushstring', this.#state, this.#names.get(name) ?? 0)
-    this.#call('lua_rawget', this.#state, -2)
-    const value = this.#call('lua_type', this.#state, -1) === type ? read() : undefined
-    this.#call('lua_settop', this.#state, -2)
+    this.#api.lua_pushstring(this.#state, this.#names.get(name) ?? 0)
+    this.#api.lua_rawget(this.#state, -2)
+    const value = this.#api.lua_type(this.#state, -1) === type ? read() : undefined
+    this.#api.lua_settop(this.#state, -2)
     return value
   }
 
@@ -484,7 +499,7 @@ export class Lua {
         } catch (error) {
           if (!(error instanceof LuaError)) throw error
           // The stack may be full.
-          this.#call('lua_settop', this.#state, 0)
+          this.#api.lua_settop(this.#state, 0)
           stack.push(error.message)
           return this.#call('lua_error', this.#state)
         }
