@@ -121,8 +121,9 @@ export interface Struct<Value> extends Field<Readonly<Value>> {
 /** An object with the given fields, in this order. */
 export function struct<Value extends object>(fields: FieldsOf<Value>): Struct<Value> {
   const entries = Object.entries(fields) as [keyof Value, Field<Value[keyof Value]>][]
-  // Objects that have all their properties from the start are much faster to create.
-  const blank = Object.fromEntries(entries.map(([name]) => [name, undefined])) as Value
+
+  // With the same shape, they are much faster to use.
+  const members = entries.map(([name, { absent, read, write }]) => ({ name, field: { absent, read, write } }))
   const openAt = entries.findIndex(([, { isOpenEnded }]) => isOpenEnded === true)
   const [misplaced] = entries.find(([, { absent }], at) => openAt !== -1 && at > openAt && absent === undefined) ?? []
   assert(misplaced === undefined, `${String(misplaced)} follows an added field, so it must be one as well`)
@@ -130,15 +131,17 @@ export function struct<Value extends object>(fields: FieldsOf<Value>): Struct<Va
     fields,
     isOpenEnded: openAt !== -1,
     write: (writer, value) => {
-      const isWritten = ([name, { absent }]: (typeof entries)[number]): boolean => absent?.value !== value[name]
-      const count = openAt === -1 ? entries.length : Math.max(openAt, entries.findLastIndex(isWritten) + 1)
-      for (const [name, field] of count === entries.length ? entries : entries.slice(0, count)) {
+      let count = members.length
+      if (openAt !== -1)
+        count = Math.max(openAt, members.findLastIndex(({ name, field }) => field.absent?.value !== value[name]) + 1)
+      for (const { name, field } of members) {
+        if ((count -= 1) < 0) break
         field.write(writer, value[name])
       }
     },
     read: (reader) => {
-      const value = { ...blank }
-      for (const [name, field] of entries) {
+      const value = {} as Value
+      for (const { name, field } of members) {
         value[name] = field.absent !== undefined && reader.atEnd ? field.absent.value : field.read(reader)
       }
       return value

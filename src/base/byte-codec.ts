@@ -98,6 +98,13 @@ export class ByteWriter {
     return this.uint32(value.length).raw(value)
   }
 
+  /** The same for what `write` adds. */
+  sized32(write: () => void): void {
+    const at = this.#reserve(4)
+    write()
+    this.#bytes.writeUInt32BE(this.#length - at - 4, at)
+  }
+
   text(value: string): this {
     const sizeBytes = Buffer.byteLength(value)
     return this.uint16(sizeBytes).rawText(value, sizeBytes)

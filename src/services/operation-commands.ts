@@ -79,7 +79,19 @@ export function createCommandOf(
       }
       case 'put': {
         const { expiresAtMs, isCollection, isFree, keepsPages, value } = operation
-        return { type: 'kv.put', ...writeTarget, value, expiresAtMs, isCollection, keepsPages, isFree }
+        const put = {
+          type: 'kv.put',
+          timeMs,
+          space,
+          entityId,
+          key,
+          value,
+          expiresAtMs,
+          isCollection,
+          keepsPages,
+          isFree,
+        } as const
+        return writeTarget === target ? put : { ...put, evict }
       }
       case 'notice':
         return { type: 'kv.notice', ...target, event: operation.event }

@@ -35,9 +35,15 @@ export interface RecordContent {
 }
 
 /** Encodes a record for `key`. Copies `payload`. */
-export function encodeRecord(key: Uint8Array, revision: number, expiresAtMs: number, payload: Uint8Array): Buffer {
+export function encodeRecord(
+  key: Uint8Array,
+  revision: number,
+  expiresAtMs: number,
+  payload: Uint8Array,
+  version = RECORD_VERSION,
+): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_HEADER_SIZE_BYTES + payload.length)
-  bytes[0] = RECORD_VERSION
+  bytes[0] = version
   bytes.writeUIntBE(revision, REVISION_OFFSET, 6)
   bytes.writeUIntBE(expiresAtMs, EXPIRY_OFFSET, 6)
   bytes.set(payload, RECORD_HEADER_SIZE_BYTES)
@@ -47,17 +53,12 @@ export function encodeRecord(key: Uint8Array, revision: number, expiresAtMs: num
 
 /** The same for the head of a collection. */
 export function encodeHeadRecord(key: Uint8Array, revision: number, expiresAtMs: number, payload: Uint8Array): Buffer {
-  const bytes = encodeRecord(key, revision, expiresAtMs, payload)
-  bytes[0] = COLLECTION_VERSION
-  bytes.writeUInt32BE(checksum(key, bytes), CRC_OFFSET)
-  return bytes
+  return encodeRecord(key, revision, expiresAtMs, payload, COLLECTION_VERSION)
 }
 
 /** Encodes a record for `key` whose payload is lost. */
 export function encodeLostRecord(key: Uint8Array, revision: number, expiresAtMs: number): Buffer {
-  const bytes = encodeRecord(key, revision, expiresAtMs, NO_PAYLOAD)
-  bytes[0] = LOST_VERSION
-  return bytes
+  return encodeRecord(key, revision, expiresAtMs, NO_PAYLOAD, LOST_VERSION)
 }
 
 /** Decodes the record stored under `key`. Throws InsiError RECORD_CORRUPT if it is not what was written. */

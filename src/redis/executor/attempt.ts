@@ -152,12 +152,10 @@ export class Attempt {
     ]
     const store = (isFree: (space: Space) => boolean): Promise<boolean> => {
       const operations = changes.map((one): StoreOperation => {
-        if (one.isDeleted || one.value !== null) return { op: 'put', ...one, isFree: isFree(one.space) }
-        return updateOf(
-          one.key,
-          { space: one.space, valueBytesMax: 0 },
-          { expiry: { type: 'at', ms: one.expiresAtMs } },
-        )
+        const { expiresAtMs, isCollection, key, keepsPages, space, value } = one
+        if (one.isDeleted || value !== null)
+          return { op: 'put', space, key, value, expiresAtMs, isCollection, keepsPages, isFree: isFree(space) }
+        return updateOf(key, { space, valueBytesMax: 0 }, { expiry: { type: 'at', ms: expiresAtMs } })
       })
       return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
     }

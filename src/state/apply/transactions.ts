@@ -1,5 +1,6 @@
 // Runs several operations in one log entry. A txn is atomic. The operations in a batch are independent, and `guarded` can be both.
 import { must, unreachable } from '../../base/assert.ts'
+import { latin1Of } from '../../base/latin1.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
 import { isLongString } from '../collection-records.ts'
 import { entriesUsedBy, isLarger } from '../commands/command-needs.ts'
@@ -166,7 +167,7 @@ function isRead(command: OperationCommand): boolean {
 }
 
 function placeOf({ key, space }: Compare): string {
-  return space + Buffer.from(key).toString('latin1')
+  return space + latin1Of(key)
 }
 
 function holds(tx: EntryContext, cell: Cell, compare: Compare): boolean {

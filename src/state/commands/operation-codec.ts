@@ -22,7 +22,8 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import { struct } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
-import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
+import { ByteReader, MalformedBytes } from '../../base/byte-codec.ts'
+import type { ByteWriter } from '../../base/byte-codec.ts'
 import { BATCH_COMMANDS_MAX, GUARDED_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../../contract/limits.ts'
 import type {
   BatchCommand,
@@ -79,11 +80,7 @@ export const OPERATION_FORMATS: {
       void writeKey(writer, command, command.isStrict ? STRICT_SET_BIT : 0)
         .uint48(command.ttlMs)
         .raw(command.value),
-    read: (reader) => {
-      const code = reader.uint8()
-      const command = { ...readWriteKey(reader, code & ~STRICT_SET_BIT), ttlMs: reader.uint48(), value: reader.rest() }
-      return code & STRICT_SET_BIT ? { ...command, isStrict: true } : command
-    },
+    read: readSet,
   },
   'kv.setnx': {
     code: 2,
@@ -142,7 +139,7 @@ export const OPERATION_FORMATS: {
   'kv.get': { code: 9, ...onlyKey },
   'kv.update': { code: 10, ...keyAnd(update) },
   'kv.copy': { code: 11, ...keyAnd(copy) },
-  'kv.put': { code: 61, ...keyAnd(put) },
+  'kv.put': { code: 61, write: keyAnd(put).write, read: readPut },
   'kv.notice': { code: 62, ...keyAnd(struct({ event: shortText })) },
   'kv.receipt': {
     code: 60,
@@ -165,8 +162,37 @@ export function writeOperation(writer: ByteWriter, command: OperationCommand): v
 
 /** Returns undefined if the type is not an operation. */
 export function readOperation(reader: ByteReader, typeCode: number, timeMs: number): OperationCommand | undefined {
+  // The most frequent ones are built without spreading, which takes ten times as long.
+  if (typeCode === OPERATION_FORMATS['kv.put'].code) return readPut(reader, timeMs)
+  if (typeCode === OPERATION_FORMATS['kv.set'].code) return readSet(reader, timeMs)
   const kind = OPERATIONS_BY_CODE.get(typeCode)
   return kind && ({ type: kind.type, timeMs, ...kind.format.read(reader) } as OperationCommand)
+}
+
+function readSet(reader: ByteReader, timeMs = 0): CommandOf<'kv.set'> {
+  const code = reader.uint8()
+  const { entityId, evict, key, space } = readWriteKey(reader, code & ~STRICT_SET_BIT)
+  const plain = { type: 'kv.set', timeMs, space, entityId, key, ttlMs: reader.uint48(), value: reader.rest() } as const
+  const command = evict === true ? { ...plain, evict } : plain
+  return code & STRICT_SET_BIT ? { ...command, isStrict: true } : command
+}
+
+function readPut(reader: ByteReader, timeMs = 0): CommandOf<'kv.put'> {
+  const { entityId, evict, key, space } = readWriteKey(reader)
+  const { expiresAtMs, isCollection, isFree, keepsPages, value } = put.read(reader)
+  const command = {
+    type: 'kv.put',
+    timeMs,
+    space,
+    entityId,
+    key,
+    value,
+    expiresAtMs,
+    isCollection,
+    keepsPages,
+    isFree,
+  } as const
+  return evict === true ? { ...command, evict } : command
 }
 
 /** Estimated size of an operation including its header. */
@@ -291,12 +317,10 @@ function writeOperations(
   countMax: number,
 ): ByteWriter {
   assert(operations.length <= countMax, 'the operations are within the limit')
-  writer.uint16(operations.length)
+  writer.uint16(operations.length).expect(operations.reduce((sum, one) => sum + operationSizeBytes(one), 0))
   for (const operation of operations) {
     assert(operation.entityId === entityId, 'all operations have the same entity')
-    const bytes = new ByteWriter(operationSizeBytes(operation)).uint8(OPERATION_FORMATS[operation.type].code)
-    writeOperation(bytes, operation)
-    writer.bytes32(bytes.finish())
+    writer.sized32(() => writeOperation(writer.uint8(OPERATION_FORMATS[operation.type].code), operation))
   }
   return writer
 }
@@ -320,16 +344,17 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
 
 function readCompare(reader: ByteReader): Compare {
   const typeCode = reader.uint8()
-  const target = { space: readSpace(reader), key: reader.bytes16() }
+  const space = readSpace(reader)
+  const key = reader.bytes16()
   switch (typeCode) {
     case COMPARE_CODES.value:
-      return { type: 'value', ...target, value: reader.bytes32() }
+      return { type: 'value', space, key, value: reader.bytes32() }
     case COMPARE_CODES.exists:
-      return { type: 'exists', ...target }
+      return { type: 'exists', space, key }
     case COMPARE_CODES.missing:
-      return { type: 'missing', ...target }
+      return { type: 'missing', space, key }
     case COMPARE_CODES.revision:
-      return { type: 'revision', ...target, revision: reader.uint48() }
+      return { type: 'revision', space, key, revision: reader.uint48() }
     default:
       throw new MalformedBytes('a comparison has an unknown type')
   }
