@@ -24,13 +24,13 @@ const HELP = `npm run bench -- [options]
 Compares three nodes with etcd and Valkey.
   --seconds N      seconds per measurement (default 3)
   --runs N         measurements per row, of which the median is printed (default 3)
+  --warm-up N      seconds of load before each row is measured, also with --http (default 8)
   --only TEXT      measure only the rows that contain TEXT
 To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
   --quick          with --compare, fewer and shorter rounds: about two minutes instead of fifteen
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --http           throughput and latency of HTTP on one node and three, compared with a bare server and etcd's gateway
-  --warm-up N      with --http, seconds of load before each row is measured (default 8)
   --connections N  with --http or --compare, connections of the load generator (default 64)
   --collections    the cost of commands on small and large collections
   --disk           bytes written for each small commit. Needs Linux, and an idle disk for TMPDIR
@@ -114,7 +114,7 @@ async function main(): Promise<void> {
   if (options.startup) return measureStartup()
   const { only } = options
   if (options.http) return measureHttp({ connectionCount, only, runCount, seconds, warmUpSeconds })
-  return measureRatios({ only, runCount, seconds })
+  return measureRatios({ warmUpSeconds: wholeNumber('warm-up', options['warm-up'], 1, HELP), only, runCount, seconds })
 }
 
 await main()

@@ -39,11 +39,12 @@ type Row = readonly [name: string, peer: keyof typeof PEERS, ours: Measure, thei
 interface Settings {
   readonly runCount: number
   readonly seconds: number
+  readonly warmUpSeconds: number
   /** Measures only the rows whose name contains this text. */
   readonly only: string
 }
 
-export async function measureRatios({ only, runCount, seconds }: Settings): Promise<void> {
+export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: Settings): Promise<void> {
   const folder = path.join(tmpdir(), `insi-ratios-${randomUUID()}`)
   const all = rowsOf(folder)
   const rows = all.filter(([name]) => name.includes(only))
@@ -67,14 +68,13 @@ export async function measureRatios({ only, runCount, seconds }: Settings): Prom
         const insi = await asTenant(added(targets, await startInsi(3)))
         for (const [name, , ours, theirs = ours] of own) {
           const rounds: (readonly [number, number])[] = []
-          // The first round warms up. The machine's speed varies, so a ratio compares runs that are only seconds apart.
-          for (let at = 0; at <= runCount; at += 1)
+          await ours(insi, warmUpSeconds)
+          await theirs(other, warmUpSeconds)
+          // The machine's speed varies, so a ratio compares runs that are only seconds apart.
+          for (let at = 0; at < runCount; at += 1)
             rounds.push([await ours(insi, seconds), await theirs(other, seconds)])
           const median = (of: (round: readonly [number, number]) => number): number =>
-            rounds
-              .slice(1)
-              .map(of)
-              .toSorted((one, next) => one - next)[Math.floor(runCount / 2)] ?? 0
+            rounds.map(of).toSorted((one, next) => one - next)[Math.floor(runCount / 2)] ?? 0
           const [speed, peerSpeed] = [median(([one]) => one), median(([, one]) => one)].map(
             (one) => `${Math.round(one)}${name.startsWith('one client') ? ` (${(1_000 / one).toFixed(2)} ms)` : ''}`,
           )
@@ -126,7 +126,7 @@ function rowsOf(folder: string): Row[] {
     ['durable GET', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
     ['durable GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
     ['durable SET', 'durable', redis(1, '-t', 'set')],
-    ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
+
     ['BullMQ, adding jobs', 'durable', addedPerSecond],
     ['BullMQ, processing jobs', 'durable', processedPerSecond],
     [
@@ -142,6 +142,8 @@ function rowsOf(folder: string): Row[] {
     ['one client through a follower: GET', 'durable', onFollower(oneClient(0, 'GET', 'one'))],
     ['one client through a follower: SET', 'durable', onFollower(oneClient(0, 'SET', 'one', VALUE))],
     ['one client through a follower: LPUSH', 'durable', onFollower(oneClient(0, 'LPUSH', 'list', VALUE))],
+    // Last, because its keys expire later.
+    ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
     ['one client through a follower: cache GET', 'memory', onFollower(oneClient(1, 'GET', 'one'))],
     ['one client through a follower: cache SET', 'memory', onFollower(oneClient(1, 'SET', 'one', VALUE))],
     ['cache SET', 'memory', redis(1, ...cache, 'set')],
