@@ -114,7 +114,7 @@ async function main(): Promise<void> {
   if (options.startup) return measureStartup()
   const { only } = options
   if (options.http) return measureHttp({ connectionCount, only, runCount, seconds, warmUpSeconds })
-  return measureRatios({ warmUpSeconds: wholeNumber('warm-up', options['warm-up'], 1, HELP), only, runCount, seconds })
+  return measureRatios({ only, runCount, seconds, warmUpSeconds })
 }
 
 await main()

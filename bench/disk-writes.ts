@@ -1,6 +1,6 @@
 // `npm run bench -- --disk`: how much one node writes for each small commit, as the kernel counts it for the process and for the device.
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { Redis } from 'ioredis'
 import { startInsi } from './targets.ts'
@@ -11,6 +11,8 @@ const WRITTEN_SECTORS_AT = 6
 
 export async function measureDiskWrites(): Promise<void> {
   const device = String(execFileSync('stat', ['-c', '%Hd:%Ld', tmpdir()])).trim()
+  if (!existsSync(`/sys/dev/block/${device}`))
+    return console.log('Skipped: set TMPDIR to a directory on a block device.')
   const { pids, redisPort = 0, stop, token } = await startInsi(1)
   const redis = new Redis({ port: redisPort, password: token })
   async function writtenAfterCommits(): Promise<number[]> {

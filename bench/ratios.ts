@@ -46,7 +46,11 @@ interface Settings {
 
 export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: Settings): Promise<void> {
   const folder = path.join(tmpdir(), `insi-ratios-${randomUUID()}`)
-  const all = rowsOf(folder)
+  const notes = [findEtcd() ?? 'etcd', 'valkey-server'].flatMap((program) => {
+    const { error, stdout } = spawnSync(program, ['--version'])
+    return error === undefined ? String(stdout).split('\n', 1) : []
+  })
+  const all = rowsOf(folder, notes)
   const rows = all.filter(([name]) => name.includes(only))
   if (rows.length === 0) {
     console.error(`No row contains "${only}". The rows are:\n${all.map(([name]) => `  ${name}`).join('\n')}`)
@@ -68,8 +72,8 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
         const insi = await asTenant(added(targets, await startInsi(3)))
         for (const [name, , ours, theirs = ours] of own) {
           const rounds: (readonly [number, number])[] = []
-          await ours(insi, warmUpSeconds)
-          await theirs(other, warmUpSeconds)
+          await ours(insi, Math.max(1, warmUpSeconds))
+          await theirs(other, Math.max(1, warmUpSeconds))
           // The machine's speed varies, so a ratio compares runs that are only seconds apart.
           for (let at = 0; at < runCount; at += 1)
             rounds.push([await ours(insi, seconds), await theirs(other, seconds)])
@@ -85,12 +89,13 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
         for (const target of targets) await target.stop()
       }
     }
+    console.log(`\n${notes.join('\n')}`)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
 }
 
-function rowsOf(folder: string): Row[] {
+function rowsOf(folder: string, notes: string[]): Row[] {
   const etcd = (depth: number, ...flags: string[]): Measure => {
     let choices = ETCD_CONNECTIONS
     return async ({ url }, seconds) => {
@@ -104,12 +109,22 @@ function rowsOf(folder: string): Row[] {
         ]
         speeds.push(
           Number(
-            (await run(path.join(folder, 'etcd-load'), [`-url=${url}`, `-duration=${seconds}s`, ...sizes, ...flags]))
-              .stdout,
+            (
+              await run(path.join(folder, 'etcd-load'), [
+                `-url=${url}`,
+                `-duration=${seconds / choices.length}s`,
+                ...sizes,
+                ...flags,
+              ])
+            ).stdout,
           ),
         )
       }
       choices = choices.filter((_, at) => speeds[at] === Math.max(...speeds))
+      if (speeds.length > 1)
+        notes.push(
+          `${[`etcd-load, ${depth * CONNECTIONS} in flight`, ...flags].join(' ')}: fastest with -connections=${choices[0]}`,
+        )
       return Math.max(...speeds)
     }
   }
@@ -125,6 +140,13 @@ function rowsOf(folder: string): Row[] {
     ['durable SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
     ['durable GET', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
     ['durable GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
+    ['durable SET, etcd in transactions of 16', 'etcd', redis(16, '-t', 'set'), etcd(1, '-together=16')],
+    [
+      'durable GET, etcd in transactions of 16',
+      'etcd',
+      withKeys(0, redis(16, '-t', 'get')),
+      etcd(1, '-together=16', '-get'),
+    ],
     ['durable SET', 'durable', redis(1, '-t', 'set')],
 
     ['BullMQ, adding jobs', 'durable', addedPerSecond],

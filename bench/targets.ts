@@ -1,4 +1,4 @@
-// Starts the servers to measure: a bare node:http server, Insi with one or more nodes, and etcd with three nodes.
+// Starts the servers to measure: a bare node:http server, Insi with one or more nodes, Valkey, and etcd with three nodes.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -179,7 +179,9 @@ export async function startValkey(isDurable = true): Promise<Target> {
   const [redisPort = 0] = await freePorts(1)
   const folder = mkdtempSync(path.join(tmpdir(), 'valkey-bench-'))
   const settings = ['--port', String(redisPort), '--bind', '127.0.0.1', '--dir', folder, '--save', '']
-  const durable = isDurable ? ['--appendonly', 'yes', '--appendfsync', 'always'] : []
+  const durable = isDurable
+    ? ['--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', '0']
+    : []
   const child = spawn('valkey-server', [...settings, ...durable], { stdio: 'ignore' })
   await until('Valkey', async () => {
     const { status } = spawnSync('valkey-cli', ['-p', String(redisPort), 'ping'])

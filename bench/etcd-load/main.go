@@ -1,4 +1,4 @@
-// Sends puts or linearizable gets to etcd over gRPC, and prints the requests per second.
+// Sends puts or linearizable gets to etcd over gRPC, and prints the operations per second.
 package main
 
 import (
@@ -20,6 +20,7 @@ func main() {
 	isGet := flag.Bool("get", false, "send gets instead of puts")
 	connections := flag.Int("connections", 64, "")
 	depth := flag.Int("depth", 1, "requests in progress on each connection")
+	together := flag.Int("together", 1, "operations in each request, as a transaction")
 	keys := flag.Int("keys", 100000, "")
 	valueBytes := flag.Int("value-bytes", 100, "")
 	duration := flag.Duration("duration", 4*time.Second, "")
@@ -43,15 +44,24 @@ func main() {
 	for at := range *connections * *depth {
 		workers.Go(func() {
 			for time.Since(start) < *duration {
-				key := keyOf(rand.IntN(*keys))
-				operation := etcd.OpPut(key, value)
-				if *isGet {
-					operation = etcd.OpGet(key)
+				operations := make([]etcd.Op, *together)
+				// A transaction cannot put a key twice.
+				share := *keys / *together
+				for one := range operations {
+					key := keyOf(one*share + rand.IntN(share))
+					operations[one] = etcd.OpPut(key, value)
+					if *isGet {
+						operations[one] = etcd.OpGet(key)
+					}
+				}
+				operation := operations[0]
+				if *together > 1 {
+					operation = etcd.OpTxn(nil, operations, nil)
 				}
 				if _, err := clients[at%*connections].Do(context.Background(), operation); err != nil {
 					log.Fatal(err)
 				}
-				count.Add(1)
+				count.Add(int64(*together))
 			}
 		})
 	}
