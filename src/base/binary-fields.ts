@@ -122,7 +122,7 @@ export interface Struct<Value> extends Field<Readonly<Value>> {
 export function struct<Value extends object>(fields: FieldsOf<Value>): Struct<Value> {
   const entries = Object.entries(fields) as [keyof Value, Field<Value[keyof Value]>][]
 
-  // With the same shape, they are much faster to use.
+  // Fields are much faster to use if they all have the same shape.
   const members = entries.map(([name, { absent, read, write }]) => ({ name, field: { absent, read, write } }))
   const openAt = entries.findIndex(([, { isOpenEnded }]) => isOpenEnded === true)
   const [misplaced] = entries.find(([, { absent }], at) => openAt !== -1 && at > openAt && absent === undefined) ?? []

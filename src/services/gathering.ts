@@ -1,7 +1,7 @@
 // Lets the clients that have just had their replies join the next commit. A commit costs as much as a dozen small writes.
 const TURNS_MAX = 6
 
-/** Calls `then` after the first turn of the event loop in which `waiting` has not grown. */
+/** Calls `then` after the first turn of the event loop in which `waiting` has not grown, or after TURNS_MAX turns. */
 export function whenGathered(
   channel: { schedule(work: () => void): void },
   waiting: readonly unknown[],

@@ -1,6 +1,6 @@
 // Puts the small writes that the connections of one API key send at the same time into one command. The overhead of a command is greater
 // than the cost of such a write. Only for callers that never see a revision, because the writes share theirs.
-import { whenGathered } from './fairness/gathering.ts'
+import { whenGathered } from './gathering.ts'
 import { InsiError } from '../base/errors.ts'
 import { currentTrace } from '../base/request-trace.ts'
 import { BATCH_COMMANDS_MAX } from '../contract/limits.ts'
@@ -24,7 +24,7 @@ interface Group {
 
 export class SharedCommits {
   readonly #deps: Parts<'commandOf' | 'proposer' | 'replicator'>
-  /** The groups of this turn of the event loop, by API key. */
+  /** The groups that writes can still join, by API key. */
   readonly #open: Readonly<Record<Space, Map<string, Group>>> = { value: new Map(), cache: new Map() }
 
   constructor(deps: Parts<'commandOf' | 'proposer' | 'replicator'>) {

@@ -233,7 +233,7 @@ export class Lua {
 
   /** The memory from the end of the heap up to `zerosEnd` must be zero. */
   #takeImage(zerosEnd = this.#bytes.length): Image {
-    // Otherwise, each script would repeat the same part of a collection.
+    // Otherwise, each script would repeat the same part of a garbage collection.
     this.#call('lua_gc', this.#state, COLLECT_ALL, 0)
     const all = new Uint8Array(this.#memory.buffer, 0, Math.min(zerosEnd, this.#bytes.length))
     let usedEnd = all.length

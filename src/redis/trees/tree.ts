@@ -3,7 +3,7 @@ import { must } from '../../base/assert.ts'
 import { EMPTY_NODE, nodeOf, sizeOfEntry } from './nodes.ts'
 import type { Child, Node } from './nodes.ts'
 
-/** A larger node is split. Each change rewrites a node on every level, so they are small. */
+/** A larger node is split. A change can rewrite a node on every level, so they are small. */
 const NODE_BYTES_MAX = 1024
 /** A node that has become smaller is merged with its neighbor if both fit into one. */
 const NODE_BYTES_MIN = NODE_BYTES_MAX / 4

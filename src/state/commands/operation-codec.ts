@@ -162,7 +162,7 @@ export function writeOperation(writer: ByteWriter, command: OperationCommand): v
 
 /** Returns undefined if the type is not an operation. */
 export function readOperation(reader: ByteReader, typeCode: number, timeMs: number): OperationCommand | undefined {
-  // The most frequent ones are built without spreading, which takes ten times as long.
+  // The most frequent operations skip the copy below.
   if (typeCode === OPERATION_FORMATS['kv.put'].code) return readPut(reader, timeMs)
   if (typeCode === OPERATION_FORMATS['kv.set'].code) return readSet(reader, timeMs)
   const kind = OPERATIONS_BY_CODE.get(typeCode)
