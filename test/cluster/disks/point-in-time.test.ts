@@ -85,8 +85,11 @@ afterAll(async () => {
 test(
   'a flush is undone across a change of leader and a broken archive, and later writes can be brought back',
   async () => {
+    // Otherwise, the archiver could create the directory again between two steps.
+    archiver.kill('SIGSTOP')
     await rename(`${place}log`, `${place}away`)
     await writeFile(`${place}log`, '')
+    archiver.kill('SIGCONT')
     await (
       await redis(shop)
     ).sendAll([
@@ -103,8 +106,10 @@ test(
       () => archiver.output.stderr.includes('will retry') || undefined,
       { timeoutMs: TIMEOUT_MS },
     )
+    archiver.kill('SIGSTOP')
     await rm(`${place}log`)
     await rename(`${place}away`, `${place}log`)
+    archiver.kill('SIGCONT')
     await archivedUntil(Date.now())
     const client = await redis(shop)
     await client.send('EVAL', `for i = 1, ${KEY_COUNT} do redis.call('SET', i, i) end`, 0)
