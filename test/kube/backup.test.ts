@@ -88,7 +88,8 @@ test(
     const writer = await release.startLoad(pods(3), WRITES)
     const { acknowledged, failed } = await writer.stop()
     const { clusterId = '' } = await release.status()
-    expect(await backUp()).toContain(`Restored:  1 tenants, ${acknowledged} values,`)
+    // The chart's default tenant, and that of the writer.
+    expect(await backUp()).toContain(`Restored:  2 tenants, ${acknowledged} values,`)
     await seenByReconciler(await successAfter(0))
 
     const [, , save = ''] = documented(BACK_UP)

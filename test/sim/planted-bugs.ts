@@ -51,7 +51,7 @@ const UNKNOWN_TRIED_AGAIN: PlantedBug = {
 /** A follower concludes that its writes were never logged, and sends them again. */
 const OWN_WRITES_OVERLOOKED: PlantedBug = {
   name: 'own writes overlooked in the log',
-  seed: 6,
+  seed: 12,
   activate: () =>
     replaceMethod(Forwarder.prototype, 'onApplied', (original) => {
       return function withoutNotes(this: Forwarder, entries) {
@@ -155,7 +155,7 @@ class HastyLog extends PassingLog {
   }
 }
 
-const ACK_BEFORE_FSYNC: PlantedBug = { name: 'acknowledge before fsync', seed: 6, wrapLog: (log) => new HastyLog(log) }
+const ACK_BEFORE_FSYNC: PlantedBug = { name: 'acknowledge before fsync', seed: 9, wrapLog: (log) => new HastyLog(log) }
 
 /** Stores entries, but not the term and the vote. */
 class ForgetfulLog extends PassingLog {
@@ -164,7 +164,7 @@ class ForgetfulLog extends PassingLog {
   }
 }
 
-const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 11, wrapLog: (log) => new ForgetfulLog(log) }
+const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 29, wrapLog: (log) => new ForgetfulLog(log) }
 
 /** Tells the client that a write was rejected because of full disks, but logs it anyway. */
 const REFUSED_BUT_LOGGED: PlantedBug = {

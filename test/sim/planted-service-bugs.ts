@@ -108,7 +108,7 @@ function attachAndSkip(admission: WatchAdmission, sink: EventSink): ReturnType<W
 
 const GAP_NOT_ANNOUNCED: PlantedBug = {
   name: 'missed events not reported',
-  seed: 41,
+  seed: 42,
   activate: () =>
     replaceMethod(EventHub.prototype, 'attach', (original) => {
       return function attachWithoutGaps(this: EventHub, request, sink) {

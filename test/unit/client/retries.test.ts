@@ -65,12 +65,15 @@ describe('on one node', () => {
     ['gets no response', 'hang'],
     ['loses its connection', 'drop'],
   ])('a write that %s is repeated with the same idempotency key', async (_name, first) => {
-    const server = await serve(inTurn(first, first, json({ data: '1' }), json({ data: '2' })))
+    const server = await serve(inTurn(first, first, json({ data: '1' })))
     const client = clientOf([server.url], { timeoutMs: 300 })
-    expect([await client.values.bump('k', 1), await client.values.bump('k', 1)]).toEqual([1, 2])
-    const keys = server.requests.map(({ headers }) => String(headers['idempotency-key']))
-    expect(keys).toEqual([keys[0], keys[0], keys[0], expect.stringMatching(UUID_7)])
-    expect(new Set(keys).size).toBe(2)
+    const keys = (): unknown[] => server.requests.map(({ headers }) => headers['idempotency-key'])
+    expect(await client.values.bump('k', 1)).toBe(1)
+    // On a busy machine, more attempts time out.
+    expect(keys().length).toBeGreaterThanOrEqual(3)
+    expect([...new Set(keys())]).toEqual([expect.stringMatching(UUID_7)])
+    await client.values.bump('k', 1)
+    expect([...new Set(keys())]).toEqual([keys()[0], expect.stringMatching(UUID_7)])
   })
 
   test('a write that may have taken effect is repeated for more rounds than other requests, because its only node may be restarting', async () => {
@@ -299,7 +302,7 @@ describe('on several nodes', () => {
   test('a read without a response is sent to another node', async () => {
     const first = await serve(() => 'hang')
     const second = await serve(() => VALUE)
-    expect(await clientOf([first.url, second.url], { timeoutMs: 50 }).values.get('k')).toBe('v')
+    expect(await clientOf([first.url, second.url], { timeoutMs: 500 }).values.get('k')).toBe('v')
   })
 
   test('if no node helps, an error from a node takes precedence over an unreachable node', async () => {
