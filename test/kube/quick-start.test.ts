@@ -59,7 +59,8 @@ test(
       ...new Set(await Promise.all(pods(3).map((pod) => release.field(`pod/${pod}`, '.spec.containers[0].image')))),
     ]
     const before = await images()
-    await bash(forth.replace('image.tag=0.3.0', `image.tag=${tag}`))
+    // The other image is older than keepFormatsOf, which undo.test.ts covers.
+    await bash(forth.replace(/image\.tag=.*/, `image.tag=${tag}`))
     expect(await images()).toEqual([OTHER_IMAGE])
     await bash(back)
     await release.rolledOut()
