@@ -2,6 +2,7 @@
 import { BOARDS, queriesOf } from '../../scripts/boards/boards.ts'
 import { TENANTS_BOARD } from '../../scripts/boards/tenants.ts'
 import { must } from '../../src/base/assert.ts'
+import { eventually } from '../support/eventually.ts'
 import { choicesOf, filledIn, numbersOf } from './board-queries.ts'
 import { BusyCluster } from './busy-cluster.ts'
 import { SMALL_CACHE_TENANT } from './cluster-load.ts'
@@ -11,8 +12,10 @@ const START_TIMEOUT_MS = 150_000
 const CALM_SECONDS = 12
 const STEP_SECONDS = 1
 const SERIES_MAX = 1_500
+const SERVED_MIN = 1_000
 
 let busy: BusyCluster
+const servedCount = (): number => busy.load.statuses.get(200) ?? 0
 beforeAll(async () => {
   busy = await BusyCluster.start()
   await busy.load.shrinkCache()
@@ -20,15 +23,16 @@ beforeAll(async () => {
   await busy.seen(CALM_SECONDS)
   await busy.loseLeader()
   await busy.seen(CALM_SECONDS)
+  await eventually('enough requests were served', () => servedCount() > SERVED_MIN || undefined, {
+    timeoutMs: START_TIMEOUT_MS,
+  })
 }, START_TIMEOUT_MS)
 afterAll(() => busy?.stop())
 
 test('almost all requests of the load succeeded', () => {
   const { statuses } = busy.load
-  const served = statuses.get(200) ?? 0
   const failed = [...statuses].filter(([status]) => status === 0 || status >= 500).map(([, count]) => count)
-  expect(served).toBeGreaterThan(1_000)
-  expect(failed.reduce((sum, count) => sum + count, 0)).toBeLessThan(served / 10)
+  expect(failed.reduce((sum, count) => sum + count, 0)).toBeLessThan(servedCount() / 10)
 })
 
 describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_title, board) => {

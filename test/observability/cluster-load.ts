@@ -8,6 +8,8 @@ import { type SocketReader, openSocket } from '../support/connections/event-clie
 import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const ROUND_INTERVAL_MS = 25
+/** A slow machine gets less load instead of a growing queue. */
+const ROUNDS_IN_FLIGHT_MAX = 8
 export const SMALL_CACHE_TENANT = 'analytics'
 const TENANTS = ['shop', 'blog', 'billing', 'chat', 'forum', 'wiki', 'newsletter', SMALL_CACHE_TENANT]
 const TOPICS = ['orders', 'users', 'audit']
@@ -130,6 +132,7 @@ export class ClusterLoad {
     const under = new Set<Promise<void>>()
     try {
       for await (const _tick of every(ROUND_INTERVAL_MS, null, { signal: this.#stopping.signal })) {
+        if (under.size >= ROUNDS_IN_FLIGHT_MAX) continue
         const work = this.#oneRound(this.#round).finally(() => under.delete(work))
         this.#round += 1
         under.add(work)

@@ -2,13 +2,18 @@
 //
 //   node --import "$PWD/test/support/planted-bug-preload.ts?no-lease" src/bin/fwit-t.ts --chaos
 import { must } from '../../src/base/assert.ts'
+import { delay, systemClock } from '../../src/base/clock.ts'
 import { CacheGroup } from '../../src/cache/cache-group.ts'
 import { CacheMachine } from '../../src/cache/cache-machine.ts'
 import { ReadLease } from '../../src/cache/replication/leases.ts'
+import { CachePrimary } from '../../src/cache/replication/primary.ts'
 import type { Caller } from '../../src/services/caller.ts'
 import { ReadGate } from '../../src/services/read-gate.ts'
 import { TransactionService } from '../../src/services/transactions.ts'
+import { decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
+
+const HALF_DONE_MS = 100
 
 const BUGS: Readonly<Record<string, () => void>> = {
   'no-checks': () => answerRedisFromCopy(() => true),
@@ -22,7 +27,18 @@ const BUGS: Readonly<Record<string, () => void>> = {
   'no-holds': () => {
     replaceMethod(CacheMachine.prototype, 'isHeld', () => () => false)
     replaceMethod(CacheMachine.prototype, 'holdsOn', () => () => [])
+    prolongHolds()
   },
+}
+
+/** Not a bug in itself. Without it, a read only meets a half-done write by luck. */
+function prolongHolds(): void {
+  replaceMethod(CachePrimary.prototype, 'propose', (original) => {
+    return async function propose(this: CachePrimary, command, options) {
+      if (decodeCommand(command)?.type === 'hold.end') await delay(systemClock, HALF_DONE_MS)
+      return original.call(this, command, options)
+    }
+  })
 }
 
 /** Followers answer Redis reads of the cache from their copy at once if `mayAnswer` says so. HTTP is not affected. */
