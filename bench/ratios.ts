@@ -140,9 +140,9 @@ function rowsOf(folder: string, notes: string[]): Row[] {
     ['durable SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
     ['durable GET', 'etcd', withKeys(0, redis(1, '-t', 'get')), etcd(1, '-get')],
     ['durable GET, 1,024 in flight', 'etcd', withKeys(0, redis(16, '-t', 'get')), etcd(16, '-get')],
-    ['durable SET, etcd in transactions of 16', 'etcd', redis(16, '-t', 'set'), etcd(1, '-together=16')],
+    ['durable SET, 16 at a time for both', 'etcd', redis(16, '-t', 'set'), etcd(1, '-together=16')],
     [
-      'durable GET, etcd in transactions of 16',
+      'durable GET, 16 at a time for both',
       'etcd',
       withKeys(0, redis(16, '-t', 'get')),
       etcd(1, '-together=16', '-get'),
@@ -177,7 +177,7 @@ function rowsOf(folder: string, notes: string[]): Row[] {
 const connect = ({ redisPort = 0, token }: Target, db: number): Redis =>
   new Redis({ port: redisPort, password: token, db })
 
-/** Waits for each reply, like a request to PHP or Rails. */
+/** Waits for each reply, as a PHP or Rails application does. */
 function oneClient(db: number, name: string, ...args: string[]): Measure {
   return async (target, seconds) => {
     const client = connect(target, db)
@@ -250,8 +250,8 @@ function redis(depth: number, ...command: readonly string[]): Measure {
 async function startPeer(peer: keyof typeof PEERS, folder: string, targets: Target[]): Promise<Target | string> {
   const has = (program: string, flag: string): boolean => spawnSync(program, [flag]).error === undefined
 
-  if (!has('valkey-server', '--version') || !has('valkey-benchmark', '--version'))
-    return 'needs valkey-server and valkey-benchmark'
+  const missing = ['valkey-server', 'valkey-cli', 'valkey-benchmark'].filter((program) => !has(program, '--version'))
+  if (missing.length > 0) return `needs ${missing.join(', ')}`
   if (peer !== 'etcd') return added(targets, await startValkey(peer === 'durable'))
   const etcd = findEtcd()
   if (etcd === null || !has('go', 'version')) return 'needs etcd and go'
