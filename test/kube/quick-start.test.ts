@@ -1,20 +1,24 @@
 // Follows docs/KUBERNETES.md like someone who tries Insi for the first time, with the documented commands, on a real Kubernetes cluster.
 import { documentedCommands } from './support/documented-commands.ts'
-import { kubectl, previousImage, requireCluster, run } from './support/cluster-tools.ts'
-import { COMMON_VALUES, Release, pods } from './support/release.ts'
+import { IMAGE, kubectl, previousImage, requireCluster, run } from './support/cluster-tools.ts'
+import { COMMON_VALUES, Release, imageValues, pods } from './support/release.ts'
 
 requireCluster()
 
-const TEST_TIMEOUT_MS = 300_000
+const TEST_TIMEOUT_MS = 600_000
 const PORT = 21_480
-const OTHER_IMAGE = previousImage()
 const release = new Release()
+/** Starts with the previous image. */
+const older = new Release()
 
 const bash = (block: string): Promise<string> => run('bash', ['-euc', block])
 const documented = (heading: string): string[] => documentedCommands(heading, release.namespace, COMMON_VALUES)
 const kinds = (...words: string[]): Promise<string> => release.kubectl('get', ...words, '-o', 'name')
 
-afterAll(() => kubectl('delete', 'namespace', release.namespace, '--ignore-not-found', '--wait=false'), TEST_TIMEOUT_MS)
+afterAll(
+  () => kubectl('delete', 'namespace', release.namespace, older.namespace, '--ignore-not-found', '--wait=false'),
+  TEST_TIMEOUT_MS,
+)
 
 test(
   'the commands for the first steps install a cluster, store a value and test each node',
@@ -52,19 +56,16 @@ test(
 test(
   'the commands for an upgrade replace the image and roll it back',
   async () => {
-    const [, upgrade = ''] = documented('Upgrade and change options')
-    const [, tag = ''] = OTHER_IMAGE.split(':')
+    await older.create(...imageValues(previousImage()))
+    const [, upgrade = ''] = documentedCommands('Upgrade and change options', older.namespace)
     const [forth = '', back = ''] = upgrade.split(/^(?=helm rollback)/m)
-    const images = async (): Promise<string[]> => [
-      ...new Set(await Promise.all(pods(3).map((pod) => release.field(`pod/${pod}`, '.spec.containers[0].image')))),
-    ]
-    const before = await images()
-    // The other image is older than keepFormatsOf, which undo.test.ts covers.
-    await bash(forth.replace(/image\.tag=.*/, `image.tag=${tag}`))
-    expect(await images()).toEqual([OTHER_IMAGE])
+    const images = (): Promise<string[]> =>
+      Promise.all(pods(3).map((pod) => older.field(`pod/${pod}`, '.spec.containers[0].image')))
+    await bash(forth.replace(/image\.tag=\S+/, imageValues(IMAGE).join()))
+    expect(await images()).toEqual(pods(3).map(() => IMAGE))
     await bash(back)
-    await release.rolledOut()
-    expect(await images()).toEqual(before)
+    await older.rolledOut()
+    expect(await images()).toEqual(pods(3).map(previousImage))
   },
   TEST_TIMEOUT_MS,
 )
