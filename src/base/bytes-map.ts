@@ -1,6 +1,6 @@
 // A map whose keys are bytes. It is several times faster than a Map with strings, because V8 keeps each new string that is used as a key
 // until the next full garbage collection.
-import { hashOfBytes } from './hash-mix.ts'
+import { SHORT_KEY_BYTES_MAX, hashOfBytes } from './hash-mix.ts'
 import { latin1Of } from './latin1.ts'
 
 interface Place<Value> {
@@ -60,6 +60,7 @@ export class BytesMap<Value> {
 /** Like Buffer.compare(), but faster for short keys. */
 export function compareBytes(one: Uint8Array, other: Uint8Array): number {
   const length = Math.min(one.length, other.length)
+  if (length > SHORT_KEY_BYTES_MAX) return Buffer.compare(one, other)
   for (let at = 0; at < length; at += 1) if (one[at] !== other[at]) return (one[at] ?? 0) - (other[at] ?? 0)
   return one.length - other.length
 }

@@ -1,5 +1,8 @@
 // Fast hashes of numbers and of keys.
+import { crc32 } from 'node:zlib'
 
+/** Up to this size, a loop over a key is faster than a native call. */
+export const SHORT_KEY_BYTES_MAX = 128
 const GOLDEN_RATIO = 0x9e3779b1
 
 /**
@@ -11,8 +14,9 @@ export function mix(hash: number, value: number): number {
   return (product ^ (product >>> 15)) >>> 0
 }
 
-/** FNV-1a, as a signed 32-bit number. Collisions are easy to find, so they must be harmless. */
+/** FNV-1a, or CRC-32 for long keys, as a signed 32-bit number. Collisions are easy to find, so they must be harmless. */
 export function hashOfBytes(key: Uint8Array): number {
+  if (key.length > SHORT_KEY_BYTES_MAX) return crc32(key) | 0
   let hash = 0x81_1c_9d_c5 | 0
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ (key[at] ?? 0), 0x01_00_01_93)
   return hash ^ (hash >>> 15)

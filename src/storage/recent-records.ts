@@ -2,7 +2,7 @@
 // collector nothing. New records overwrite the oldest.
 //
 //   entry  keyBytes u16 | valueBytes u16, or NO_VALUE | key | value
-import { hashOfBytes } from '../base/hash-mix.ts'
+import { SHORT_KEY_BYTES_MAX, hashOfBytes } from '../base/hash-mix.ts'
 
 /** Enough for 150,000 records of 100 bytes. Pages use memory only once they are written. */
 const RING_BYTES_MAX = 24 * 1024 * 1024
@@ -89,10 +89,7 @@ export class RecentRecords {
     for (let slot = first; slot < first + BUCKET_SLOTS; slot += 1) {
       if (this.#hashes[slot] !== hash || (this.#positions[slot] ?? 0) < this.#end - ring.length) continue
       const start = this.#startOf(slot)
-      if (uint16At(ring, start) !== key.length) continue
-      let at = 0
-      while (at < key.length && ring[start + HEADER_BYTES + at] === key[at]) at += 1
-      if (at === key.length) return slot
+      if (uint16At(ring, start) === key.length && hasAt(ring, start + HEADER_BYTES, key)) return slot
     }
     return -1
   }
@@ -117,6 +114,12 @@ export class RecentRecords {
 }
 
 const uint16At = (bytes: Buffer, at: number): number => ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)
+
+function hasAt(ring: Buffer, start: number, key: Uint8Array): boolean {
+  if (key.length > SHORT_KEY_BYTES_MAX) return ring.compare(key, 0, key.length, start, start + key.length) === 0
+  for (let at = 0; at < key.length; at += 1) if (ring[start + at] !== key[at]) return false
+  return true
+}
 
 function copyTo(target: Buffer, start: number, bytes: Uint8Array): void {
   if (bytes.length > SHORT_BYTES_MAX) target.set(bytes, start)

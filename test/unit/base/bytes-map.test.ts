@@ -2,8 +2,10 @@
 import { BytesMap } from '../../../src/base/bytes-map.ts'
 import { hashOfBytes } from '../../../src/base/hash-mix.ts'
 
-test('keys with the same hash stay apart, also after one of them is removed', () => {
-  const [one, other] = ['costarring', 'liquid']
+test.each([
+  ['short', 'costarring', 'liquid'],
+  ['long', 'plumless'.padStart(150), 'buckeroo'.padStart(150)],
+])('%s keys with the same hash stay apart, also after one of them is removed', (_size, one, other) => {
   expect(hashOfBytes(Buffer.from(one))).toBe(hashOfBytes(Buffer.from(other)))
   const map = new BytesMap<number>()
   const set = (key: string, value: number): number | undefined => map.set(Buffer.from(key), value)

@@ -6,6 +6,8 @@ const key = fc.oneof(
   fc.integer({ min: 0, max: 40 }).map((number) => Buffer.from(`key ${number}`)),
   // These two have the same hash.
   fc.constantFrom(Buffer.from('costarring'), Buffer.from('liquid'), Buffer.alloc(70, 1), Buffer.alloc(9_000, 1)),
+  // So do these long ones.
+  fc.constantFrom('plumless', 'buckeroo').map((end) => Buffer.from(end.padStart(150))),
 )
 const size = fc.oneof(
   { weight: 9, arbitrary: fc.nat(80) },
