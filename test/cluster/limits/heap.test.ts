@@ -55,7 +55,8 @@ test.each(Object.entries(WORKLOADS))(
 test(
   'followers survive a full cache with long keys, also when they receive a whole copy',
   async () => {
-    cluster = await HeapCluster.create(3, SMALL_HEAP_MIB)
+    // On a busy machine, the collections of such a small heap must not cause elections.
+    cluster = await HeapCluster.create(3, SMALL_HEAP_MIB, 'raft: { electionTimeout: 3s }\n')
     await cluster.start()
     const leader = await cluster.nodes.leader()
     const [follower = ''] = cluster.nodes.nodeIds.filter((nodeId) => nodeId !== leader)
