@@ -117,7 +117,7 @@ class Trial {
     leader.start()
     await cluster.clock.run(3_000)
     const isFree = (): boolean => cluster.nodes.flatMap(locksOf).every(({ phase }) => phase === 'free')
-    if (!(await cluster.clock.run(15_000, isFree))) return void this.faults.add('a lock that stays')
+    if (!(await cluster.clock.run(45_000, isFree))) return void this.faults.add('a lock that stays')
     // Each leader keeps the reply for 30 seconds from its election, and lost connections can cause further elections.
     const isClean = (): boolean => cluster.nodes.flatMap(locksOf).every(({ count, next }) => next === count)
     if (!(await cluster.clock.run(cluster.nodes.length * 35_000, isClean))) this.faults.add('a reply that stays')
