@@ -200,18 +200,18 @@ test('Ctrl-C ends an import that waits for the writer of a pipe', async () => {
 test('Ctrl-C ends an import from an idle pipe, and the error says how to continue', async () => {
   const pipe = createPipe()
   server.script = ({ body }) => {
-    const { operations } = (body ?? {}) as { operations?: unknown[] }
+    const { operations } = (body ?? {}) as { operations?: { op: string }[] }
     // The import also asks which databases are caches.
     if (operations === undefined) return apiError('ROUTE_NOT_FOUND')
-    setImmediate(() => started.child.kill('SIGINT'))
+    // The import reads the keys before it sets them, and a second Ctrl-C would kill it.
+    if (operations[0]?.op === 'set') setImmediate(() => started.child.kill('SIGINT'))
     return json({ results: operations.map(() => ({ ok: true })) })
   }
   const started = start(['import', pipe])
-  const writer = await open(pipe, 'w')
+  await using writer = await open(pipe, 'w')
   await writer.write('{"key":"k","value":"v"}\n'.repeat(BATCH_COMMANDS_MAX + 1))
   expect(await started.ended).toBe(1)
   expect(started.stderr).toMatch(/interrupted\nImported .* To continue, run the same command with --skip \d+\n$/)
-  await writer.close()
   await rm(pipe)
 })
 
