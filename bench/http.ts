@@ -1,5 +1,5 @@
 // `npm run bench -- --http`: throughput and latency of sets and gets, compared with a bare HTTP server and etcd in the same run.
-import { load, loadGenerator, type LoadRequest, type LoadResult } from './load.ts'
+import { load, loadGenerator, writeAllKeys, type LoadRequest, type LoadResult } from './load.ts'
 import { findEtcd, startBare, startEtcd, startInsi, type Target } from './targets.ts'
 
 const VALUE = 'v'.repeat(100)
@@ -80,6 +80,7 @@ async function measure(
       results: [] as LoadResult[],
     })),
   )
+  for (const target of targets) await writeAllKeys(requestsFor(target).set)
   // Without a warm-up, the first seconds would mostly measure the just-in-time compiler.
   for (const { request } of warmUpSeconds > 0 ? rows : []) await load(request, connectionCount, warmUpSeconds)
   for (let run = 0; run < runCount; run++) {

@@ -1,5 +1,6 @@
 // Generates HTTP load with wrk if it is installed, and with autocannon otherwise.
 import { spawn, spawnSync } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -27,6 +28,31 @@ export const loadGenerator: 'wrk' | 'autocannon' =
 /** Sends `request` repeatedly for `seconds`, over `connections` connections. */
 export async function load(request: LoadRequest, connections: number, seconds: number): Promise<LoadResult> {
   return loadGenerator === 'wrk' ? wrk(request, connections, seconds) : autocannon(request, connections, seconds)
+}
+
+/** Sends `request` once for each key, so that later reads find all of them. */
+export async function writeAllKeys(request: LoadRequest): Promise<void> {
+  for (const one of requestsByKey(request)) {
+    const response = await fetch(new URL(one.path, request.url), one)
+    const text = await response.text()
+    if (!response.ok) throw new Error(`${request.url} answered ${response.status}: ${text}`)
+  }
+}
+
+type KeyRequest = Pick<LoadRequest, 'method' | 'headers'> & { readonly path: string; readonly body?: string }
+
+function requestsByKey({ body, headers, keyCount, method, url }: LoadRequest): KeyRequest[] {
+  const { pathname, search } = new URL(url)
+  return Array.from({ length: keyCount }, (_, number) => {
+    const fill = (text: string): string =>
+      text.replaceAll('%KEY64%', Buffer.from(`key${number}`).toString('base64')).replaceAll('%KEY%', String(number))
+    return {
+      method,
+      path: fill(pathname + search),
+      headers: { ...headers },
+      ...(body === null ? {} : { body: fill(body) }),
+    }
+  })
 }
 
 function quote(text: string): string {
@@ -125,18 +151,14 @@ function run(command: string, args: readonly string[]): Promise<string> {
 
 async function autocannon(request: LoadRequest, connections: number, seconds: number): Promise<LoadResult> {
   const { default: cannon } = await import('autocannon')
-  const requests = Array.from({ length: request.keyCount }, (_, number) => {
-    const fill = (text: string): string =>
-      text.replaceAll('%KEY64%', Buffer.from(`key${number}`).toString('base64')).replaceAll('%KEY%', String(number))
-    const { pathname, search } = new URL(request.url)
-    return {
-      method: request.method,
-      path: fill(pathname + search),
-      headers: request.headers,
-      ...(request.body === null ? {} : { body: fill(request.body) }),
-    }
+  const requests = requestsByKey(request)
+  const result = await cannon({
+    url: new URL(request.url).origin,
+    connections,
+    duration: seconds,
+    // With a list of all requests, each connection would first encode them, which counts as latency, and then use the same keys.
+    requests: [{ setupRequest: (defaults) => ({ ...defaults, ...requests[randomInt(requests.length)] }) }],
   })
-  const result = await cannon({ url: new URL(request.url).origin, connections, duration: seconds, requests })
   return {
     requestsPerSecond: result.requests.average,
     p50Ms: result.latency.p50,

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { load, type LoadRequest } from './load.ts'
+import { load, writeAllKeys, type LoadRequest } from './load.ts'
 import { startInsi, type Target } from './targets.ts'
 
 const VALUES_PER_BATCH = 1_000
@@ -80,6 +80,7 @@ export async function measureMemory(
   const rowOf = async (title: string, target: Target): Promise<string> => {
     const memory = residentMiB(target)
     const requests = requestsOf(target.url, target.token)
+    await writeAllKeys(requests.set)
     const rates: number[] = []
     for (const request of [requests.set, requests.get]) {
       await load(request, CONNECTIONS, seconds)
