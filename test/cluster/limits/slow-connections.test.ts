@@ -1,5 +1,6 @@
 // Connections so slow that a single message takes longer than an election timeout, while one of three nodes is down. The leader then needs
 // the other one, and must not take it for dead.
+import { nodeIdOf } from '../../../src/replication/membership/peers.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import { ReplicaCluster } from '../../support/nodes/replica-cluster.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -38,6 +39,19 @@ async function write(nodeId: string): Promise<void> {
   await Promise.all(Array.from({ length: WRITES }, (_, key) => cluster.set(nodeId, `k${key}`, VALUE)))
 }
 
+/** Starts `behind` on a slow connection and stops `other`. A leader that has heard from neither is right to step down. */
+async function dependOn(leader: string, behind: string, other: string): Promise<void> {
+  const isActive = () => {
+    const peers = cluster.replica(leader).raftStatus()?.peers ?? []
+    return [...peers].some(([memberId, { active }]) => active && nodeIdOf(memberId) === behind)
+  }
+  await eventually('the leader misses the follower', () => (isActive() ? undefined : true))
+  slowDown(BYTES_PER_SECOND)
+  await cluster.start(behind)
+  await eventually('the leader hears from it again', () => (isActive() ? true : undefined))
+  await cluster.stop(other)
+}
+
 test('a follower that needs a snapshot gets it from a leader that stays in office', async () => {
   const leader = await cluster.formed()
   const [behind = '', other = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
@@ -48,9 +62,7 @@ test('a follower that needs a snapshot gets it from a leader that stays in offic
     await cluster.set(leader, 'more', 'x')
     return cluster.logEnds(leader).firstIndex > lastIndex + 1 ? true : undefined
   })
-  slowDown(BYTES_PER_SECOND)
-  await cluster.start(behind)
-  await cluster.stop(other)
+  await dependOn(leader, behind, other)
   const { term } = cluster.replica(leader)
   await eventually('it has caught up', () => (cluster.installedCount(behind) > 0 ? true : undefined), {
     timeoutMs: 20_000,
@@ -75,8 +87,6 @@ test('reads do not have to wait until a follower has caught up', async () => {
   const [behind = '', other = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
   await cluster.stop(behind)
   for (let round = 0; round < 4; round++) await write(leader)
-  slowDown(BYTES_PER_SECOND)
-  await cluster.start(behind)
-  await cluster.stop(other)
+  await dependOn(leader, behind, other)
   for (let read = 0; read < 3; read++) expect(await cluster.get(leader, 'k1')).toBe(VALUE)
 }, 60_000)
