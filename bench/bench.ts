@@ -43,7 +43,7 @@ To measure something else instead:
   --blobs          uploads and downloads of 64 MB, and memory during an upload of 5 GB
   --memory         memory, speed and startup time with many values
   --backlog N      time and peak memory to list and drain N BullMQ jobs and a tenth as many, compared with Valkey
-  --steady-jobs N  resident memory of three nodes during N minutes of 50 BullMQ jobs a second
+  --steady-jobs N  resident memory of three nodes during N minutes of 400 BullMQ jobs a second
   --image NAME     with --steady-jobs, run the nodes in containers of 1 GiB. Needs Docker on this Linux machine
   --retries        sets with and without an Idempotency-Key
   --kills N        events that 200 subscribers lose or get twice while nodes are killed N times

@@ -1,10 +1,11 @@
-// `npm run bench -- --steady-jobs MINUTES`: the resident memory of three nodes under a light flow of BullMQ jobs.
+// `npm run bench -- --steady-jobs MINUTES`: the resident memory of three nodes under a steady flow of BullMQ jobs.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Queue, Worker } from 'bullmq'
 import { residentMiB } from './memory.ts'
 import { ROOT, startInsi } from './targets.ts'
 
-const JOBS_PER_SECOND = 50
+/** Enough to fill the caches of a node within a quarter of an hour. */
+const JOBS_PER_SECOND = 400
 const DATA = { text: 'v'.repeat(200) }
 
 /** Prints the highest figures of each minute. With `image`, the nodes run in containers. */
