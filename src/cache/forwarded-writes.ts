@@ -27,7 +27,7 @@ interface ForwardedWritesHooks {
 }
 
 export class ForwardedWrites {
-  readonly #deps: CacheParts<'clock' | 'replicator'>
+  readonly #deps: CacheParts<'clock' | 'proposalTimeoutMs' | 'replicator'>
   readonly #hooks: ForwardedWritesHooks
   readonly #requests: LeaderRequests
   readonly #senderId: number
@@ -35,7 +35,7 @@ export class ForwardedWrites {
   /** From the last response, because this node's copy can be far behind. */
   #commonIndex = 0
 
-  constructor(deps: CacheParts<'clock' | 'random' | 'replicator'>, hooks: ForwardedWritesHooks) {
+  constructor(deps: CacheParts<'clock' | 'proposalTimeoutMs' | 'random' | 'replicator'>, hooks: ForwardedWritesHooks) {
     const { channel } = deps.replicator
     this.#deps = deps
     this.#hooks = hooks
@@ -62,10 +62,11 @@ export class ForwardedWrites {
 
   /** Resolves with null if the command belongs in the log. */
   run(command: Uint8Array): Promise<CommandResult | null> {
-    const { clock, replicator } = this.#deps
+    const { clock, proposalTimeoutMs, replicator } = this.#deps
     const { channel } = replicator
     let [sequence, afterIndex, attemptCount] = [0, 0, 0]
     return this.#requests.run<CommandResult | null>({
+      totalMs: proposalTimeoutMs,
       // The leader may be a member that this node has never heard from.
       canRepeat: () =>
         channel.memberCount > 1 &&

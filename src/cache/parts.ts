@@ -13,6 +13,8 @@ interface AllParts {
   /** Reads the replicated state. */
   readonly reader: StateReader
   readonly replicator: Replicator
+  /** How long a write is repeated while its outcome is unknown. */
+  readonly proposalTimeoutMs: number
 }
 
 export type CacheParts<Name extends keyof AllParts> = Pick<AllParts, Name>

@@ -111,7 +111,8 @@ export function createServices(given: ServicesDeps) {
     ...config.events,
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
-  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict })
+  const { proposalTimeoutMs } = config.limits
+  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict, proposalTimeoutMs })
   const locks = new LockWaits({ clock, reader, replicator })
   const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup, clock, locks })

@@ -29,7 +29,8 @@ const REFUSED_MS = 600_000
 /** Revisions continue here after the cache was lost. They stay greater than all earlier ones with up to 64,000 writes per second. */
 const REVISIONS_PER_MS = 64
 
-export interface CacheGroupDeps extends CacheState, CacheParts<'clock' | 'log' | 'random' | 'reader' | 'replicator'> {
+export interface CacheGroupDeps
+  extends CacheState, CacheParts<'clock' | 'log' | 'proposalTimeoutMs' | 'random' | 'reader' | 'replicator'> {
   /** Shows the time of this node, not of the cluster. */
   readonly localClock: Clock
   /** Whether the cache makes room by itself when it is full. If not, it rejects new data. */

@@ -33,6 +33,28 @@ test.each([0, 2, 4, 6])('it is applied once if its own node stops leading after 
   expect(await read(b, 'n')).toBe('1')
 })
 
+test('the time that it has waited for the old primary is not taken from the failover', async () => {
+  const { a, b, c, pass, read, world } = await prepare()
+  world.pause(a, 60_000)
+  const result = world.submit(c, BUMP).catch((error: unknown) => error)
+  await pass(3_000)
+  world.kill(a)
+  c.leader = null
+  c.epoch += 1
+  await pass(3_000)
+  world.elect(b)
+  expect(await world.run(result)).toMatchObject(FIRST)
+  expect(await read(b, 'n')).toBe('1')
+})
+
+test('it waits no longer than 5 s for a leader', async () => {
+  const { c, world } = await prepare()
+  c.leader = null
+  const startMs = world.clock.monotonicMs()
+  await expect(world.run(world.submit(c, BUMP))).rejects.toMatchObject({ code: 'NO_LEADER' })
+  expect(world.clock.monotonicMs() - startMs).toBeLessThan(5_100)
+})
+
 test('a first attempt that arrives after the second is not applied', async () => {
   const { a, c, pass, read, world } = await prepare()
   world.delayOf = (_to, request) => (request.type === 'cache-propose' && !request.isRepeated ? 2_000 : 0)

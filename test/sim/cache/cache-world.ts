@@ -20,6 +20,7 @@ import { SharedEntities } from '../../../src/cache/cache-state.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { UseOrder } from '../../../src/cache/use-order.ts'
 import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
+import { REPLICA_DEFAULTS } from '../../support/nodes/replica-defaults.ts'
 import type { SeededRandom } from '../../support/seeded-random.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
@@ -203,6 +204,7 @@ export class CacheWorld {
       machine,
       random: this.#random,
       evicts: true,
+      proposalTimeoutMs: REPLICA_DEFAULTS.proposalTimeoutMs,
       gate,
       storedCache,
       place: { isInMemory: false },
