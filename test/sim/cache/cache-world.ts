@@ -89,6 +89,8 @@ export class CacheWorld {
   onHeard: (node: CacheNode, change: Change) => void = () => {}
   onStep: () => void = () => {}
   #applying: Promise<unknown> = Promise.resolve()
+  /** The latest time that a leader had when it changed the replicated state. */
+  #loggedMs = 0
 
   constructor(random: SeededRandom) {
     this.#random = random
@@ -126,6 +128,7 @@ export class CacheWorld {
       if (leader === null || isRefused || this.#random.int(10) === 0) throw new InsiError('NO_LEADER', 'not accepted')
       const machine = await this.values
       machine.stamp(data, this.clock.nowMs())
+      this.#loggedMs = this.#clusterClockOf(leader).nowMs()
       return this.#refusalOf(data, machine, leader) ?? this.#apply(data)
     }
     const applied = this.#applying.then(apply)
@@ -198,7 +201,7 @@ export class CacheWorld {
     const responders = new Map<string, Responder>()
     const replicator = this.#replicatorOf(node, responders)
     const group = new CacheGroup({
-      clock: this.#clockOf(node),
+      clock: this.#clusterClockOf(node),
       localClock: this.#clockOf(node),
       log: silentLog,
       machine,
@@ -256,6 +259,12 @@ export class CacheWorld {
   async quiet(): Promise<void> {
     const leftMs = Math.max(...this.nodes.map(({ pausedUntilMs }) => pausedUntilMs)) - this.clock.monotonicMs()
     if (leftMs >= 0) await new Promise<void>((resolve) => this.clock.after(leftMs + SLOW_MS_MAX, resolve))
+  }
+
+  /** Like StateClock, it is never behind the log. */
+  #clusterClockOf(node: CacheNode): Clock {
+    const own = this.#clockOf(node)
+    return { ...own, nowMs: () => Math.max(own.nowMs(), this.#loggedMs) }
   }
 
   #clockOf(node: CacheNode): Clock {
