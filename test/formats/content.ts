@@ -41,6 +41,39 @@ const COLLECTION_READS = SIZES.flatMap(([size, members]) => [
   `XPENDING ${size}:stream group`,
 ])
 
+/** The key of a declared tenant, and the one that it has replaced. That one is not read, because its overlap ends. */
+const CHOSEN_KEY = hash('sha256', 'chosen')
+const REPLACED_KEY = hash('sha256', 'replaced')
+const OVERLAP_MS = 60 * 60 * 1000
+const LARGE_COUNT = 4_200
+const LONG_BYTES = 3_300_000
+
+const LARGE_WRITES = [
+  ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA'],
+  ['SET', 'noticed', 'text'],
+  ['APPEND', 'noticed', '-more'],
+  ['HSET', 'ordered', 'z', '1', 'a', '2'],
+  ['PFADD', 'visitors', 'a', 'b', 'c'],
+  ['GEOADD', 'places', '13.4', '52.5', 'Berlin'],
+  ['EVAL', `for i = 1, ${LARGE_COUNT} do redis.call('INCR', i) end`, '0'],
+  // The length of the pattern does not divide that of a piece, so neighboring pieces differ.
+  ['SET', 'long', Buffer.alloc(LONG_BYTES, 'a long value ')],
+  ['APPEND', 'long', 'with an end'],
+  ['RPUSH', 'wide', Buffer.alloc(100_000, 'a long member ')],
+]
+
+const LARGE_READS = [
+  'CONFIG GET notify-keyspace-events',
+  'DBSIZE',
+  'GET noticed',
+  'HGETALL ordered',
+  'PFCOUNT visitors',
+  'GEOHASH places Berlin',
+  `MGET 1 ${LARGE_COUNT / 2} ${LARGE_COUNT}`,
+  'GET long',
+  'LRANGE wide 0 -1',
+]
+
 /** A request and its response from the release that wrote the data. Later releases must give the same response. */
 export interface Reading {
   readonly target: string
@@ -147,6 +180,19 @@ async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<v
   }
 }
 
+/** A declared tenant with all settings, large commits and long values, in a durable database and in the cache. */
+async function writeDeclared(cluster: ProcessCluster, root: Caller): Promise<void> {
+  const settings = { key_name: 'declared', flush_protection: true, key_overlap_ms: OVERLAP_MS }
+  for (const key of [REPLACED_KEY, CHOSEN_KEY])
+    await root.send('/admin/api/ensure', { ...settings, api_key: key }, true)
+  for (const database of [0, 1]) {
+    const url = `redis://${cluster.layout.host}:${cluster.node('node0').redisPort}/${database}`
+    const client = await RedisClient.connect(url, REPLACED_KEY, new AbortController().signal)
+    for (const command of LARGE_WRITES) await client.ask([command])
+    client.close()
+  }
+}
+
 /** Writes the data of root, and of a tenant with limits, an alias and, if possible, a key with limited permissions. Returns all tokens. */
 export async function writeContent(cluster: ProcessCluster): Promise<readonly string[]> {
   const root = new Caller(cluster, cluster.rootKey)
@@ -173,6 +219,7 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
     const { entities } = (await root.send('/admin/insight/entities', {}, true)) as { entities: readonly unknown[] }
     return entities.length === 1 ? true : undefined
   })
+  await writeDeclared(cluster, root)
   return [cluster.rootKey, token, alias, ...(reader === undefined ? [] : [reader.key])]
 }
 
@@ -195,6 +242,11 @@ export async function readContent(cluster: ProcessCluster, tokens: readonly stri
     )
     const body = [`SELECT ${database}`, ...COLLECTION_READS].map((line) => line.split(' '))
     asked.push({ target: '/pipeline', token: tenant, isPrivate: false, body })
+  }
+  ask(CHOSEN_KEY, '/settings', '/limits')
+  for (const database of [0, 1]) {
+    const body = [`SELECT ${database}`, ...LARGE_READS].map((line) => line.split(' '))
+    asked.push({ target: '/pipeline', token: CHOSEN_KEY, isPrivate: false, body })
   }
   for (const token of others) ask(token, '/get?key=text&meta=1')
   ask(root, '/admin/insight/entities', '/admin/audit?entity=sample')

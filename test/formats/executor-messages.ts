@@ -6,6 +6,8 @@ import * as current from '../../src/redis/executor/formats.ts'
 export interface ExecutorMessages {
   readonly work: string
   readonly outcomes: readonly string[]
+  /** With the fields that 0.2.0 has added. */
+  readonly parcel?: { readonly work: string; readonly outcome: string }
 }
 
 const buffers = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text))
@@ -38,6 +40,8 @@ const OUTCOMES = [
   { failure: null, replies: null, operationCount: 0 },
   { failure: { code: 'DISK_FULL', text: 'the disk is full' }, replies: null, operationCount: 0 },
 ]
+const PARCEL_WORK = { ...WORK, jobs: Buffer.alloc(0), isReader: true, parcelId: 7, parcelBytes: 5_000_000 }
+const PARCEL_OUTCOME = { eventCount: 3, flushedBits: 0b101, parcelId: 8, flushedAfter: 400 }
 
 /** `formats` are those of the release. */
 export const executorMessages = async (formats: typeof current): Promise<ExecutorMessages> => ({
@@ -47,6 +51,10 @@ export const executorMessages = async (formats: typeof current): Promise<Executo
   outcomes: OUTCOMES.map((outcome) =>
     formats.outcomeFormat.encode({ ...current.EMPTY_OUTCOME, ...outcome }).toString('hex'),
   ),
+  parcel: {
+    work: formats.workFormat.encode(PARCEL_WORK).toString('hex'),
+    outcome: formats.outcomeFormat.encode({ ...current.EMPTY_OUTCOME, ...PARCEL_OUTCOME }).toString('hex'),
+  },
 })
 
 export function expectExecutorMessages(sent: ExecutorMessages): void {
@@ -54,4 +62,7 @@ export function expectExecutorMessages(sent: ExecutorMessages): void {
   expect(work).toMatchObject(WORK)
   expect(current.decodeJobs(work.jobs)).toMatchObject(JOBS)
   expect(sent.outcomes.map((one) => current.outcomeFormat.decode(Buffer.from(one, 'hex')))).toMatchObject(OUTCOMES)
+  if (sent.parcel === undefined) return
+  expect(current.workFormat.decode(Buffer.from(sent.parcel.work, 'hex'))).toMatchObject(PARCEL_WORK)
+  expect(current.outcomeFormat.decode(Buffer.from(sent.parcel.outcome, 'hex'))).toMatchObject(PARCEL_OUTCOME)
 }

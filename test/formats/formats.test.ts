@@ -1,4 +1,4 @@
-// Data directories and backups of all releases, which write.ts has stored here, must open whole with this release.
+// Data directories, backups and archived logs of all releases, which write.ts has stored here, must open whole with this release.
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, readdir, rename, rm } from 'node:fs/promises'
@@ -11,6 +11,7 @@ import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { PREFIXES, dataKey, expiryKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
+import { archivedAfter } from '../support/archived-log.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { HAS_ALL_CASES } from '../support/run-count.ts'
@@ -92,6 +93,29 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     },
     TEST_TIMEOUT_MS,
   )
+
+  // Releases before 0.2.0 have none.
+  if (existsSync(path.join(home, 'archive.tar.gz')))
+    test(
+      'the archived log',
+      async () => {
+        const archive = path.join(cluster.layout.home, 'archive/')
+        await mkdir(archive)
+        execFileSync('tar', ['-xzf', path.join(home, 'archive.tar.gz'), '-C', archive])
+        const restored = await cluster.insid(
+          'restore',
+          '--as',
+          'node0',
+          archive,
+          '--at',
+          await archivedAfter(archive, 0),
+        )
+        expect(restored).toMatchObject({ code: 0 })
+        // The cache is not in the log.
+        await expectContent(cluster, home, 'killed')
+      },
+      TEST_TIMEOUT_MS,
+    )
 })
 
 test.each(THOROUGH)(

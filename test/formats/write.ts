@@ -1,9 +1,12 @@
 // `node test/formats/write.ts CHECKOUT`: stores data that the release in CHECKOUT writes as test data, so that all later releases are
 // tested with it. Run it once for each release, with a clean checkout of its commit in which `npm ci` has run. See docs/RELEASING.md.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
+import { archivedAfter } from '../support/archived-log.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { readContent, writeContent } from './content.ts'
@@ -39,7 +42,7 @@ await writeFile(path.join(home, 'executor-messages.json'), `${JSON.stringify(job
 await store('one-node', 1)
 await store('three-nodes', 3)
 
-/** Stores the data directories of the same nodes after they were killed, after a power failure, and after they were stopped. */
+/** Stores a backup, the archived log, and the data directories after the nodes were killed, lost power, and were stopped. */
 async function store(name: string, nodeCount: number): Promise<void> {
   const target = path.join(home, name)
   await mkdir(target)
@@ -54,6 +57,9 @@ async function store(name: string, nodeCount: number): Promise<void> {
     await cluster.ready()
     await cluster.leader()
   }
+  const insic = [path.join(program, 'insic.ts'), '--config', cluster.configPath, '--root', 'cluster']
+  const archive = path.join(cluster.layout.home, 'archive/')
+  let archiver: ChildProcess | undefined
   try {
     await restart()
     for (let count = 0; count < FILLER_COUNT; count++) await cluster.set('node0', 'filler', `${count}`.padEnd(1_000))
@@ -64,13 +70,18 @@ async function store(name: string, nodeCount: number): Promise<void> {
       await cp(cluster.dataOf(nodeId, 'state'), path.join(synced, nodeId), { recursive: true })
     }
     await restart()
+    archiver = spawn(process.execPath, [...insic, 'archive', archive], { stdio: 'inherit' })
+    await archivedAfter(archive, 0)
     const tokens = await writeContent(cluster)
     const record = async (file: string): Promise<void> => {
       await writeFile(path.join(target, file), `${JSON.stringify(await readContent(cluster, tokens), null, 2)}\n`)
     }
     await record('content.json')
-    const words = ['--config', cluster.configPath, '--root', 'cluster', 'backup', path.join(target, 'backup.insi')]
-    execFileSync(process.execPath, [path.join(program, 'insic.ts'), ...words])
+    execFileSync(process.execPath, [...insic, 'backup', path.join(target, 'backup.insi')])
+    await archivedAfter(archive, Date.now())
+    archiver.kill('SIGTERM')
+    await once(archiver, 'exit')
+    execFileSync('tar', ['-czf', path.join(target, 'archive.tar.gz'), '-C', archive, '.'])
     // The files of a paused process are those that a kill would leave, and the cache stays in its memory for the next step.
     for (const nodeId of cluster.nodeIds) cluster.process(nodeId)?.kill('SIGSTOP')
     pack('killed')
@@ -87,6 +98,7 @@ async function store(name: string, nodeCount: number): Promise<void> {
     await restart()
     await record('content-after-crash.json')
   } finally {
+    archiver?.kill('SIGKILL')
     await cluster.destroy()
   }
 }
