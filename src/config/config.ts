@@ -5,6 +5,7 @@ import { must } from '../base/assert.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { LONG_VALUE_BYTES_MAX_DEFAULT, VALUE_BYTES_MAX_DEFAULT, bodyBytesMax } from '../contract/limits.ts'
 import type { declaredEntitiesOf } from './entities.ts'
+import { RELEASED_COMMAND_VERSIONS } from './previous-release.ts'
 import type { ClusterFile, NodeFile } from './schema.ts'
 
 /** cas has two values, more than any other request. */
@@ -37,7 +38,7 @@ export function configOf(file: ClusterFile, entities: ReturnType<typeof declared
     permittedIps: file.permittedIPs,
     allowedOrigins: file.allowedOrigins.map(originOf),
     console: file.console,
-    keepsPreviousFormats: file.keepFormatsOf !== 'none',
+    keptCommandVersion: file.keepFormatsOf === 'none' ? null : RELEASED_COMMAND_VERSIONS[file.keepFormatsOf],
     cache: { standardTtlMs: file.cache['standard-ttl'], keysMs: file.cache.keys, eviction: file.cache.eviction },
     rateLimiters: {
       values: rateLimitOf(file.rateLimiters.values),

@@ -1,2 +1,6 @@
-// The release to which an upgrade can be rolled back, and the newest version of commands that it can apply.
-export const PREVIOUS_RELEASE = { name: '0.1.0', commandVersion: 6 } as const
+// The releases whose formats a node can keep, so that an upgrade can be rolled back.
+
+/** The newest version of commands that each can apply. */
+export const RELEASED_COMMAND_VERSIONS = { '0.1.0': 6, '0.2.0': 8 } as const
+
+export const PREVIOUS_RELEASE = { name: '0.2.0', commandVersion: RELEASED_COMMAND_VERSIONS['0.2.0'] } as const

@@ -313,7 +313,7 @@ export const clusterSchema = z.strictObject({
     description:
       'File in which you keep the cluster ID, instead of the marker that each node keeps in `insiHome`. While it contains an ID, a node with an empty data directory can only join that cluster. The file can be missing or empty.',
   }),
-  keepFormatsOf: option(choice(['none', PREVIOUS_RELEASE.name]).prefault('none'), {
+  keepFormatsOf: option(choice(['none', '0.1.0', PREVIOUS_RELEASE.name]).prefault('none'), {
     description:
       'Store nothing that this earlier release cannot read, so that an upgrade can be rolled back. Set it to none to confirm the upgrade.',
   }),

@@ -59,7 +59,7 @@ export const CLUSTER_STATUS = object({
     lostValues: count(),
   }),
   /** Whether the previous release can read the data. `kept`: no write can change that. Earlier releases leave this out. */
-  rollback: optional(object({ release: string('0.1.0'), state: choice('possible', 'kept', 'impossible') })),
+  rollback: optional(object({ release: string('0.2.0'), state: choice('possible', 'kept', 'impossible') })),
 })
 export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */

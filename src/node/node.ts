@@ -18,7 +18,6 @@ import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
 import { heapBytesMax } from '../config/heap-size.ts'
-import { PREVIOUS_RELEASE } from '../config/previous-release.ts'
 import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
@@ -314,9 +313,9 @@ async function openReplica(
   const { instanceSecret, previousInstanceSecret: previous } = config
   const secrets = previous === null ? [instanceSecret] : [instanceSecret, previous]
   // The cluster then behaves as if this node had not been upgraded yet.
-  const isHeldBack = config.keepsPreviousFormats && state.reader.hasPreviousFormats
-  const commandVersion = isHeldBack ? PREVIOUS_RELEASE.commandVersion : COMMAND_VERSION
-  if (config.keepsPreviousFormats && !isHeldBack)
+  const wanted = config.keptCommandVersion ?? COMMAND_VERSION
+  const commandVersion = state.reader.hasFormatsOf(wanted) ? wanted : COMMAND_VERSION
+  if (commandVersion !== wanted)
     log.warn({}, 'keepFormatsOf has no effect, because the data already has a newer format')
   const transport = new TlsPeerTransport({
     listen: node.raftBinding,

@@ -10,7 +10,7 @@ import { prefixOf, valueLost } from './apply/records.ts'
 import { summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import { onceKeyOf } from './commands/command-codec.ts'
+import { COMMAND_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
@@ -126,9 +126,14 @@ export class StateReader {
     return record && decodeRecord(key, record).payload
   }
 
-  /** Whether the previous release can still read the state and the cache. */
+  /** Whether the previous release can still read the state and the cache. It has the same formats as this one. */
   get hasPreviousFormats(): boolean {
-    return !this.hasLargeCommits && !this.cache.hasLargeCommits
+    return this.hasFormatsOf(COMMAND_VERSION)
+  }
+
+  /** The same for the release whose newest commands have this version. */
+  hasFormatsOf(commandVersion: number): boolean {
+    return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
   }
 
   get hasLargeCommits(): boolean {

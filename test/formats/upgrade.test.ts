@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
@@ -19,8 +20,11 @@ const TEST_TIMEOUT_MS = 300_000
 /** So that the test still works while other programs use the processor. */
 const WRITE_PAUSE_MS = 10
 
+const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
+const FIRST_NUMBERED = '8a2dc695743cc2bfea1770a70f94f56e2f079dd0'
 const RELEASES = [
-  { commit: (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim(), hasCollections: true },
+  { commit: LATEST, hasCollections: true },
+  { commit: FIRST_NUMBERED, hasCollections: true },
   { commit: 'c5b82d34e2a707134caa5104d75a65f6f1ae4035', hasCollections: false },
 ]
 
@@ -131,45 +135,65 @@ test.each(sampled(RELEASES))(
   TEST_TIMEOUT_MS,
 )
 
-test(
-  'keepFormatsOf keeps a rollback possible, whatever clients write, until the upgrade is confirmed',
-  async () => {
-    await build(RELEASES[0]?.commit ?? '')
-    const cluster = await ProcessCluster.create({ nodeCount: 1, hasRedis: true })
-    const restart = async (program: string, environment = {}) => {
-      if (cluster.process('node0')) await cluster.end('node0', 'SIGTERM')
-      cluster.nodeProgram = program
-      cluster.start('node0', environment)
-      await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
-      return cluster.redis('node0')
-    }
-    const stateOf = async () => ((await cluster.status('node0')) as { rollback?: { state: string } }).rollback?.state
-    const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
-    const member = 'x'.repeat(100_000)
-    try {
-      const held = await restart(INSID, { INSI_KEEP_FORMATS_OF: '0.1.0' })
+describe('keepFormatsOf', () => {
+  const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
+  const setLong = ['SET', 'long', 'x'.repeat(4e6)]
+  let cluster: ProcessCluster
+  beforeEach(async () => {
+    cluster = await ProcessCluster.create({ nodeCount: 1, hasRedis: true })
+  })
+  afterEach(() => cluster.destroy())
+
+  const released = (): string => path.join(checkout, 'programs/insid.js')
+  const restart = async (program: string, keepFormatsOf = 'none') => {
+    await cluster.end('node0', 'SIGTERM')
+    cluster.nodeProgram = program
+    cluster.start('node0', keepFormatsOf === 'none' ? {} : { INSI_KEEP_FORMATS_OF: keepFormatsOf })
+    await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
+    return cluster.redis('node0')
+  }
+
+  test(
+    'keeps a rollback to the latest release possible, with all of its features',
+    async () => {
+      await build(LATEST)
+      const { version } = JSON.parse(await readFile(path.join(checkout, 'package.json'), 'utf8')) as { version: string }
+      expect(PREVIOUS_RELEASE.name).toBe(version)
+      expect(await (await restart(released())).send(...countAll)).toBe('1')
+      const held = await restart(INSID, version)
+      const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
+      expect(await held.sendAll([countAll, setLong, notify])).toEqual(['2', 'OK', 'OK'])
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
+      expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
+      expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test(
+    'keeps a rollback to 0.1.0 possible, whatever clients write, until the upgrade is confirmed',
+    async () => {
+      await build(FIRST_NUMBERED)
+      const member = 'x'.repeat(100_000)
+      const held = await restart(INSID, '0.1.0')
       expect(await held.sendAll([countAll, ['RPUSH', 'list', member]])).toEqual(['1', 1])
-      expect(await held.send('SET', 'long', 'x'.repeat(4e6))).toHaveProperty(
-        'message',
-        expect.stringContaining('TRYAGAIN'),
-      )
-      expect(await stateOf()).toBe('kept')
-      const old = await restart(path.join(checkout, 'programs/insid.js'))
+      expect(await held.send(...setLong)).toHaveProperty('message', expect.stringContaining('TRYAGAIN'))
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { state: 'kept' } })
+      expect(await cluster.insic('--root', 'cluster', 'backup', 'held.insi')).toMatchObject({ code: 0 })
+      const old = await restart(released())
       expect(await old.sendAll([countAll, ['RPUSH', 'list', 'b'], ['LPOP', 'list', 2]])).toEqual([
         '2',
         2,
         [member, 'b'],
       ])
-      const confirmed = await restart(INSID)
-      expect([await stateOf(), await confirmed.send(...countAll), await stateOf()]).toEqual([
-        'possible',
-        '3',
-        'impossible',
-      ])
+      const { home } = cluster.layout
+      const restore = ['restore', 'held.insi', '--config', cluster.configPath, '--home', 'restored']
+      execFileSync(process.execPath, [released(), ...restore], { cwd: home })
+      expect(await (await restart(INSID)).send(...countAll)).toBe('3')
+      expect(await (await restart(INSID, '0.1.0')).send(...setLong)).toBe('OK')
+      expect(cluster.output('node0')).toContain('keepFormatsOf has no effect')
       await expectNoWayBack(cluster, 'node0')
-    } finally {
-      await cluster.destroy()
-    }
-  },
-  TEST_TIMEOUT_MS,
-)
+    },
+    TEST_TIMEOUT_MS,
+  )
+})

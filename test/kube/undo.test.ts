@@ -26,7 +26,7 @@ const ARCHIVE = [
 ]
 const ADD_INTERVAL_MS = 40
 const JOBS_PER_STEP = 100
-/** Without keepFormatsOf, this needs a newer format. */
+/** The previous release has to read the large commit that this makes. */
 const LARGE_SCRIPT = 'for i = 1, 5000 do redis.call("INCR", i) end'
 const release = new Release()
 const closers: (() => Promise<unknown>)[] = []

@@ -64,6 +64,7 @@ config:
     keepFormatsOf?:
       - none
       - 0.1.0
+      - 0.2.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

@@ -50,6 +50,7 @@ cluster.yaml:
     type:
       - none
       - 0.1.0
+      - 0.2.0
     default: none
     spellings:
       - keepFormatsOf

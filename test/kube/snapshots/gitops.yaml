@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -119,8 +119,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -145,8 +145,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -170,8 +170,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -186,8 +186,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -203,8 +203,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -220,8 +220,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 type: Opaque
@@ -236,8 +236,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 data:
@@ -297,8 +297,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 ---
@@ -314,8 +314,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -333,8 +333,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -377,8 +377,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -398,8 +398,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -418,8 +418,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -441,8 +441,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -464,8 +464,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -488,8 +488,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -513,8 +513,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -552,8 +552,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -584,8 +584,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -612,8 +612,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -645,7 +645,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: archive
-          image: insi:0.2.0
+          image: insi:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -719,8 +719,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -751,7 +751,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: reconciler
-          image: insi:0.2.0
+          image: insi:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -845,8 +845,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -903,7 +903,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.2.0
+          image: insi:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1058,14 +1058,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-b02f809a
+  name: insi-secret-33e70e37
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1091,7 +1091,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.2.0
+          image: insi:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1181,8 +1181,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1244,7 +1244,7 @@ spec:
                         app.kubernetes.io/component: archive
           initContainers:
             - name: backup
-              image: insi:0.2.0
+              image: insi:0.3.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1292,7 +1292,7 @@ spec:
                   mountPath: /backups
           containers:
             - name: verify
-              image: insi:0.2.0
+              image: insi:0.3.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1370,8 +1370,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1404,8 +1404,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1445,8 +1445,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1467,7 +1467,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.2.0
+      image: insi:0.3.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false

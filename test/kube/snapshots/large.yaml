@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -111,8 +111,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -138,8 +138,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -164,8 +164,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -188,8 +188,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -206,8 +206,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -224,8 +224,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -241,8 +241,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -323,8 +323,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -341,8 +341,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -361,8 +361,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -407,8 +407,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -428,8 +428,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -452,8 +452,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -477,8 +477,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -503,8 +503,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -543,8 +543,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -570,8 +570,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -599,8 +599,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -710,8 +710,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -847,8 +847,8 @@ spec:
       "app.kubernetes.io/managed-by": "Helm",
       "app.kubernetes.io/name": "insi",
       "app.kubernetes.io/part-of": "insi",
-      "app.kubernetes.io/version": "0.2.0",
-      "helm.sh/chart": "insi-0.2.0",
+      "app.kubernetes.io/version": "0.3.0",
+      "helm.sh/chart": "insi-0.3.0",
       "team": "blue"
     },
     "name": "insi",
@@ -1164,8 +1164,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -1341,8 +1341,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.2.0
-    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
