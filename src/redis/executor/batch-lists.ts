@@ -1,4 +1,5 @@
 // The keys of a database for a transaction or a script, with what the batch has changed so far.
+import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
@@ -28,7 +29,7 @@ export function batchListsOf(
   onFlush: (number: number) => void,
 ): KeyLists {
   const lists = open()
-  const { database, grants, overlay } = lists
+  const { database, overlay } = lists
   const { space } = database
   return {
     scan: (options) => pageOf(lists, { ...options, after: NO_BYTES }),
@@ -39,15 +40,15 @@ export function batchListsOf(
       ),
     matching: (pattern) => keysOf(lists, pattern),
     random() {
-      const keys = keysOf(lists, ALL_KEYS, 1)
-      return keys[seed % keys.length]
+      let offset = seededInt(seed, 0, countOf(lists) || 1)
+      for (const keys of pagesOf(lists, ALL_KEYS)) {
+        if (offset < keys.length) return keys[offset]
+        offset -= keys.length
+      }
+      // There are none, or some have expired since they were counted.
+      return pagesOf(lists, ALL_KEYS).find((keys) => keys.length > 0)?.[0]
     },
-    count() {
-      let { count } = overlay.ask({ type: 'count', database, grants })
-      for (const key of changedKeys(lists, ALL_KEYS))
-        count += Number(overlay.exists(space, key)) - Number(overlay.wasStored(space, key))
-      return count
-    },
+    count: () => countOf(lists),
     flush(numbers = [database.number]) {
       for (const one of numbers.map((number) => open(number))) {
         const keys = keysOf(one, ALL_KEYS)
@@ -61,15 +62,29 @@ export function batchListsOf(
   }
 }
 
-function keysOf(lists: Lists, pattern: Buffer, enoughCount = Number.POSITIVE_INFINITY): Buffer[] {
+function countOf(lists: Lists): number {
+  const { database, grants, overlay } = lists
+  let { count } = overlay.ask({ type: 'count', database, grants })
+  for (const key of changedKeys(lists, ALL_KEYS))
+    count += Number(overlay.exists(database.space, key)) - Number(overlay.wasStored(database.space, key))
+  return count
+}
+
+function keysOf(lists: Lists, pattern: Buffer): Buffer[] {
   const found: Buffer[] = []
-  for (let after: Buffer | null = NO_BYTES; after !== null && found.length < enoughCount;) {
-    const page = pageOf(lists, { pattern, after, limit: ITERATE_LIMIT_MAX, cursor: null })
-    for (const key of page.keys) found.push(key)
+  for (const keys of pagesOf(lists, pattern)) {
+    for (const key of keys) found.push(key)
     checkKeyCount(found.length)
-    after = page.last
   }
   return found
+}
+
+function* pagesOf(lists: Lists, pattern: Buffer): Generator<readonly Buffer[]> {
+  for (let after: Buffer | null = NO_BYTES; after !== null;) {
+    const page = pageOf(lists, { pattern, after, limit: ITERATE_LIMIT_MAX, cursor: null })
+    yield page.keys
+    after = page.last
+  }
 }
 
 function pageOf(

@@ -1,7 +1,7 @@
 // Runs a command for collections against an overlay. It checks each key that the command uses, and stores its changes at the end.
 import { assert } from '../../base/assert.ts'
 import { expiryOf } from '../../base/expiry.ts'
-import { mix } from '../../base/hash-mix.ts'
+import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -56,7 +56,7 @@ export class CollectionCall implements Call {
   /** Those that have been checked against #grants. */
   readonly #checkedKeys: Buffer[] = []
   readonly #notices: { readonly event: KeyEvent; readonly name: string }[] = []
-  #randomState: number
+  #randomCount = 0
   #replyBytes = 0
 
   constructor(parts: CallParts) {
@@ -64,7 +64,6 @@ export class CollectionCall implements Call {
     this.out = parts.out
     this.nowMs = parts.context.nowMs()
     this.valueBytesMax = parts.context.valueBytesMax
-    this.#randomState = parts.seed
   }
 
   /** `texts` do not include the command's name. */
@@ -112,8 +111,8 @@ export class CollectionCall implements Call {
   }
 
   random(count: number): number {
-    this.#randomState += 1
-    return (mix(mix(this.#parts.seed, this.#randomState), count) >>> 0) % count
+    this.#randomCount += 1
+    return seededInt(this.#parts.seed, this.#randomCount, count)
   }
 
   open(name: string, type: CollectionType): Collection {

@@ -1,4 +1,5 @@
 // Runs the commands of one job against an overlay, and those that its scripts call.
+import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
 import { requireAccess, requireFlushable } from '../../services/authorization/grants.ts'
@@ -96,7 +97,7 @@ export class JobRun {
 
   #nextSeed(): number {
     this.#seedCount += 1
-    return (this.#parts.seed + this.#seedCount) % SEED_COUNT
+    return seededInt(this.#parts.seed, this.#seedCount, SEED_COUNT)
   }
 
   #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {

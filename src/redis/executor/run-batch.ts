@@ -1,10 +1,19 @@
 // Runs the jobs of a batch one after the other, each with the changes of those before it. It needs nothing else from the node than answers
 // to its questions, so it can run in a thread.
+import { seededInt } from '../../base/hash-mix.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { scriptMemory } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { NoRoom } from '../protocol/errors.ts'
-import { answerFormat, batchFormat, decodeJobs, effectsFormat, failedOutcome, questionFormat } from './formats.ts'
+import {
+  SEED_COUNT,
+  answerFormat,
+  batchFormat,
+  decodeJobs,
+  effectsFormat,
+  failedOutcome,
+  questionFormat,
+} from './formats.ts'
 import type { Effects } from './formats.ts'
 import { JobRun } from './job-run.ts'
 import { Ended, Overlay } from './overlay.ts'
@@ -15,8 +24,6 @@ const FULL_STEPS = 5_000_000
 /** The same, so that the reply of the next job still fits into the receipts. */
 const FULL_REPLY_BYTES = 256 * 1024
 const EFFECTS_BYTES = 1024
-/** Between the jobs of a request. Each of their commands takes the next seed. */
-const SEED_STEP = 65_537
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
 export function runBatch(...args: Parameters<typeof effectsOf>): Buffer {
@@ -64,7 +71,7 @@ function effectsOf(
       let isCut = false
       try {
         const { storeCount } = overlay
-        const run = new JobRun({ batch, job, lua, overlay, spaces, seed: seed + SEED_STEP * own.length })
+        const run = new JobRun({ batch, job, lua, overlay, spaces, seed: seededInt(seed, own.length, SEED_COUNT) })
         outcome = run.run()
         // A flush begins a batch, so that a restore can stop between it and the jobs before it.
         if (run.hasFlushed && jobCount > 0) {

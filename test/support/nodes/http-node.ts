@@ -8,6 +8,7 @@ import type { Log, LogLevel, LogLevelControl } from '../../../src/base/log.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import type { Random } from '../../../src/base/random.ts'
 import type { TlsMaterial } from '../../../src/tls/tls-material.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
@@ -46,6 +47,7 @@ export interface HttpNodeOptions {
   /** Additional lines for cluster.yaml. */
   readonly config?: string
   readonly clock?: Clock
+  readonly random?: Random
   readonly log?: Log
   /** By default, the node is the only member, and membership changes do nothing. */
   readonly clusterAdmin?: ClusterAdmin
@@ -103,7 +105,7 @@ export class HttpNode {
       cacheState,
       config,
       clock: options.clock ?? systemClock,
-      random: systemRandom,
+      random: options.random ?? systemRandom,
       log: options.log ?? silentLog,
       reader: state.reader,
       replicator: this.replicator,
