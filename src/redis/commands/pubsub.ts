@@ -116,20 +116,20 @@ function unsubscribe(
 const countsOf = ({ caller, deps }: RedisConnection): Promise<ChannelCounts> =>
   deps.questions.channelCounts(caller.entityId)
 
+const maySee = ({ caller, deps }: RedisConnection, topic: string): boolean =>
+  mayReceive(caller, topic) && !revealsKey(topic, caller, deps.reader)
+
 async function listChannels(
   connection: RedisConnection,
   kind: SubscriptionKind,
   [, , pattern]: readonly Buffer[],
 ): Promise<void> {
-  const { caller, out } = connection
+  const { out } = connection
   const { channels } = await countsOf(connection)
   const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   const isListed = (topic: string): boolean =>
-    isSharded(topic) === (kind === 'ssubscribe') &&
-    matches(latin1OfTopic(topic), effort) &&
-    mayReceive(caller, topic) &&
-    !revealsKey(topic, caller, connection.deps.reader)
+    isSharded(topic) === (kind === 'ssubscribe') && matches(latin1OfTopic(topic), effort) && maySee(connection, topic)
   out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
 }
 
@@ -138,12 +138,12 @@ async function replyCounts(
   kind: SubscriptionKind,
   [, , ...names]: readonly Buffer[],
 ): Promise<void> {
-  const { caller, out } = connection
+  const { out } = connection
   const { channels } = await countsOf(connection)
   out.array(names.length * 2)
   for (const name of names) {
     out.bytes(name)
     const topic = knownAs(kind, name)
-    out.integer(Object.hasOwn(channels, topic) && mayReceive(caller, topic) ? (channels[topic] ?? 0) : 0)
+    out.integer(Object.hasOwn(channels, topic) && maySee(connection, topic) ? (channels[topic] ?? 0) : 0)
   }
 }

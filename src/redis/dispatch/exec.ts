@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
-import { mayReceive } from '../../services/authorization/grants.ts'
 import { authorize } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
@@ -181,7 +180,7 @@ function addOwnMessage(
 ): void {
   const topic = channelOf(must(channel, 'it has run'))
   messages.version = connection.out.version
-  for (const head of mayReceive(connection.caller, topic) ? connection.subscriptions.headsOf(topic) : []) {
+  for (const head of connection.subscriptions.mayGet(topic) ? connection.subscriptions.headsOf(topic) : []) {
     // Like any subscriber that would miss messages, it is disconnected.
     if (messages.sizeBytes > OWN_REPLY_BYTES_MAX) connection.finish()
     else writeMessage(messages, head, must(message, 'it has run'))

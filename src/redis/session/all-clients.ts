@@ -111,7 +111,7 @@ const ANSWERS = {
     return 1
   },
 
-  /** Returns whether the connection is here. With `keyUuid`, it must have that API key. */
+  /** Returns whether the connection is here. With `keyUuid`, that must be its `restrictedId`. */
   invalidate(
     { connections }: Own,
     {
@@ -127,7 +127,7 @@ const ANSWERS = {
     },
   ): boolean {
     const target = connections.get(id)
-    if (target === undefined || (keyUuid !== null && keyUuid !== target.caller.presentedKeyUuid)) return false
+    if (target === undefined || (keyUuid !== null && keyUuid !== target.restrictedId)) return false
     target.invalidations.write(names, remoteId)
     return true
   },

@@ -1,4 +1,5 @@
 // One client: receives its commands, passes them to its dispatcher, and sends the replies.
+import { hash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
@@ -169,6 +170,13 @@ export class RedisConnection {
   /** As of the last call of authenticated(). */
   get caller(): Caller {
     return must(this.#caller ?? undefined, 'the client has logged in')
+  }
+
+  /** The same for all connections with the same restricted key or signed token. Null for a key without restrictions. */
+  get restrictedId(): string | null {
+    const { endsAtMs, grants, presentedKeyUuid } = this.caller
+    if (grants.length === 0) return null
+    return endsAtMs === null ? presentedKeyUuid : hash('sha256', this.#token ?? '')
   }
 
   /** For what belongs in the audit log. */

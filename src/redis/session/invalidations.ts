@@ -2,6 +2,7 @@
 import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import { INVALIDATIONS_CHANNEL } from '../protocol/server-channels.ts'
 import type { Invalidation } from './tracker.ts'
 
 const SILENCE_MS_MAX = 3 * SESSION_CHECK_INTERVAL_MS
@@ -30,7 +31,7 @@ export class Invalidations {
     if (names?.length === 0) return
     this.#connection.sendMessage((out) => {
       if (out.version === 2 && !isSubscriber) return false
-      const head = isSubscriber ? ['message', '__redis__:invalidate'] : ['invalidate']
+      const head = isSubscriber ? ['message', INVALIDATIONS_CHANNEL] : ['invalidate']
       out.push(head.length + 1)
       for (const text of head) out.text(text)
       if (names === null) out.null()

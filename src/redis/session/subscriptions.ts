@@ -19,6 +19,7 @@ import { channelGlobOf } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import { isServerChannel } from '../protocol/server-channels.ts'
 import { UNSENT_MESSAGES_BYTES_MAX } from './connection-memory.ts'
 import { databaseNumberIn, mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
 
@@ -186,8 +187,13 @@ export class Subscriptions {
     })
   }
 
+  /** Whether an event may reach the client. This is checked on delivery, so it does not matter which route or node has accepted the event. */
+  mayGet(topic: string): boolean {
+    return this.#caller !== null && mayReceive(this.#caller, topic) && !isServerChannel(topic)
+  }
+
   #wants(topic: string): boolean {
-    if (this.#caller === null || !mayReceive(this.#caller, topic)) return false
+    if (!this.mayGet(topic)) return false
     const matching = this.#patternsFor(topic)
     if (matching === null) this.#options.onEnd()
     return this.#filtersFor(topic).has(topic) || (matching ?? []).length > 0
@@ -195,7 +201,7 @@ export class Subscriptions {
 
   /** When `effort` is used up, the connection counts once, because counting must not delay others. */
   #messageCount(topic: string, effort: Effort): number {
-    if (this.#caller === null || !mayReceive(this.#caller, topic)) return 0
+    if (!this.mayGet(topic)) return 0
     if (isSharded(topic)) return Number(this.shards.has(topic))
     let count = Number(this.channels.has(topic))
     const latin1 = latin1OfTopic(topic)

@@ -6,7 +6,7 @@ import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/lim
 import type { Input } from '../../contract/route.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import type { Caller } from '../caller.ts'
-import { unsharded } from '../events/binary-topics.ts'
+import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
 import { coversTopics } from '../events/topics.ts'
 
 type Granted = Pick<Caller, 'grants'>
@@ -22,7 +22,7 @@ type PatternName = keyof typeof COVERS
 declare const narrowed: unique symbol
 
 /** The rules that apply to one kind of request. A key or topic needs a rule in each of the grants. */
-export type Access = Granted & { readonly [narrowed]: true }
+export type Access = Granted & { readonly [narrowed]: true; readonly isPublishing?: boolean }
 
 /** For grants that are already narrowed, and for requests that neither read nor write. */
 export const accessOf = (caller: Granted): Access => caller as Access
@@ -41,7 +41,7 @@ export function requireAccess(
     for (const permitted of needs.length === 0 ? [rules] : needs.map((one) => withPermission(rules, one)))
       grants.push({ rules: space === undefined ? permitted : withSpace(permitted, space), requestsPerSecond: null })
   }
-  return accessOf({ grants })
+  return { ...accessOf({ grants }), isPublishing: needs.includes('publish') }
 }
 
 function withPermission(rules: readonly Rule[], permission: Permission): readonly Rule[] {
@@ -113,7 +113,10 @@ export function mayReceive({ grants }: Granted, topic: string): boolean {
 }
 
 /** `topic` can be a pattern. Throws PERMISSION_DENIED. */
-export function requireTopic({ grants }: Access, topic: string): void {
+export function requireTopic({ grants, isPublishing }: Access, topic: string): void {
+  // Subscribers would believe that a key has changed. The number of receivers would also reveal which keys are watched.
+  if (isPublishing === true && /^__key(space|event)@/.test(latin1OfTopic(topic)))
+    throw insiError('PERMISSION_DENIED', 'A restricted API key cannot publish keyspace notifications')
   for (const { rules } of grants) {
     if (!rules.some((rule) => hasTopic(rule, topic))) throw refusal('use the topics', rules, 'topics')
   }

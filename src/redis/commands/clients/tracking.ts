@@ -86,14 +86,9 @@ async function setTracking(connection: RedisConnection, args: readonly Buffer[])
 }
 
 async function redirectTo(connection: RedisConnection, id: number): Promise<TrackingOptions['deliver']> {
-  const { caller, deps } = connection
+  const { deps, restrictedId } = connection
   const { at, here } = clientsOf(connection)
-  const target = {
-    id,
-    keyUuid: caller.grants.length === 0 ? null : caller.presentedKeyUuid,
-    names: [],
-    remoteId: undefined,
-  }
+  const target = { id, keyUuid: restrictedId, names: [], remoteId: undefined }
   const onAnswer = (isFound: boolean | undefined): void => {
     const { tracker } = connection
     if (isFound === true || tracker?.options.redirectId !== id || tracker.isRedirectBroken) return

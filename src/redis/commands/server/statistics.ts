@@ -38,14 +38,14 @@ export const SLOWLOG: Command = family({
     const count = given === undefined ? SHOWN_DEFAULT : integerOf(given, BAD_COUNT)
     if (count < -1) fail(BAD_COUNT)
     const shown = (await slowOf(connection)).slice(0, count === -1 ? undefined : count)
-    const { out } = connection
+    const { caller, out } = connection
     out.array(shown.length)
     for (const { address, clientName, durationMs, fullName, id, timeMs } of shown) {
       out.array(6)
       for (const number of [id, Math.floor(timeMs / 1_000), microsOf(durationMs)]) out.integer(number)
       out.list(fullName.toUpperCase().split('|'))
-      out.bytes(address)
-      out.bytes(clientName)
+      // As in CLIENT LIST, a restricted key does not see other clients.
+      for (const text of [address, clientName]) out.bytes(caller.grants.length === 0 ? text : '')
     }
   }),
   LEN: served(2, async (connection) => connection.out.integer((await slowOf(connection)).length)),
