@@ -5,7 +5,8 @@ import { Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { createGunzip } from 'node:zlib'
+import { unzstd } from '../archive/zstd-frames.ts'
 import { messageOf } from '../base/errors.ts'
 import { peek } from '../base/peek.ts'
 import type { Value } from '../client/bytes.ts'
@@ -93,7 +94,7 @@ export async function* utf8Of(file: AsyncIterable<Buffer>): AsyncGenerator<Buffe
   const packed = PACKED_STARTS.find(([beginning]) => beginning === start)?.[1]
   if (packed !== undefined) throw invalidArgument(`the file is ${packed}. Save or unpack it as text first`)
   if (start.startsWith(GZIP_START)) yield* utf8Of(pipeline(all, createGunzip(), () => {}))
-  else if (start === ZSTD_START) yield* utf8Of(pipeline(all, createZstdDecompress(), () => {}))
+  else if (start === ZSTD_START) yield* utf8Of(unzstd(all, invalidArgument))
   else if (utf16 !== undefined) yield* transcoded(all, new TextDecoder(utf16, { fatal: true }))
   else yield* start === UTF8_MARK ? withoutStart(all) : all
 }

@@ -1,0 +1,8 @@
+// `.ci/run oldest` runs these tests, and the programs that they start, with the oldest supported versions of Node.js.
+import base from '../cluster/jest.config.js'
+
+export default {
+  ...base,
+  rootDir: '../..',
+  testMatch: ['<rootDir>/test/oldest/*.test.ts', '<rootDir>/test/unit/archive/compression.test.ts'],
+}
