@@ -3,7 +3,7 @@ import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { isPageKey, summaryOf } from '../../state/collection-records.ts'
 import { partPayload } from '../../state/commands/part-codec.ts'
 import type { ChangedRecord } from './effects.ts'
-import type { Effects, Room } from './formats.ts'
+import type { Batch, Effects, Room } from './formats.ts'
 
 const PART_BYTES_MAX = 256 * 1024
 const OVERHEAD_BYTES = 24
@@ -23,6 +23,7 @@ const emptyPart = () => ({
 
 export class CommitParts {
   readonly #room: Room
+  readonly #seenAtMs: number
   readonly #parts: Buffer[] = []
   #open = emptyPart()
   /** As long as all keys fit into one part, which watchers then get together. Null after that. */
@@ -30,8 +31,9 @@ export class CommitParts {
   #keysBytes = 0
   readonly #counts = { recordCount: 0, eventCount: 0, keptBytes: 0 }
 
-  constructor(room: Room) {
+  constructor({ nowMs, room }: Pick<Batch, 'nowMs' | 'room'>) {
     this.#room = room
+    this.#seenAtMs = Math.floor(nowMs)
   }
 
   add(record: ChangedRecord, beforeBytes: number): void {
@@ -60,7 +62,8 @@ export class CommitParts {
   #partFor(sizeBytes: number) {
     const count = this.#open.changes.length + this.#open.events.length + (this.#open.notices?.length ?? 0)
     if (count > 0 && (count >= this.#room.partRecordsMax || this.#open.sizeBytes + sizeBytes > PART_BYTES_MAX)) {
-      this.#parts.push(partPayload.encode(this.#open, Math.ceil(this.#open.sizeBytes) + count * OVERHEAD_BYTES))
+      const part = { ...this.#open, seenAtMs: this.#seenAtMs }
+      this.#parts.push(partPayload.encode(part, Math.ceil(this.#open.sizeBytes) + count * OVERHEAD_BYTES))
       this.#open = emptyPart()
     }
     this.#open.sizeBytes += sizeBytes

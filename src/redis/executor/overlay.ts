@@ -208,7 +208,7 @@ export class Overlay {
       return id
     }
     const changes: ChangedRecord[] = []
-    const parts = room.isLarge ? { value: new CommitParts(room), cache: new CommitParts(room) } : null
+    const parts = room.isLarge ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) } : null
     const addedBytes = recordsOf(
       [...this.#changes.values()],
       (space) => this.pagesOf(space),

@@ -14,6 +14,7 @@ import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { KeyFeed } from '../../services/streams/key-feed.ts'
 import type { StateReader } from '../../state/state-reader.ts'
+import { databasesOf } from '../cluster/stored-keys.ts'
 import { RedisError } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
@@ -179,8 +180,7 @@ export class Subscriptions {
         const isAffected = (name: string): boolean => {
           const number = databaseNumberIn(name)
           if (number !== null) return reader.databaseOf(caller.entityId, number).space === space
-          // A disconnection makes it miss more, and many tenants do not use their cache.
-          return mayBeAboutKeys(name, true) && (space === 'value' || reader.usage(caller.entityId).memoryBytes > 0)
+          return mayBeAboutKeys(name, true) && databasesOf({ reader }, caller).some((one) => one.space === space)
         }
         if (notifyBits() !== 0 && [this.channels, this.patterns].some((all) => all.keys().some(isAffected))) onEnd()
       },

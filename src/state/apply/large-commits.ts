@@ -103,9 +103,9 @@ function check(tx: EntryContext, command: CommandOf<'commit.check'>): CommandRes
 async function step(tx: EntryContext, { entityId, space }: Step, lock: Lock): Promise<CommandResult> {
   const limits = tx.tables.entities.activeEntity(entityId)?.limits
   const part = lock.next < lock.partCount ? take(tx, entityId, lock.next) : undefined
-  const { changes = [], events = [], notices } = part && limits ? partPayload.decode(part) : {}
+  const { changes = [], events = [], notices, seenAtMs } = part && limits ? partPayload.decode(part) : {}
   for (const change of changes) {
-    applyPut(tx, cellOf(tx, space, entityId, change.key), UNLIMITED, change)
+    applyPut(tx, { ...cellOf(tx, space, entityId, change.key), seenAtMs: seenAtMs ?? tx.timeMs }, UNLIMITED, change)
     const pause = tx.writes.pause()
     if (pause !== undefined) await pause
   }

@@ -28,6 +28,8 @@ export interface Cell {
   readonly entityId: EntityId
   readonly raw: Buffer | undefined
   readonly stored: RecordContent | undefined
+  /** When a large command has read it. For that command, it has not expired since. */
+  readonly seenAtMs?: number
 }
 
 export function prefixOf(space: Space | 'blob'): DataPrefix {
@@ -88,7 +90,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
   if (rejection !== undefined) return rejection
   const previousExpiresAtMs = stored?.expiresAtMs ?? 0
-  if (isExpired(previousExpiresAtMs, tx.timeMs)) notify(tx, cell, 'expired')
+  if (isExpired(previousExpiresAtMs, cell.seenAtMs ?? tx.timeMs)) notify(tx, cell, 'expired')
   if (previousExpiresAtMs !== expiresAtMs) {
     removeExpiry(tx, storeKey, previousExpiresAtMs)
     addExpiry(tx, storeKey, expiresAtMs)
@@ -122,7 +124,7 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
   const { expiresAtMs, isLost, payload } = must(cell.stored, 'the cell has a record')
-  if (isExpired(expiresAtMs, tx.timeMs)) notify(tx, cell, 'expired')
+  if (isExpired(expiresAtMs, cell.seenAtMs ?? tx.timeMs)) notify(tx, cell, 'expired')
   removeExpiry(tx, storeKey, expiresAtMs)
   removeEvictable(tx, cell)
   tx.writes.delete(storeKey, raw)

@@ -149,14 +149,22 @@ test('a RESP2 connection is closed when the target of its invalidations is gone'
   await reader.ended()
 })
 
-test('a new copy of the cache only disconnects the subscribers of the cache', async () => {
-  await writer.line('CONFIG SET notify-keyspace-events AE')
-  const [ofValues, ofCache] = [await subscriber('__keyevent@0__:*'), await subscriber('__keyevent@1__:*')]
-  node.http.services.keyNotices.onApplied('cache', [{ type: 'installed', index: 1 }])
+test.each([
+  ['cache', '__keyevent@0__:*', '__keyevent@1__:*'],
+  ['value', '__keyevent@1__:*', '__keyevent@0__:*'],
+] as const)(
+  'a new copy of the %s space disconnects all who could have heard of it, even if it is empty',
+  async (space, other, own) => {
+    await writer.line('CONFIG SET notify-keyspace-events AE')
+    const spared = [await subscriber(other), await subscriber('news.*')]
+    const patterns = [own, '__keyevent@*__:set', '__keyevent@[01]__:set', '__key*', '*']
+    const affected = await Promise.all(patterns.map((one) => subscriber(one)))
+    node.http.services.keyNotices.onApplied(space, [{ type: 'installed', index: 1 }])
 
-  await ofCache.ended()
-  expect(await heardBy(ofValues)).toEqual([])
-})
+    for (const one of affected) await one.ended()
+    for (const one of spared) expect(await one.line('PING')).toEqual(['pong', ''])
+  },
+)
 
 test('a restricted key does not learn names from the subscriptions or the redirections of others', async () => {
   const [key, target] = [await restrictedKey(), await node.connect(token)]
