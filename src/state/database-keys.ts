@@ -49,6 +49,10 @@ export function storedPrefixesOf(database: Database, prefix: Buffer): Buffer[] {
   return mayBeText ? [prefix, marked(database, prefix)] : [marked(database, prefix)]
 }
 
+export function hasStoredPrefix(storedKey: Buffer, prefix: Buffer): boolean {
+  return prefix.length === 0 ? (storedKey[0] ?? 0) < TEXT_END_BYTE : storedKey.subarray(0, prefix.length).equals(prefix)
+}
+
 /** A set of databases is stored with one bit for each number. */
 export function bitsOfDatabases(numbers: readonly number[]): number {
   return numbers.reduce((bits, number) => bits | (1 << number), 0)

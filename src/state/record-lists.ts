@@ -6,7 +6,7 @@ import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { isPage, summaryOf } from './collection-records.ts'
+import { decodeHead, isPage, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
@@ -158,6 +158,19 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
     }
   } finally {
     await iterator.close()
+  }
+}
+
+/** The keys that have not expired at `nowMs`, a few at a time. Each has the size of its value or head, and that of its pages. */
+export async function* readSizes({ store }: LoadedState, keySet: KeySet, nowMs: number) {
+  for await (const entries of batchesFrom(store.scan(rangeAfterCursor(keySet)))) {
+    yield entries.flatMap(({ key, value }) => {
+      const { expiresAtMs, isCollection, isLost, payload } = decodeRecord(key, value)
+      const pagesBytes = isCollection && !isLost ? decodeHead(payload).pagesBytes : 0
+      return isExpired(expiresAtMs, nowMs)
+        ? []
+        : { key: Buffer.from(key.subarray(DATA_KEY_OFFSET)), sizeBytes: payload.length, pagesBytes }
+    })
   }
 }
 

@@ -1,5 +1,6 @@
 // Services use this class to read the state of this node as of its applied index. Linearizable reads must pass the read barrier first.
 import { isExpired } from '../base/expiry.ts'
+import { insiError } from '../contract/errors.ts'
 import { PREFIXES, createdAtMsOfResult, dataKey, resultKey, stagedKey } from '../storage/keyspace.ts'
 import type { OrderedStore, SharedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
@@ -17,8 +18,16 @@ import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
-import { countLiveKeys, listLiveKeys, listRecords, readGroups, readTtls } from './record-lists.ts'
-import type { GroupOptions, GroupsPage, IterateOptions, ListOptions, ListPage, StoredRecord } from './record-lists.ts'
+import { countLiveKeys, listLiveKeys, listRecords, readGroups, readSizes, readTtls } from './record-lists.ts'
+import type {
+  GroupOptions,
+  GroupsPage,
+  IterateOptions,
+  KeySet,
+  ListOptions,
+  ListPage,
+  StoredRecord,
+} from './record-lists.ts'
 import { readAround } from './record-ranges.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { quotaCountAt } from './tables/entity-rows.ts'
@@ -305,6 +314,19 @@ export class StateReader {
   ttls(database: Database, entityId: EntityId, nowMs: number): ReturnType<typeof readTtls> {
     const { space } = database
     return this.#readerOf(space).#readWhole({ space, entityId }, (state) => readTtls(state, database, entityId, nowMs))
+  }
+
+  /** See readSizes(). Only valid while nothing changes these keys. */
+  async *sizes(keySet: KeySet, nowMs: number): ReturnType<typeof readSizes> {
+    const reader = this.#readerOf(keySet.space)
+    const state = reader.#current()
+    try {
+      yield* readSizes(state, keySet, nowMs)
+    } catch (error) {
+      // Only a node that no longer leads gets a snapshot, which closes its store.
+      if (reader.#current() !== state) throw insiError('NO_LEADER')
+      reader.#fail(error)
+    }
   }
 
   /** What the keys with the prefix use, by group. */

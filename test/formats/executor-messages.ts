@@ -34,6 +34,7 @@ const WORK = {
   isReader: false,
   parcelId: 0,
   parcelBytes: 0,
+  auditOrigin: '',
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

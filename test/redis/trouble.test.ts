@@ -148,10 +148,11 @@ describe('if the cluster cannot be reached', () => {
     },
   )
 
-  test('a FLUSHALL that has deleted something does not say that nothing was changed', async () => {
+  test('a FLUSHALL that cannot change the cache leaves the values too', async () => {
     await lines('SET a 1', 'SELECT 1', 'SET a 1')
-    using _ = replace(node.http.services.cache, { deleteRange: () => Promise.reject(insiError('NO_LEADER')) })
-    expect(await client.line('FLUSHALL')).toEqual(error(/outcome is unknown/))
+    using _ = replace(node.http.services.cacheGroup, { proposeHere: () => Promise.reject(insiError('OVERLOADED')) })
+    expect(await client.line('FLUSHALL')).toEqual(LOADING)
+    expect(await (await node.connect(key)).line('GET a')).toBe('1')
   })
 
   test('replies over HTTP begin with TRYAGAIN', async () => {

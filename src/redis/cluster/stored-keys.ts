@@ -1,7 +1,6 @@
-// Lists, counts and deletes the stored keys of a database. It only sees those that the caller may use.
+// Lists and counts the stored keys of a database. It only sees those that the caller may use.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Random } from '../../base/random.ts'
-import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { permittedPrefixes } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
@@ -38,7 +37,7 @@ export function storedKeysIn(
   const count = (prefix: Buffer): Promise<number> =>
     snapshot?.count(owner.space, owner.entityId, prefix, services.clock.nowMs()) ??
     store.count(caller, prefix, 'linearizable')
-  return { store, caller, access, database, questions, list, count }
+  return { caller, access, database, questions, list, count }
 }
 
 /** What each number means for the caller's tenant. */
@@ -58,7 +57,10 @@ interface PageOptions {
 }
 
 /** The stored prefixes of the names that begin with `start`, in order. */
-function prefixesOf({ access, database }: StoredKeys, start: Buffer = NO_BYTES): Buffer[] {
+export function prefixesOf(
+  { access, database }: Pick<StoredKeys, 'access' | 'database'>,
+  start: Buffer = NO_BYTES,
+): Buffer[] {
   const prefixes = permittedPrefixes(access, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
   return prefixes.toSorted((one, other) => one.compare(other))
 }
@@ -153,18 +155,4 @@ export async function randomKey(lists: StoredKeys, random: Random): Promise<Buff
   }
   // Keys have been deleted in the meantime.
   return (await pageOf(lists, { pattern: ALL_KEYS, after: NO_BYTES, limit: 1 })).keys[0]
-}
-
-export async function flush(databases: readonly StoredKeys[]): Promise<void> {
-  let hasDeleted = false
-  try {
-    for (const lists of databases) {
-      for (const prefix of await usedPrefixesOf(lists)) {
-        for (let isDone = false; !isDone; hasDeleted = true)
-          isDone = (await lists.store.deleteRange(lists.caller, prefix)).done
-      }
-    }
-  } catch (error) {
-    throw hasDeleted ? insiError('OUTCOME_UNKNOWN') : error
-  }
 }

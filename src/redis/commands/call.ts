@@ -60,6 +60,6 @@ export interface KeyLists {
   matching(pattern: Buffer): Later<readonly Buffer[]>
   count(): Later<number>
   random(): Later<Buffer | undefined>
-  /** `numbers` are those of databases. By default, that of the selected one. */
-  flush(numbers?: readonly number[]): Later<void>
+  /** `numbers` are those of databases. By default, that of the selected one. Only jobs can do this. */
+  flush?(numbers?: readonly number[]): void
 }

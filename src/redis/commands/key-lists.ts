@@ -1,4 +1,5 @@
 // The commands for all keys of a database.
+import { assert } from '../../base/assert.ts'
 import { DATABASE_COUNT, ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import { ALL_KEYS } from '../cluster/stored-keys.ts'
@@ -27,7 +28,9 @@ const once = <Value>(value: Later<Value>, next: (value: Value) => Later<void>): 
 const flushing = (numbers?: readonly number[]): Command =>
   listing(-1, 'deleteRange', (lists, [, mode, ...more], out) => {
     if (more.length > 0 || !['', 'ASYNC', 'SYNC'].includes(word(mode))) throw new RedisError(SYNTAX_ERROR)
-    return once(lists.flush(numbers), () => out.status('OK'))
+    assert(lists.flush !== undefined, 'a flush runs as a job')
+    lists.flush(numbers)
+    out.status('OK')
   })
 
 export const KEY_LIST_COMMANDS: Commands = {

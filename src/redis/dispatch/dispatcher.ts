@@ -13,6 +13,7 @@ import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
 import { isDirect, writeDirectly } from './direct-write.ts'
 import { prepareTransaction, runTransaction } from './exec.ts'
+import { auditFlushes, runFlush } from './flushes.ts'
 import { groupAt, isGroupable } from './groups.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
 import { readLocally } from './local-read.ts'
@@ -20,7 +21,7 @@ import { Meter } from './meter.ts'
 import { admit, charge, ratePerSecondOf } from './rate-limits.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, routeFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
-import { auditFlushes, storedListsOf } from './stored-lists.ts'
+import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
 
 /** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
@@ -153,6 +154,7 @@ export class Dispatcher implements Dispatching {
   #route(group: readonly Request[]): Promise<void> | void {
     const first = must(group[0], 'a group is not empty')
     const { args, command, context } = first
+    if (command.access === 'deleteRange') return runFlush(this.#errand, first)
     if (command.serve ?? command.list) return this.#serve(first)
     if (command.access === null) return this.#reply(first, [])
     const errand = this.#errand

@@ -8,7 +8,8 @@ import { BOTH_SPACES } from '../../contract/limits.ts'
 import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import { isQuotaCode } from '../../services/fairness/quota-margin.ts'
-import type { LargeCommits, OpenCommit } from '../../services/large-commits/large-commits.ts'
+import type { Changes, LargeCommits, OpenCommit } from '../../services/large-commits/large-commits.ts'
+import type { AuditTrail } from '../../services/observe/audit-note.ts'
 import type { StoreOperation } from '../../services/operation-commands.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { Entries, Frozen } from '../../state/state-reader.ts'
@@ -21,6 +22,7 @@ import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
+import { Flush } from './flush.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
 import type { Answer, Effects, Engine, Found, Place, Question, Room, Work } from './formats.ts'
 
@@ -47,6 +49,8 @@ export class Attempt {
   readonly #lock: OpenCommit | null
   readonly #countEffort = { left: COUNT_EFFORT_MAX }
   readonly #nowMs: number
+  /** Null unless a job has flushed. */
+  #flush: Flush | null = null
   /** Why a question could not be answered. */
   #failure: { readonly error: unknown } | null = null
 
@@ -74,7 +78,11 @@ export class Attempt {
           reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
         if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
       }
-      return effects
+      if (effects.flushed.length === 0) return effects
+      const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
+      const removals = room.isLarge ? [] : await flush.removals(room)
+      if (removals === null) return { ...effects, hasNoRoom: true }
+      return { ...effects, changes: [...removals, ...effects.changes] }
     } finally {
       for (const snapshot of this.#snapshots?.values() ?? []) snapshot.then((one) => one.close()).catch(() => {})
     }
@@ -93,7 +101,6 @@ export class Attempt {
       cacheTtlMs: config.cache.standardTtlMs,
       notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
-      appliedIndex: this.#deps.reader.appliedIndex,
       jobCountMax,
       room,
       events: config.events,
@@ -159,6 +166,7 @@ export class Attempt {
       })
       return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
     }
+    await this.#recordFlush(requests)
     return this.#withinQuota(effects, requests, store)
   }
 
@@ -168,26 +176,49 @@ export class Attempt {
     request: Work,
     receipt: Parameters<LargeCommits['decide']>[2],
     reply: Buffer,
+    room: Room,
   ): Promise<boolean> {
     const { largeCommits } = this.#deps.services
     const lock = must(this.#lock, 'it has a lock')
     const changed = effects.staged.filter(({ parts }) => parts.length > 0)
-    if (changed.length === 0) return true
     if (changed.some(({ space }) => !lock.spaces.includes(space))) throw new NeedsBothSpaces()
-    const all = effects.staged.filter(({ space }) => lock.spaces.includes(space))
+    const all: Changes[] = []
+    for (const one of effects.staged.filter(({ space }) => lock.spaces.includes(space))) {
+      const removalCount = await largeCommits.stageRemovals(
+        lock,
+        one.space,
+        this.#flush?.partsIn(one.space, room) ?? [],
+      )
+      const addedBytes = Math.max(0, Math.ceil(this.#withoutFlushed(effects.addedBytes)[one.space]))
+      all.push({ ...one, addedBytes, removalCount, isSplit: one.isSplit || removalCount > 0 })
+    }
+    if (all.every(({ parts, removalCount }) => parts.length + removalCount === 0)) return true
     await this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, null, isFree))
     await largeCommits.stage(lock, all, reply)
+    await this.#recordFlush([request])
     return this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, receipt, isFree))
+  }
+
+  async #recordFlush([request]: readonly Work[]): Promise<void> {
+    if (!request?.auditOrigin) return
+    const origin = JSON.parse(request.auditOrigin) as AuditTrail['origin']
+    await this.#flush?.record(this.#deps.services.audit.trailFrom(this.#caller.entityId, origin))
+  }
+
+  #withoutFlushed({ cache, value }: Effects['addedBytes']): Effects['addedBytes'] {
+    const freedBytes = this.#flush?.freedBytes ?? { value: 0, cache: 0 }
+    return { value: value - freedBytes.value, cache: cache - freedBytes.cache }
   }
 
   /** Calls `store` again if workers may exceed the quota. */
   #withinQuota(
-    { addedBytes, changes, otherCount, workerCount }: Effects,
+    { changes, otherCount, workerCount, ...effects }: Effects,
     requests: readonly Work[],
     store: (isFree: (space: Space) => boolean) => Promise<boolean>,
   ): Promise<boolean> {
     const { services } = this.#deps
     const { entityId } = this.#caller
+    const addedBytes = this.#withoutFlushed(effects.addedBytes)
     // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
     const isOneKind = otherCount === 0 || workerCount + otherCount === 1
     return store((space) => isOneKind && addedBytes[space] <= 0).catch((error: unknown) => {
@@ -224,8 +255,8 @@ export class Attempt {
     const lists = storedKeysIn(this.#deps, this.#caller, database, accessOf({ grants }), snapshot)
     if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
     const { after, cursor } = question
-    if (cursor !== null) return { type: 'page', ...(await scanPage(lists, { ...question, cursor })) }
-    return { type: 'page', after, cursor: 0, ...(await pageOf(lists, question)) }
+    const page = await (cursor === null ? pageOf(lists, question) : scanPage(lists, { ...question, cursor }))
+    return { type: 'page', after, cursor: 0, appliedIndex: this.#deps.reader.appliedIndex, ...page }
   }
 
   #snapshotOf(space: Space): Promise<Frozen> | undefined {

@@ -6,7 +6,7 @@ import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limi
 import { accessOf, permittedPrefixes } from '../../services/authorization/grants.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
-import { ALL_KEYS, checkKeyCount } from '../cluster/stored-keys.ts'
+import { ALL_KEYS, checkKeyCount, prefixesOf } from '../cluster/stored-keys.ts'
 import type { KeyLists } from '../commands/call.ts'
 import { updateOf } from '../commands/plan.ts'
 import { globOf } from '../protocol/glob.ts'
@@ -22,12 +22,11 @@ interface Lists {
   readonly grants: readonly Grant[]
 }
 
+/** Called for each database that has had keys, with the last log entry before the flush. */
+type OnFlush = (number: number, afterIndex: number) => void
+
 /** `open` checks the permissions for a database, by default the selected one. */
-export function batchListsOf(
-  open: (number?: number) => Lists,
-  seed: number,
-  onFlush: (number: number) => void,
-): KeyLists {
+export function batchListsOf(open: (number?: number) => Lists, seed: number, onFlush: OnFlush): KeyLists {
   const lists = open()
   const { database, overlay } = lists
   const { space } = database
@@ -50,20 +49,24 @@ export function batchListsOf(
     },
     count: () => countOf(lists),
     flush(numbers = [database.number]) {
-      for (const one of numbers.map((number) => open(number))) {
-        const keys = keysOf(one, ALL_KEYS)
-        for (const key of keys) {
-          overlay.tidy()
-          overlay.delete(one.database.space, key)
-        }
-        if (keys.length > 0) onFlush(one.database.number)
-      }
+      for (const one of numbers.map((number) => open(number))) flush(one, onFlush)
     },
   }
 }
 
+function flush(lists: Lists, onFlush: OnFlush): void {
+  const { database, grants, overlay } = lists
+  const first = { pattern: ALL_KEYS, after: NO_BYTES, limit: 1, cursor: null }
+  const { appliedIndex, keys } = overlay.ask({ type: 'page', database, grants, ...first })
+  const changed = changedKeys(lists, ALL_KEYS)
+  for (const key of changed) overlay.delete(database.space, key)
+  for (const prefix of prefixesOf({ access: accessOf({ grants }), database })) overlay.flush(database.space, prefix)
+  if (keys.length + changed.length > 0) onFlush(database.number, appliedIndex)
+}
+
 function countOf(lists: Lists): number {
   const { database, grants, overlay } = lists
+  if (overlay.hasFlushed) return pagesOf(lists, ALL_KEYS).reduce((sum, { length }) => sum + length, 0)
   let { count } = overlay.ask({ type: 'count', database, grants })
   for (const key of changedKeys(lists, ALL_KEYS))
     count += Number(overlay.exists(database.space, key)) - Number(overlay.wasStored(database.space, key))

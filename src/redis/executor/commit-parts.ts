@@ -14,6 +14,10 @@ type Event = Parameters<typeof partPayload.encode>[0]['events'][number]
 
 type Notice = Effects['notices'][number]
 
+/** How much work it is to apply a change, as if it were all bytes to replicate. */
+export const workBytesOf = ({ key, value }: ChangedRecord, beforeBytes: number): number =>
+  key.length + (value?.length ?? 0) + beforeBytes / REMOVAL_FACTOR
+
 const emptyPart = () => ({
   changes: [] as ChangedRecord[],
   events: [] as Event[],
@@ -38,7 +42,7 @@ export class CommitParts {
 
   add(record: ChangedRecord, beforeBytes: number): void {
     const { isCollection, key, value } = record
-    const sizeBytes = key.length + (value?.length ?? 0) + beforeBytes / REMOVAL_FACTOR
+    const sizeBytes = workBytesOf(record, beforeBytes)
     this.#counts.recordCount += Number(value !== null)
     if (value !== null && !isPageKey(key))
       this.#counts.keptBytes += key.length + (isCollection ? summaryOf(value).sizeBytes : value.length)
@@ -50,7 +54,12 @@ export class CommitParts {
     this.#keys = null
   }
 
-  end(events: readonly Event[], notices: readonly Notice[]): Omit<Effects['staged'][number], 'addedBytes' | 'space'> {
+  /** Removes and returns the parts that are complete. */
+  take(): Buffer[] {
+    return this.#parts.splice(0)
+  }
+
+  end(events: readonly Event[], notices: readonly Notice[]): Omit<Effects['staged'][number], 'space'> {
     const { changes } = this.#partFor(this.#keys === null ? 0 : this.#keysBytes)
     for (const [one] of this.#keys ?? []) changes.push(one)
     for (const one of notices) (this.#partFor(one.key.length + one.event.length).notices ??= []).push(one)

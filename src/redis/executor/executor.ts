@@ -160,7 +160,7 @@ export class Executor {
       seed: this.#deps.random.int(SEED_COUNT),
       done,
       ownSpaces: isLocal || work.isReader ? [] : [request.space],
-      isApart: false,
+      isApart: work.auditOrigin !== '',
       size: 'ordinary',
       isAlone: false,
       isAnswered: false,
@@ -284,7 +284,9 @@ export class Executor {
         sequence: request.sequence,
         value: outcomesFormat.encode([fits ? kept : NO_BYTES]),
       }
-      return (await attempt.commitInParts(effects, work, receipt, fits ? NO_BYTES : kept)) ? outcome : null
+      return (await attempt.commitInParts(effects, work, receipt, fits ? NO_BYTES : kept, this.#roomOf(one)))
+        ? outcome
+        : null
     }
     const outcome = await (claim === null || one.isReader
       ? run(null)

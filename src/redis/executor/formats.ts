@@ -96,6 +96,8 @@ export interface Submitted {
   readonly hints: readonly Place[]
   /** It only begins while this returns true. */
   readonly isWanted?: () => boolean
+  /** See `workFormat`. */
+  readonly auditOrigin?: string
 }
 
 /** The job has not run, because it was no longer wanted. */
@@ -115,6 +117,8 @@ export const workFormat = payloadOf(
     /** If not 0, `jobs` is empty, and has to be fetched from the sender. */
     parcelId: added(uint, 0),
     parcelBytes: added(uint, 0),
+    /** For a flush that is the only job: who has sent it, as JSON. The leader then writes its audit records. */
+    auditOrigin: added(string, ''),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -255,7 +259,6 @@ export const batchFormat = payloadOf(
     cacheTtlMs: uint,
     notifyBits: uint,
     isProtected: boolean,
-    appliedIndex: uint,
     jobCountMax: uint,
     room,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),
@@ -265,7 +268,7 @@ export const batchFormat = payloadOf(
     isFrozen: boolean,
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
-    requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer })),
+    requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string })),
   }),
 )
 export type Batch = ReturnType<typeof batchFormat.decode>
@@ -287,7 +290,6 @@ export const effectsFormat = payloadOf(
         parts: list(buffer),
         recordCount: uint,
         eventCount: uint,
-        addedBytes: uint,
         keptBytes: uint,
         isSplit: boolean,
       }),
@@ -303,6 +305,9 @@ export const effectsFormat = payloadOf(
         keepsPages: boolean,
       }),
     ),
+    /** The stored prefixes whose keys a flush removes, except for those that are `rewritten`, which are among the changes. */
+    flushed: list(place),
+    rewritten: longList(place),
     /** How much more room the changes need together, at most. */
     addedBytes: struct({ value: double, cache: double }),
     /** Of the jobs that have changed keys: those of a queue's workers, and the others. */
@@ -338,7 +343,7 @@ export const answerFormat = payloadOf(
     /** At least the first one. */
     records: struct({ records: list(found) }),
     around: struct({ range: buffer }),
-    page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint }),
+    page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint, appliedIndex: uint }),
     count: struct({ count: uint }),
     receivers: struct({ count: uint }),
     cursor: struct({ cursor: uint }),

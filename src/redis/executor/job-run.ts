@@ -37,6 +37,8 @@ interface JobParts {
   readonly overlay: Overlay
   readonly spaces: readonly Space[]
   readonly seed: number
+  /** The leader records its flush, so the outcome does not ask the sender to. */
+  readonly isAudited: boolean
 }
 
 /** What commands depend on. A script has its own. */
@@ -59,15 +61,10 @@ export class JobRun {
     this.#parts = parts
   }
 
-  get hasFlushed(): boolean {
-    return this.#outcome.flushedBits !== 0
-  }
-
   run(): Buffer {
     const { job, overlay } = this.#parts
     overlay.prepare(job.watched)
     if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
-    if (this.hasFlushed) this.#outcome.flushedAfter = this.#parts.batch.appliedIndex
     const sizeBytes = (this.#outcome.replies ?? []).reduce((sum, { length }) => sum + length + LENGTH_BYTES_MAX, 0)
     overlay.noteCopy(sizeBytes)
     return outcomeFormat.encode(this.#outcome, OUTCOME_BYTES + sizeBytes)
@@ -164,11 +161,7 @@ export class JobRun {
         if (access === 'deleteRange') requireFlushable(batch, space)
         return { overlay, grants: requireAccess(job, routeOf(access, space)).grants, database: { number, space } }
       }
-      void list?.(
-        batchListsOf(open, seed, (number) => (this.#outcome.flushedBits |= 1 << number)),
-        args.map(bytesOf),
-        out,
-      )
+      void list?.(batchListsOf(open, seed, this.#onFlush), args.map(bytesOf), out)
       return 1
     }
     // Otherwise, a wrong key would only be noticed when the others have members.
@@ -179,6 +172,12 @@ export class JobRun {
     new CollectionCall({ overlay, context, grants, out, seed, replyBytesMax }).run(access, run, texts)
     this.isWorker ||= overlay.storeCount > storeCount && isForWorkers(entry)
     return 1
+  }
+
+  readonly #onFlush = (number: number, afterIndex: number): void => {
+    if (this.#parts.isAudited) return
+    this.#outcome.flushedBits |= 1 << number
+    this.#outcome.flushedAfter = afterIndex
   }
 
   #contextOf(number: number, { isScript }: Scope): PlanContext {

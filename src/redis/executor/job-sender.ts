@@ -33,6 +33,7 @@ const FETCHES_MAX = 5
 /** Receipts are forgotten by the age of their lane's ID, so a lane soon gets a new one. */
 const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
+const SIDE_LANE = 'side '
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
@@ -51,6 +52,7 @@ export class JobSender {
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
   #sequence = 0
+  #sideLaneCount = 0
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
@@ -64,12 +66,19 @@ export class JobSender {
     const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
     // A signed token can have fewer permissions than its key.
     const lane = `${space} ${entityId} ${presentedKeyUuid} ${mayWriteKeys(submitted.caller)}`
-    const queue = this.#lanes.get(lane) ?? []
-    if (queue.length >= JOBS_PER_LANE_MAX) return Promise.reject(insiError('OVERLOADED'))
     const done = Promise.withResolvers<Outcome>()
-    queue.push({ ...submitted, done, isAlone: false })
-    if (!this.#lanes.has(lane)) void this.#runLane(lane, space, queue)
+    const [queue, waiting] = [this.#lanes.get(lane), { ...submitted, done, isAlone: false }]
+    if (submitted.auditOrigin !== undefined) this.#runAside(space, [waiting])
+    else if (queue === undefined) void this.#runLane(lane, space, [waiting])
+    else if (queue.length < JOBS_PER_LANE_MAX) queue.push(waiting)
+    else done.reject(insiError('OVERLOADED'))
     return done.promise
+  }
+
+  /** Gives jobs a lane that no others join. */
+  #runAside(space: Space, jobs: Waiting[]): void {
+    this.#sideLaneCount += 1
+    void this.#runLane(`${SIDE_LANE}${this.#sideLaneCount}`, space, jobs)
   }
 
   /** Runs a job that changes nothing on this node. */
@@ -207,7 +216,7 @@ export class JobSender {
     all: readonly Submitted[],
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
-    const { caller } = must(all[0], 'a request has a job')
+    const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
     const { entityId, kind, presentedKeyUuid } = caller
     const hints = new Map<string, Place>()
     for (const one of all)
@@ -218,6 +227,7 @@ export class JobSender {
       hints: [...hints.values()],
       jobCount: all.length,
       isReader: !mayWriteKeys(caller),
+      auditOrigin,
       ...content,
     })
     this.#sequence += 1

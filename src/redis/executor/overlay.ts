@@ -5,6 +5,7 @@ import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/observe/key-reads.ts'
 import { COLLECTION_ID_BYTES, isPageKey } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
+import { hasStoredPrefix } from '../../state/database-keys.ts'
 import { isNotified } from '../../state/key-events.ts'
 import type { KeyEvent } from '../../state/key-events.ts'
 import { MIB } from '../lua/lua-stack.ts'
@@ -50,6 +51,8 @@ export class Overlay {
   readonly #stored = new Map<string, Found>()
   readonly #reads = new Map<string, Read>()
   readonly #changes = new Map<string, Change>()
+  /** Stored prefixes. Only the keys among the changes have them. */
+  readonly #flushed: Place[] = []
   readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
   readonly #notices: Effects['notices'][number][] = []
@@ -78,8 +81,13 @@ export class Overlay {
     this.#keep(batch.records)
   }
 
+  get hasFlushed(): boolean {
+    return this.#flushed.length > 0
+  }
+
   get isFull(): boolean {
     return (
+      this.hasFlushed ||
       this.#commitBytes > FULL_BYTES ||
       this.#readBytes > this.batch.room.memoryBytesMax / 2 ||
       this.#visitCount > FULL_VISITS
@@ -106,6 +114,7 @@ export class Overlay {
         if (before === undefined) this.#changes.delete(id)
         else this.#changes.set(id, before)
       }
+      this.#flushed.length = 0
       this.#events.length = eventCount
       this.#notices.length = noticeCount
       if (keepsReads) return
@@ -139,7 +148,18 @@ export class Overlay {
 
   isDeleted(space: Space, key: Buffer): boolean {
     const change = this.#changes.get(placeId(space, key))
-    return change !== undefined && change.content === undefined
+    return change === undefined ? this.#isFlushed(space, key) : change.content === undefined
+  }
+
+  /** Hides the stored keys with a stored prefix. See flush.ts. */
+  flush(space: Space, prefix: Buffer): void {
+    this.storeCount += 1
+    if (!this.#flushed.some((one) => one.space === space && one.key.equals(prefix)))
+      this.#flushed.push({ space, key: prefix })
+  }
+
+  #isFlushed(space: Space, key: Buffer): boolean {
+    return this.hasFlushed && this.#flushed.some((one) => one.space === space && hasStoredPrefix(key, one.key))
   }
 
   delete(space: Space, key: Buffer): void {
@@ -220,7 +240,10 @@ export class Overlay {
         else if (changes.length < NAMED_KEYS_MAX && !isPageKey(record.key)) changes.push({ ...record, value: null })
       },
     )
-    const effects = { addedBytes, changes, tally: this.tally }
+    const rewritten = [...(this.hasFlushed ? this.#changes.values() : [])].filter(({ key, space }) =>
+      this.#isFlushed(space, key),
+    )
+    const effects = { addedBytes, changes, flushed: this.#flushed, rewritten, tally: this.tally }
     if (parts === null) {
       const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
       return { ...effects, reads, events: this.#events, notices: this.#notices, staged: [] }
@@ -231,7 +254,6 @@ export class Overlay {
         this.#notices.filter((one) => one.space === space),
       ),
       space,
-      addedBytes: Math.max(0, Math.ceil(addedBytes[space])),
     }))
     return { ...effects, reads: [], events: [], notices: [], staged }
   }
@@ -240,6 +262,7 @@ export class Overlay {
     const id = placeId(space, key)
     const change = this.#changes.get(id)
     if (change !== undefined) return change.content
+    if (this.#isFlushed(space, key)) return undefined
     const { content, found } = this.#read(space, key, id)
     return found.isLost ? 'lost' : content
   }

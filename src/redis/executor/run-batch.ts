@@ -62,7 +62,7 @@ function effectsOf(
     overlay.isFull ||
     replyBytes > FULL_REPLY_BYTES ||
     lua.stepCount - startStepCount > FULL_STEPS
-  all: for (const { jobs, seed, spaces } of batch.requests) {
+  all: for (const { auditOrigin, jobs, seed, spaces } of batch.requests) {
     const own: Buffer[] = []
     outcomes.push(own)
     for (const job of decodeJobs(jobs)) {
@@ -71,10 +71,18 @@ function effectsOf(
       let isCut = false
       try {
         const { storeCount } = overlay
-        const run = new JobRun({ batch, job, lua, overlay, spaces, seed: seededInt(seed, own.length, SEED_COUNT) })
+        const run = new JobRun({
+          batch,
+          job,
+          lua,
+          overlay,
+          spaces,
+          isAudited: auditOrigin !== '',
+          seed: seededInt(seed, own.length, SEED_COUNT),
+        })
         outcome = run.run()
-        // A flush begins a batch, so that a restore can stop between it and the jobs before it.
-        if (run.hasFlushed && jobCount > 0) {
+        // A flush has its own batch, so that a restore can stop between it and the jobs before it.
+        if (overlay.hasFlushed && jobCount > 0) {
           undo(false)
           break all
         }

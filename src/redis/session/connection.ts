@@ -180,13 +180,12 @@ export class RedisConnection {
   }
 
   /** For what belongs in the audit log. */
-  auditedCaller(route: Route, details: Readonly<Record<string, number>> = {}): Caller {
+  auditedCaller(route: Route): Caller {
     const { address, caller, deps, id } = this
     return deps.services.admission.audited(caller, route, () => ({
       address,
       requestId: `redis-${id}`,
       nodeId: deps.nodeId,
-      details,
     }))
   }
 

@@ -38,6 +38,8 @@ export interface Changes extends Pick<
   'addedBytes' | 'eventCount' | 'isSplit' | 'keptBytes' | 'space'
 > {
   readonly parts: readonly Uint8Array[]
+  /** The parts that come before those. See stageRemovals(). */
+  readonly removalCount: number
   readonly recordCount: number
 }
 
@@ -118,14 +120,29 @@ export class LargeCommits {
     })
   }
 
+  /** Stores parts that only remove keys, one at a time. Call this before stage(). Resolves with their number. */
+  async stageRemovals(
+    commit: OpenCommit,
+    space: Space,
+    parts: AsyncIterable<Uint8Array> | readonly never[],
+  ): Promise<number> {
+    let count = 0
+    for await (const content of parts) await this.#stagePart(commit, space, { number: count++, isFree: true, content })
+    return count
+  }
+
+  #stagePart(commit: Commit, space: Space, part: Pick<CommandOf<'commit.stage'>, 'content' | 'isFree' | 'number'>) {
+    return this.#apply(commit, { type: 'commit.stage', ...this.#target(commit, space), ...part })
+  }
+
   /** Stores the changes and the reply without making them visible. `all` has an item for each space of the commit, in the same order. */
   async stage(commit: OpenCommit, all: readonly Changes[], reply: Buffer): Promise<void> {
     for (const changes of all) if (changes.space === 'cache') this.#requireMemory(changes)
-    for (const [at, { addedBytes, eventCount, parts, space }] of all.entries()) {
+    for (const [at, { addedBytes, eventCount, parts, removalCount, space }] of all.entries()) {
       const contents = at === 0 ? [...parts, ...piecesOf(reply, REPLY_PIECE_BYTES)] : parts
       const isFree = addedBytes + eventCount === 0
       for (const [number, content] of contents.entries())
-        await this.#apply(commit, { type: 'commit.stage', ...this.#target(commit, space), number, isFree, content })
+        await this.#stagePart(commit, space, { number: removalCount + number, isFree, content })
     }
   }
 
@@ -137,13 +154,13 @@ export class LargeCommits {
     isFree: (space: Space) => boolean,
   ): Promise<boolean> {
     const { cacheGroup, proposer } = this.#deps
-    for (const { parts, ...changes } of all.toReversed()) {
+    for (const { parts, removalCount, ...changes } of all.toReversed()) {
       const { space } = changes
       const command = {
         type: 'commit.check',
         ...changes,
         ...this.#target(commit, space),
-        partCount: parts.length,
+        partCount: removalCount + parts.length,
         isFree: isFree(space),
         evict: space === 'cache' && cacheGroup.figures.evicts,
         receipt: space === commit.spaces[0] ? receipt : null,

@@ -9,11 +9,12 @@ export const VALUES_DELETED = 'values.delete'
 export type AuditNote = Omit<AuditEntry, 'id' | 'time'>
 export type AuditChange = Pick<AuditNote, 'action' | 'entity' | 'target' | 'details'>
 export type AuditDetails = AuditNote['details']
-/** `details` are added to every record of the request. */
-export type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'> & { readonly details?: AuditDetails }
+export type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'>
 
 /** Records the changes of one request. */
 export interface AuditTrail {
+  /** What all records of the request have in common. */
+  readonly origin: AuditOrigin & Pick<AuditNote, 'by'>
   /** Makes a command write an audit record if it changes anything. `details` adds what the command itself does not contain. */
   audited(command: DirectCommand, details?: AuditDetails): AuditedCommand
   /** For the next step of a deletion whose first step had the log index `revision`. */

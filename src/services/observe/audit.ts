@@ -39,6 +39,11 @@ export class AuditService implements ChangeListener {
     return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
   }
 
+  /** Continues the trail of a request that another node may have received. */
+  trailFrom(entityId: EntityId, origin: AuditTrail['origin']): AuditTrail {
+    return requestTrail(this.#deps, entityId, origin)
+  }
+
   /** Describes the changes that this node makes without a request. */
   ownTrail(address: string | null): AuditTrail {
     const { nodeId } = this.#deps.replicator.status()
@@ -120,15 +125,10 @@ function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string,
 }
 
 /** For a later step of a bulk deletion, `continues` is the log index of the first one. */
-function requestTrail(
-  deps: CommonParts,
-  entityId: EntityId,
-  origin: AuditOrigin & Pick<AuditNote, 'by'>,
-  continues = 0,
-): AuditTrail {
-  const noteOf = (change: AuditChange): Buffer =>
-    encodeAuditNote({ ...change, ...origin, details: { ...origin.details, ...change.details } })
+function requestTrail(deps: CommonParts, entityId: EntityId, origin: AuditTrail['origin'], continues = 0): AuditTrail {
+  const noteOf = (change: AuditChange): Buffer => encodeAuditNote({ ...change, ...origin })
   return {
+    origin,
     audited(command, details) {
       const change = changeOf(command, deps.reader)
       const note = noteOf({ ...change, details: { ...change.details, ...details } })

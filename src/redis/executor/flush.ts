@@ -1,0 +1,86 @@
+// Finds the keys that a job's flush removes. A thread only names their prefixes, so there can be any number of them.
+import { placeId } from '../../cache/claims.ts'
+import type { Space } from '../../contract/limits.ts'
+import { VALUES_DELETED } from '../../services/observe/audit-note.ts'
+import type { AuditTrail } from '../../services/observe/audit-note.ts'
+import { shownKey } from '../../state/apply/records.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { databaseOfKey } from '../../state/database-keys.ts'
+import type { StateReader } from '../../state/state-reader.ts'
+import { CommitParts, workBytesOf } from './commit-parts.ts'
+import type { ChangedRecord } from './effects.ts'
+import type { Effects, Place, Room } from './formats.ts'
+
+const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false }
+
+/** Only valid while the entity's keys are claimed or locked. */
+export class Flush {
+  /** How much room the removals make. */
+  readonly freedBytes = { value: 0, cache: 0 }
+  readonly #reader: StateReader
+  readonly #entityId: EntityId
+  readonly #effects: Effects
+  readonly #nowMs: number
+  readonly #afterIndex: number
+  /** By prefix. Only contains those that have keys. */
+  readonly #counts = new Map<Place, number>()
+
+  constructor(reader: StateReader, entityId: EntityId, effects: Effects, nowMs: number) {
+    this.#reader = reader
+    this.#entityId = entityId
+    this.#effects = effects
+    this.#nowMs = nowMs
+    this.#afterIndex = reader.appliedIndex
+  }
+
+  /** For an ordinary commit. Null if they do not fit into it. */
+  async removals({ changedBytesMax, keyCountMax }: Room): Promise<ChangedRecord[] | null> {
+    const all: ChangedRecord[] = []
+    let workBytes = 0
+    for await (const some of this.#removalsIn(this.#effects.flushed)) {
+      for (const [record, beforeBytes] of some) {
+        all.push(record)
+        workBytes += workBytesOf(record, beforeBytes)
+      }
+      if (all.length + this.#effects.changes.length > keyCountMax || workBytes > changedBytesMax) return null
+    }
+    return all
+  }
+
+  /** For a large commit. */
+  async *partsIn(space: Space, room: Room): AsyncGenerator<Buffer> {
+    const parts = new CommitParts({ nowMs: this.#nowMs, room })
+    for await (const some of this.#removalsIn(this.#effects.flushed.filter((one) => one.space === space))) {
+      for (const removal of some) parts.add(...removal)
+      yield* parts.take()
+    }
+    yield* parts.end([], []).parts
+  }
+
+  /** Call this right before the commit, so that no crash can leave a flush without its records. */
+  async record(audit: AuditTrail): Promise<void> {
+    const entity = this.#entityId === ROOT_ENTITY_ID ? 'root' : (this.#reader.entity(this.#entityId)?.name ?? null)
+    for (const [{ key, space }, removed] of this.#counts) {
+      const details = { db: databaseOfKey(space, key).number, removed, after_revision: this.#afterIndex }
+      await audit.note({ action: VALUES_DELETED, entity, target: shownKey(key), details })
+    }
+  }
+
+  /** Each with the size of the record that it removes. */
+  async *#removalsIn(prefixes: readonly Place[]): AsyncGenerator<readonly (readonly [ChangedRecord, number])[]> {
+    const changed = new Set(this.#effects.rewritten.map(({ key, space }) => placeId(space, key)))
+    for (const prefix of prefixes) {
+      const { space } = prefix
+      const keySet = { space, entityId: this.#entityId, prefix: prefix.key }
+      for await (const all of this.#reader.sizes(keySet, this.#nowMs)) {
+        const found = changed.size === 0 ? all : all.filter(({ key }) => !changed.has(placeId(space, key)))
+        if (found.length > 0) this.#counts.set(prefix, (this.#counts.get(prefix) ?? 0) + found.length)
+        // The pages count as in effects.ts.
+        for (const { key, pagesBytes, sizeBytes } of found)
+          this.freedBytes[space] += key.length + sizeBytes + pagesBytes / 2
+        yield found.map(({ key, sizeBytes }) => [{ ...REMOVAL, space, key }, sizeBytes])
+      }
+    }
+  }
+}
