@@ -6,7 +6,7 @@ import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { Threads } from './executor/threads.ts'
-import { answerHere, channelsHere } from './session/all-clients.ts'
+import { answerHere } from './session/all-clients.ts'
 import type { ConnectionDeps } from './session/connection.ts'
 import { Tenants } from './session/tenants.ts'
 
@@ -42,7 +42,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }
-  questions.countsOf = (entityId) => channelsHere(all, entityId)
+  questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
   questions.answerAboutClients = (question) => answerHere(all, question)
   return all
 }

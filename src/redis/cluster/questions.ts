@@ -17,6 +17,7 @@ import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { Pace } from '../protocol/pace.ts'
 import { Cursors } from './cursors.ts'
 import type { ScanPlace } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
@@ -27,11 +28,17 @@ const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
 
-/** How many connections have subscribed to each channel, and to any pattern. Earlier releases have no `patterns`. */
+/** How many connections have subscribed to each channel, and how many different patterns they have. */
 export interface ChannelCounts {
-  readonly channels: Readonly<Record<string, number>>
+  readonly channels: Map<string, number>
   readonly patternCount: number
-  readonly patterns?: readonly string[] | undefined
+}
+
+/** The names of one connection. */
+interface Subscribed {
+  readonly channels: ReadonlyMap<string, unknown>
+  readonly shards: ReadonlyMap<string, unknown>
+  readonly patterns: ReadonlyMap<string, unknown>
 }
 
 /** See session/all-clients.ts. */
@@ -67,6 +74,7 @@ function questionOf(json: string): Question {
 }
 
 const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
+/** Earlier releases send no `patterns`. */
 const COUNTS = object({
   channels: mapOf(count()),
   patternCount: named('patternCount', count()),
@@ -79,9 +87,10 @@ export class ClusterQuestions {
   readonly #scripts = new LoadedScripts()
   readonly #deps: QuestionsDeps
   readonly #channel: PeerChannel
+  readonly #pace = new Pace(() => new Promise((resolve) => this.#channel.schedule(resolve)))
   readonly cursors = new Cursors()
   /** Replaced once the node can have connections. */
-  countsOf = (_entityId: EntityId): ChannelCounts => ({ channels: {}, patternCount: 0 })
+  subscriptionsOf = (_entityId: EntityId): readonly Subscribed[] => []
   /** The same. */
   answerAboutClients = (_question: ClientsQuestion): unknown => null
   /** For questions whose answers contain all channels or connections of an entity. */
@@ -141,23 +150,40 @@ export class ClusterQuestions {
   }
 
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    const counts = [this.countsOf(entityId), ...(await this.#askAll({ channelsOf: entityId }, COUNTS))]
-    const channels = new Map<string, number>()
-    for (const [name, count] of counts.flatMap((one) => Object.entries(one.channels))) {
-      channels.set(name, (channels.get(name) ?? 0) + count)
+    const { channels, patterns } = await this.#ownChannels(entityId)
+    let unnamedCount = 0
+    for (const other of await this.#askAll({ channelsOf: entityId }, COUNTS)) {
+      await this.#pace.each(Object.keys(other.channels), (name) =>
+        channels.set(name, (channels.get(name) ?? 0) + (other.channels[name] ?? 0)),
+      )
+      if (other.patterns === undefined) unnamedCount += other.patternCount
+      else await this.#pace.each(other.patterns, (name) => patterns.add(name))
     }
-    return {
-      channels: Object.fromEntries(channels),
-      patternCount: counts.reduce(
-        (sum, one) => sum + (one.patterns ? 0 : one.patternCount),
-        new Set(counts.flatMap((one) => one.patterns ?? [])).size,
-      ),
+    return { channels, patternCount: patterns.size + unnamedCount }
+  }
+
+  async #ownChannels(entityId: EntityId) {
+    const [channels, patterns] = [new Map<string, number>(), new Set<string>()]
+    for (const one of this.subscriptionsOf(entityId)) {
+      await this.#pace.each(one.patterns.keys(), (name) => patterns.add(name))
+      for (const names of [one.channels, one.shards])
+        await this.#pace.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
     }
+    return { channels, patterns }
+  }
+
+  /** In the shape of COUNTS. */
+  async #ownChannelsJson(entityId: EntityId): Promise<string> {
+    const { channels, patterns } = await this.#ownChannels(entityId)
+    const [counts, names]: [string[], string[]] = [[], []]
+    await this.#pace.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))
+    await this.#pace.each(patterns, (name) => names.push(JSON.stringify(name)))
+    return `{"channels":{${counts.join()}},"patternCount":${names.length},"patterns":[${names.join()}]}`
   }
 
   async #answer(question: Question): Promise<string> {
     if ('about' in question) return JSON.stringify(await this.answerAboutClients(question))
-    if ('channelsOf' in question) return JSON.stringify(this.countsOf(question.channelsOf))
+    if ('channelsOf' in question) return this.#ownChannelsJson(question.channelsOf)
     if ('script' in question) {
       return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)
     }

@@ -16,8 +16,10 @@ import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
 import { applied } from './plan.ts'
 
-const ENDING: More = { flags: ['while-subscribed', 'not-over-http'] }
+const IN_TURNS: More = { argumentsMax: Infinity }
+const ENDING: More = { ...IN_TURNS, flags: ['while-subscribed', 'not-over-http'] }
 const READING: More = { access: 'subscribe' }
+const COUNTING: More = { ...IN_TURNS, ...READING }
 const BEGINNING: More = { ...ENDING, ...READING }
 
 /** Clients of Redis Cluster treat these channels like keys. */
@@ -55,10 +57,10 @@ export const PUBSUB_COMMANDS: Commands = {
   SUNSUBSCRIBE: served(-1, (connection, args) => unsubscribe(connection, 'ssubscribe', args), { ...ENDING, ...SHARDS }),
   PUBSUB: family({
     CHANNELS: served(-2, (connection, args) => listChannels(connection, 'subscribe', args), READING),
-    NUMSUB: served(-2, (connection, args) => replyCounts(connection, 'subscribe', args), READING),
+    NUMSUB: served(-2, (connection, args) => replyCounts(connection, 'subscribe', args), COUNTING),
     NUMPAT: served(2, async (connection) => connection.out.integer((await countsOf(connection)).patternCount), READING),
     SHARDCHANNELS: served(-2, (connection, args) => listChannels(connection, 'ssubscribe', args), READING),
-    SHARDNUMSUB: served(-2, (connection, args) => replyCounts(connection, 'ssubscribe', args), READING),
+    SHARDNUMSUB: served(-2, (connection, args) => replyCounts(connection, 'ssubscribe', args), COUNTING),
   }),
 }
 
@@ -70,47 +72,50 @@ const knownAs = (kind: SubscriptionKind, name: Buffer): string =>
 const countIn = ({ count, shards }: Subscriptions, kind: SubscriptionKind): number =>
   kind === 'ssubscribe' ? shards.size : count - shards.size
 
-async function subscribe(
-  connection: RedisConnection,
-  kind: SubscriptionKind,
-  [, ...names]: readonly Buffer[],
-): Promise<void> {
-  const { caller, out, subscriptions } = connection
-  const current = subscriptions.of(kind)
-  const topics = names.map((name) => topicFor(kind, channelOf(name)))
-  const added = new Set(topics.filter((topic) => !current.has(topic)))
+async function subscribe(connection: RedisConnection, kind: SubscriptionKind, args: readonly Buffer[]): Promise<void> {
+  const { caller, out, pace, subscriptions } = connection
+  const [topics, added] = [[] as string[], new Set<string>()]
+  await pace.each(args.slice(1), (name) => {
+    const topic = topicFor(kind, channelOf(name))
+    topics.push(topic)
+    if (!subscriptions.of(kind).has(topic)) added.add(topic)
+  })
+  // Some clients expect all confirmations before the first message.
+  connection.holdMessages()
   let count = countIn(subscriptions, kind)
   try {
-    await subscriptions.add(caller, kind, topics)
+    await subscriptions.add(caller, kind, added)
   } catch (error) {
     if (!(error instanceof InsiError) || error.code !== 'NODE_STOPPING') throw error
     // Clients subscribe again if they lose their connection after this reply, but not after an error.
     connection.quit()
   }
-  for (const topic of topics) {
+  await pace.each(topics, (topic) => {
     if (added.delete(topic)) count += 1
     out.push(3)
     out.bytes(kind)
     out.bytes(bytesOfTopic(topic))
     out.integer(count)
-  }
+  })
 }
 
 /** Without names, all subscriptions of the kind end. */
-function unsubscribe(
-  { out, subscriptions }: RedisConnection,
+async function unsubscribe(
+  { out, pace, subscriptions }: RedisConnection,
   kind: SubscriptionKind,
-  [, ...names]: readonly Buffer[],
-): void {
-  const current = subscriptions.of(kind)
-  const ended = names.length > 0 ? names : [...current.keys()].map(bytesOfTopic)
-  for (const name of ended.length > 0 ? ended : [null]) {
+  args: readonly Buffer[],
+): Promise<void> {
+  const end = (name: Buffer | null): void => {
     if (name !== null) subscriptions.remove(kind, knownAs(kind, name))
     out.push(3)
     out.bytes(kind.replace('sub', 'unsub'))
     out.bytes(name)
     out.integer(countIn(subscriptions, kind))
   }
+  const current = subscriptions.of(kind)
+  if (args.length > 1) await pace.each(args.slice(1), end)
+  else if (current.size > 0) await pace.each(current.keys().map(bytesOfTopic), end)
+  else end(null)
 }
 
 const countsOf = ({ caller, deps }: RedisConnection): Promise<ChannelCounts> =>
@@ -124,26 +129,30 @@ async function listChannels(
   kind: SubscriptionKind,
   [, , pattern]: readonly Buffer[],
 ): Promise<void> {
-  const { out } = connection
+  const { out, pace } = connection
   const { channels } = await countsOf(connection)
   const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   const isListed = (topic: string): boolean =>
     isSharded(topic) === (kind === 'ssubscribe') && matches(latin1OfTopic(topic), effort) && maySee(connection, topic)
-  out.list(Object.keys(channels).filter(isListed).map(bytesOfTopic))
+  const listed: string[] = []
+  await pace.each(channels.keys(), (topic) => void (isListed(topic) && listed.push(topic)))
+  out.array(listed.length)
+  await pace.each(listed, (topic) => out.bytes(bytesOfTopic(topic)))
 }
 
 async function replyCounts(
   connection: RedisConnection,
   kind: SubscriptionKind,
-  [, , ...names]: readonly Buffer[],
+  args: readonly Buffer[],
 ): Promise<void> {
-  const { out } = connection
+  const { out, pace } = connection
   const { channels } = await countsOf(connection)
+  const names = args.slice(2)
   out.array(names.length * 2)
-  for (const name of names) {
-    out.bytes(name)
+  await pace.each(names, (name) => {
     const topic = knownAs(kind, name)
-    out.integer(Object.hasOwn(channels, topic) && maySee(connection, topic) ? (channels[topic] ?? 0) : 0)
-  }
+    out.bytes(name)
+    out.integer(maySee(connection, topic) ? (channels.get(topic) ?? 0) : 0)
+  })
 }

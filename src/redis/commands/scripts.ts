@@ -23,7 +23,8 @@ export const SCRIPT_COMMANDS: Commands = {
   EVAL_RO: running('text'),
   EVALSHA_RO: running('hash'),
   SCRIPT: family({
-    LOAD: served(3, load, MANAGING),
+    // A thread compiles the text.
+    LOAD: served(3, load, { ...MANAGING, argumentsMax: 2 }),
     EXISTS: served(-3, find, MANAGING),
     FLUSH: served(-2, forget, MANAGING),
     KILL: served(2, () => fail('NOTBUSY No scripts in execution right now.'), MANAGING),

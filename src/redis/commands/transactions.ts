@@ -1,4 +1,5 @@
 // The commands that begin and end transactions.
+import { GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
 import { keyOf } from '../protocol/arguments.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { acting, served } from './command.ts'
@@ -23,15 +24,13 @@ export const TRANSACTION_COMMANDS: Commands = {
     ({ transaction }) => (transaction.isOpen ? transaction.end() : fail('ERR DISCARD without MULTI')),
     AT_ONCE,
   ),
-  WATCH: acting(-2, watch, { ...AT_ONCE, access: 'get', keys: [1, -1, 1] }),
+  WATCH: acting(-2, watch, { ...AT_ONCE, access: 'get', keys: [1, -1, 1], argumentsMax: GUARDED_COMMANDS_MAX }),
   UNWATCH: acting(1, ({ transaction }) => transaction.end()),
 }
 
-function watch({ caller, database, transaction }: RedisConnection, [, ...names]: readonly Buffer[]): Promise<void> {
+async function watch({ caller, database, pace, transaction }: RedisConnection, args: readonly Buffer[]): Promise<void> {
   if (transaction.isOpen) fail('ERR WATCH inside MULTI is not allowed')
-  return transaction.watch(
-    caller,
-    database.space,
-    names.map((name) => keyOf(name, database)),
-  )
+  const keys: Buffer[] = []
+  await pace.each(args.slice(1), (name) => keys.push(keyOf(name, database)))
+  await transaction.watch(caller, database.space, keys, pace)
 }

@@ -173,10 +173,18 @@ export class Dispatcher implements Dispatching {
   /** For commands that write their own reply. */
   async #serve(request: Request): Promise<void> {
     const connection = this.#connection
+    const { out, pace } = connection
     const { access, list, serve } = request.command
-    await (list && access
-      ? list(storedListsOf(connection, access), request.args, connection.out)
-      : serve?.(connection, request.args))
+    await pace.pause()
+    const startBytes = out.sizeBytes
+    try {
+      await (list && access
+        ? list(storedListsOf(connection, access), request.args, out)
+        : serve?.(connection, request.args))
+    } finally {
+      for (const { length } of request.args) pace.spend(length, 1)
+      pace.spend(Math.max(0, out.sizeBytes - startBytes))
+    }
     this.#answerCount += 1
     this.#meter.count(request)
   }

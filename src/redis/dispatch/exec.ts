@@ -27,6 +27,8 @@ const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
 /** Others get a turn after this many replies. */
 const STEPS_PER_TURN = 16
 const ARGUMENTS_PER_TURN = 4 * BRIEF_KEYS_MAX
+/** Checking a key takes about as long as handling this much. */
+const LOGIN_BYTES = 1024
 const NONE = [] as const
 
 const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
@@ -67,7 +69,8 @@ export async function prepareTransaction(connection: RedisConnection): Promise<R
     if (error !== null && usesData(request) && (error instanceof InsiError || isRefusal(error))) throw error
     if (command.name === 'SELECT') context = contextOf(connection, numberOr(args[1], context.number))
     // A commit belongs to one API key, so the commands after it would use the data of the previous one.
-    if (command.serve !== undefined && requests.length < commands.length - 1 && (await changesKey(connection, args)))
+    const mayLogIn = error === null && command.serve !== undefined
+    if (mayLogIn && requests.length < commands.length - 1 && (await changesKey(connection, args)))
       throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
     if (isLong(command, args)) await authorizeLong(connection, request)
     const isPlain = error === null && usesData(request) && command.access !== 'publish'
@@ -188,11 +191,13 @@ function addOwnMessage(
 }
 
 /** Whether the command is an AUTH or HELLO that logs in with another valid key. */
-async function changesKey({ caller, deps }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
+async function changesKey({ caller, deps, pace }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
   const name = word(args[0])
   const tokens =
     name === 'AUTH' ? args.slice(-1) : args.filter((_, at) => name === 'HELLO' && word(args[at - 2]) === 'AUTH')
   for (const token of tokens) {
+    pace.spend(LOGIN_BYTES + token.length)
+    await pace.pause()
     try {
       const { grants, presentedKeyUuid } = await deps.services.authenticator.authenticate(String(token))
       if (presentedKeyUuid !== caller.presentedKeyUuid || !isDeepStrictEqual(grants, caller.grants)) return true

@@ -13,7 +13,7 @@ import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome, Place } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { isArityMet, placesOf, word } from '../protocol/arguments.ts'
-import { NO_DATABASE, RedisError } from '../protocol/errors.ts'
+import { NO_DATABASE, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import type { RedisConnection } from '../session/connection.ts'
 
@@ -48,6 +48,8 @@ export interface Errand {
 /** The client must read replies of this size before more commands run. */
 export const REPLY_BYTES_AT_ONCE = 1024 * 1024
 
+const SERVED_BYTES_MAX = 1024 * 1024
+
 const NONE = [] as const
 
 export function contextOf(connection: RedisConnection, number = connection.database.number): PlanContext {
@@ -71,6 +73,7 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
     requireDatabase(connection, command)
     if (command.children !== null || !isArityMet(command.arity, args))
       requireDatabase(connection, (command = lookUp(args)))
+    if (command.serve !== undefined) requireBrief(command, args)
     const access = command.accessWith?.(args) ?? command.access
     rules = access && routeOf(access, context.space)
     if (isLong(command, args)) {
@@ -84,6 +87,14 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
   } catch (error) {
     return { args, command, context, rules, plan: null, places: NONE, error: asError(error) }
   }
+}
+
+/** A command that the connection serves itself runs in the main thread. */
+function requireBrief({ argumentsMax }: TableEntry, args: readonly Buffer[]): void {
+  const countMax = argumentsMax ?? BRIEF_KEYS_MAX
+  if (args.length - 1 > countMax) throw new Refusal(`ERR the command has too many arguments. The limit is ${countMax}`)
+  if (argumentsMax === undefined && args.reduce((sum, { length }) => sum + length, 0) > SERVED_BYTES_MAX)
+    throw new Refusal(`ERR the command has too many bytes. The limit is ${SERVED_BYTES_MAX}`)
 }
 
 /** Whether planning a command, or checking its keys, would hold up the node. A thread does that then. */

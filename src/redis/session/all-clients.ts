@@ -1,8 +1,7 @@
 // The connections of a tenant on all nodes. Each node answers for its own.
 import { formatAddress } from '../../base/address.ts'
 import { anything } from '../../contract/shape.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
-import type { ChannelCounts, ClientsQuestion } from '../cluster/questions.ts'
+import type { ClientsQuestion } from '../cluster/questions.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 import { Tenant } from './tenants.ts'
 import type { SlowCommand } from './command-stats.ts'
@@ -179,14 +178,4 @@ export function clientsOf({ caller: { entityId }, deps }: RedisConnection) {
       return [await Promise.resolve(here(about, details)), ...others.filter((one) => one !== undefined)]
     })
   return { at, everywhere, here }
-}
-
-export function channelsHere({ tenants }: ConnectionDeps, entityId: EntityId): ChannelCounts {
-  const [channels, patterns] = [new Map<string, number>(), new Set<string>()]
-  for (const { subscriptions } of tenants.connectionsOf(entityId)) {
-    for (const name of subscriptions.patterns.keys()) patterns.add(name)
-    for (const name of [...subscriptions.channels.keys(), ...subscriptions.shards.keys()])
-      channels.set(name, (channels.get(name) ?? 0) + 1)
-  }
-  return { channels: Object.fromEntries(channels), patternCount: patterns.size, patterns: [...patterns] }
 }

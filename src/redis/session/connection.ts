@@ -16,6 +16,7 @@ import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
 import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, tooMuchToCopy } from '../protocol/errors.ts'
+import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
 import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
@@ -77,6 +78,7 @@ export class RedisConnection {
   readonly dispatcher: Dispatching
   readonly subscriptions: Subscriptions
   readonly invalidations = new Invalidations(this)
+  readonly pace = new Pace(() => this.nextTurn().then(() => this.#requireOpen()))
   readonly address: string
   name = ''
   readonly library = { name: '', version: '' }
@@ -113,6 +115,8 @@ export class RedisConnection {
   /** Why the next command has been discarded, unless it was too large. */
   #refusal: Error | null = null
   #refusedAtMs = Number.NEGATIVE_INFINITY
+  /** Sends the messages that wait for a reply. Null if none has to wait. */
+  #heldMessages: (() => void)[] | null = null
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -137,6 +141,7 @@ export class RedisConnection {
       keyNotices: deps.services.keyNotices,
       reader: deps.reader,
       held: this.memory.subscriptions,
+      pace: this.pace,
       send: (write, onSent) => this.sendMessage(write, onSent),
       onEnd: () => this.finish(),
     })
@@ -499,11 +504,23 @@ export class RedisConnection {
 
   /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
   async flush(): Promise<void> {
-    if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
-    const waiting = this.out.sizeBytes === 0 || this.isInReply ? undefined : this.#sender.send(this.out)
+    this.#requireOpen()
+    if (this.out.sizeBytes === 0 || this.isInReply) return
+    const waiting = this.#sender.send(this.out)
+    for (const send of this.#heldMessages ?? []) send()
+    this.#heldMessages = null
     if (waiting === undefined) return
     this.hasWaited = true
     await waiting
+  }
+
+  #requireOpen(): void {
+    if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
+  }
+
+  /** Makes messages wait until the reply to the current command has been sent. */
+  holdMessages(): void {
+    this.#heldMessages ??= []
   }
 
   /** Messages can arrive while a reply is being written. `write` returns whether their memory is already counted. */
@@ -523,9 +540,12 @@ export class RedisConnection {
       this.#socket.destroy()
       return
     }
-    message.sendTo(this.#socket, (error) => {
-      messages.release(Math.max(0, messages.sizeBytes - sizeBytes))
-      if (error === undefined || error === null) onSent?.()
-    })
+    const send = (): void =>
+      void message.sendTo(this.#socket, (error) => {
+        messages.release(Math.max(0, messages.sizeBytes - sizeBytes))
+        if (error === undefined || error === null) onSent?.()
+      })
+    if (this.#heldMessages === null) send()
+    else this.#heldMessages.push(send)
   }
 }

@@ -19,6 +19,7 @@ import { RedisError } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
+import type { Pace } from '../protocol/pace.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { isServerChannel } from '../protocol/server-channels.ts'
 import { UNSENT_MESSAGES_BYTES_MAX } from './connection-memory.ts'
@@ -40,6 +41,7 @@ export interface SubscriptionsOptions {
   readonly reader: StateReader
   /** Counts the memory of the channels and patterns. */
   readonly held: HeldBytes
+  readonly pace: Pace
   /** Sends what `write` writes, which returns whether its memory is already counted. `onSent` is called when it has been written to the network. */
   readonly send: (write: (out: ReplyWriter) => boolean, onSent?: () => void) => void
   /** The node has ended the subscriptions. */
@@ -73,34 +75,34 @@ export class Subscriptions {
     return isSharded(topic) ? this.shards : this.channels
   }
 
-  /** Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
-  async add(caller: Caller, kind: SubscriptionKind, topics: readonly string[]): Promise<void> {
+  /** `topics` are new. Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
+  async add(caller: Caller, kind: SubscriptionKind, topics: ReadonlySet<string>): Promise<void> {
+    const { events, held, pace } = this.#options
     const access = requireAccess(caller, { needs: ['subscribe'] })
-    if (kind !== 'psubscribe') for (const topic of topics) requireTopic(access, topic)
-    const current = this.of(kind)
-    const added = [...new Set(topics)].filter((topic) => !current.has(topic))
-    if (current.size + added.length > COUNTS_MAX[kind])
+    let sizeBytes = 0
+    await pace.each(topics, (topic) => {
+      if (kind !== 'psubscribe') requireTopic(access, topic)
+      sizeBytes += memoryOf(topic)
+    })
+    if (this.of(kind).size + topics.size > COUNTS_MAX[kind])
       throw new RedisError(`ERR a connection can have at most ${COUNTS_MAX[kind]} subscriptions of this kind`)
-    const sizeBytes = added.reduce((sum, topic) => sum + memoryOf(topic), 0)
-    this.#subscriber ??= await this.#begin(caller)
-    if (!this.#options.held.add(sizeBytes)) {
+    const subscriber = (this.#subscriber ??= await this.#begin(caller))
+    if (!held.add(sizeBytes)) {
       if (this.count === 0) this.end()
       throw outOfClientMemory()
     }
     this.#caller = caller
-    if (topics.some((topic) => mayBeAboutKeys(topic, kind === 'psubscribe')))
-      this.#endNotices ??= this.#hearNotices(caller)
-    const { hub } = this.#options.events
-    for (const topic of topics) {
+    await pace.each(topics, (topic) => {
+      if (mayBeAboutKeys(topic, kind === 'psubscribe')) this.#endNotices ??= this.#hearNotices(caller)
       if (kind === 'psubscribe') {
-        if (this.patterns.size === 0) hub.addFilter(this.#subscriber, EVERYTHING)
+        if (this.patterns.size === 0) events.hub.addFilter(subscriber, EVERYTHING)
         this.patterns.set(topic, channelGlobOf(latin1OfTopic(topic)))
-      } else if (!current.has(topic)) {
+      } else {
         const filter = { topic, pattern: null }
         this.#filtersFor(topic).set(topic, filter)
-        hub.addFilter(this.#subscriber, filter)
+        events.hub.addFilter(subscriber, filter)
       }
-    }
+    })
   }
 
   remove(kind: SubscriptionKind, name: string): void {

@@ -9,6 +9,7 @@ import type { Services } from '../../services/services.ts'
 import type { MissingKey } from '../../services/streams/missing-keys.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { RedisError, tooMuchToCopy } from '../protocol/errors.ts'
+import type { Pace } from '../protocol/pace.ts'
 import { memoryOfCopies } from './connection-memory.ts'
 
 /** A transaction can have this much, however small the heap is. */
@@ -60,7 +61,7 @@ export class Transaction {
     this.commands.push(packed)
   }
 
-  async watch(caller: Caller, space: Space, keys: readonly Buffer[]): Promise<void> {
+  async watch(caller: Caller, space: Space, keys: readonly Buffer[], pace: Pace): Promise<void> {
     const { clock, missingKeys, readGate, transactions } = this.#services
     const { entityId } = caller
     if (this.watched.length + keys.length > GUARDED_COMMANDS_MAX)
@@ -68,6 +69,8 @@ export class Transaction {
     const places = this.#kept(keys).map((key) => ({ space, key }))
     for (let start = 0; start < places.length; start += PROCESSED_OPERATIONS_PER_ENTITY_MAX) {
       const part = places.slice(start, start + PROCESSED_OPERATIONS_PER_ENTITY_MAX)
+      pace.spend(0, part.length)
+      await pace.pause()
       await transactions.read(caller, part, (_, entries) => {
         for (const { key } of part) {
           const record = entries.get(space, entityId, key, clock.nowMs())

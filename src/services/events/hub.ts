@@ -112,7 +112,9 @@ export class EventHub {
 
   /** From now on, the subscriber also receives what `filter` matches. */
   addFilter(subscriber: EventSubscriber, filter: TopicFilter): void {
-    this.#entities.get(subscriber.request.entityId)?.index.add(filter.topic, filter.pattern, subscriber)
+    const entity = this.#entities.get(subscriber.request.entityId)
+    // Nothing would remove the filter of a subscriber that has ended.
+    if (entity?.all.has(subscriber) === true) entity.index.add(filter.topic, filter.pattern, subscriber)
     subscriber.filters.add(filter)
   }
 

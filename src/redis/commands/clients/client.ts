@@ -12,7 +12,6 @@ import { TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 const TYPES = ['normal', 'pubsub', 'master', 'primary', 'replica', 'slave']
 const FIELDS = ['ADDR', 'LADDR', 'USER', 'NAME', 'LIB-NAME', 'LIB-VER'] as const
-const WORDS_MAX = 10_000
 
 const sumOf = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0)
 
@@ -51,7 +50,7 @@ export function clientNameOf(bytes: Buffer | undefined): string {
 }
 
 function filterOf(ownId: number, args: readonly Buffer[], skipsOwn: boolean): ClientFilter {
-  const words = args.length > WORDS_MAX ? fail() : args.map((one) => one.toString('latin1', 0, NAME_CHARS_MAX))
+  const words = args.map((one) => one.toString('latin1', 0, NAME_CHARS_MAX))
   const filter: ClientFilter = { fields: {}, exceptId: skipsOwn ? ownId : undefined }
   for (let at = 0; at < words.length; at += 2) {
     const [name, value = fail()] = [oneOf(words[at], 'ID', 'TYPE', 'SKIPME', ...FIELDS), words[at + 1]]

@@ -2,7 +2,7 @@
 import { REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
 import { word } from '../../protocol/arguments.ts'
 import { globOf } from '../../protocol/glob.ts'
-import type { ReplyWriter } from '../../protocol/reply-writer.ts'
+import { ReplyWriter } from '../../protocol/reply-writer.ts'
 import { needsDatabase, onlyReads } from '../access.ts'
 import { hasFlag, keyNamesOf, served } from '../command.ts'
 import type { Command, Commands, TableEntry } from '../command.ts'
@@ -75,34 +75,51 @@ function writeWords(out: ReplyWriter, words: readonly string[]): void {
   for (const one of words) out.status(one)
 }
 
+/** A request can name the same command many times, so each one is only encoded once. */
+function writeEach<Entry>(
+  out: ReplyWriter,
+  entries: readonly Entry[],
+  write: (out: ReplyWriter, one: Entry) => void,
+): void {
+  const [known, own] = [new Map<Entry, Buffer>(), new ReplyWriter()]
+  own.version = out.version
+  for (const one of entries) {
+    if (!known.has(one)) write(own, one)
+    const bytes = known.get(one) ?? own.take()
+    known.set(one, bytes)
+    out.raw(bytes)
+  }
+}
+
 function describe(out: ReplyWriter, entries: readonly (TableEntry | undefined)[]): void {
   out.array(entries.length)
-  for (const one of entries) {
-    if (one === undefined) {
-      out.null()
-      continue
-    }
-    const flags = { write: writes(one), readonly: reads(one), blocking: one.wait, movablekeys: one.moreKeys }
-    out.array(10)
-    out.bytes(one.fullName)
-    out.integer(one.arity)
-    writeWords(out, namesOf({ ...flags, noscript: one.serve ?? one.script, no_auth: hasFlag(one, 'before-login') }))
-    for (const position of one.keys) out.integer(position)
-    // Tips and specifications of keys are for Redis Cluster.
-    for (const words of [categoriesOf(one), [], []]) writeWords(out, words)
-    describe(out, childrenOf(one))
-  }
+  writeEach(out, entries, describeOne)
+}
+
+function describeOne(out: ReplyWriter, one: TableEntry | undefined): void {
+  if (one === undefined) return out.null()
+  const flags = { write: writes(one), readonly: reads(one), blocking: one.wait, movablekeys: one.moreKeys }
+  out.array(10)
+  out.bytes(one.fullName)
+  out.integer(one.arity)
+  writeWords(out, namesOf({ ...flags, noscript: one.serve ?? one.script, no_auth: hasFlag(one, 'before-login') }))
+  for (const position of one.keys) out.integer(position)
+  // Tips and specifications of keys are for Redis Cluster.
+  for (const words of [categoriesOf(one), [], []]) writeWords(out, words)
+  describe(out, childrenOf(one))
 }
 
 function document(out: ReplyWriter, entries: readonly TableEntry[]): void {
   out.map(entries.length)
-  for (const one of entries) {
-    out.bytes(one.fullName)
-    out.map(one.children === null ? 3 : 4)
-    for (const text of ['summary', 'As in Redis. See docs/REDIS.md.', 'group', one.group, 'arguments']) out.bytes(text)
-    out.array(0)
-    if (one.children === null) continue
-    out.bytes('subcommands')
-    document(out, childrenOf(one))
-  }
+  writeEach(out, entries, documentOne)
+}
+
+function documentOne(out: ReplyWriter, one: TableEntry): void {
+  out.bytes(one.fullName)
+  out.map(one.children === null ? 3 : 4)
+  for (const text of ['summary', 'As in Redis. See docs/REDIS.md.', 'group', one.group, 'arguments']) out.bytes(text)
+  out.array(0)
+  if (one.children === null) return
+  out.bytes('subcommands')
+  document(out, childrenOf(one))
 }
