@@ -192,7 +192,7 @@ const limitsSchema = section('Limits and timeouts of each node.', {
   }),
   commandTime: option(duration({ minMs: 100, maxMs: 20_000 }).prefault('5s'), {
     description:
-      'How long a Redis command, script or transaction can run. One that uses many keys or much data gets up to 24 times as long.',
+      'How long a Redis command, script or transaction can run. With an API key, one that uses many keys or much data gets up to 24 times as long.',
   }),
   bodySizeMax: option(size({ minBytes: 1, maxBytes: 1_024 * MIB }).optional(), {
     description:

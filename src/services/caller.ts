@@ -18,4 +18,6 @@ export interface Caller extends Requester {
   readonly grants: readonly Grant[]
   /** Monotonic time at which the request's signed token expires. Null for a key. */
   readonly endsAtMs: number | null
+  /** Identifies a signed token without revealing it. */
+  readonly tokenId?: string
 }

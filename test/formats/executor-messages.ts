@@ -35,6 +35,10 @@ const WORK = {
   parcelId: 0,
   parcelBytes: 0,
   auditOrigin: '',
+  canStepAside: false,
+  tokenId: '',
+  tokenEndsAtMs: 0,
+  isPlain: false,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

@@ -15,6 +15,7 @@ import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 const args = ['SET', 'lock', 'mine', 'NX'].map((one) => Buffer.from(one))
 const LOCK: Submitted = {
   caller: ROOT_CALLER,
+  connectionId: 1,
   hints: [],
   job: { grants: [], version: 2, number: 0, watched: [], commands: [{ args, text: null }] },
 }

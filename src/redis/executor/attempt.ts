@@ -24,7 +24,7 @@ import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
 import { Flush } from './flush.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
-import type { Answer, Effects, Engine, Found, Place, Question, Room, Work } from './formats.ts'
+import type { Answer, Effects, Engine, Found, Place, Question, Room, TokenTime, Work } from './formats.ts'
 
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
@@ -37,6 +37,14 @@ export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'read
 }
 
 type SeededWork = Work & { readonly seed: number }
+
+interface Allowance {
+  readonly jobCountMax: number
+  readonly pool: number
+  readonly room: Room
+  /** Undefined for API keys. */
+  readonly time: TokenTime | undefined
+}
 
 export class Attempt {
   readonly #deps: AttemptDeps
@@ -65,13 +73,14 @@ export class Attempt {
     this.#nowMs = deps.services.clock.nowMs()
   }
 
-  async run(requests: readonly SeededWork[], jobCountMax: number, pool: number, room: Room): Promise<Effects> {
+  async run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
+    const { room } = allowance
     const { reader } = this.#deps
     const { entityId } = this.#caller
     const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(entityId).splitRevision
     const before = { value: splitRevisionIn('value'), cache: splitRevisionIn('cache') }
     try {
-      const effects = await this.#run(requests, jobCountMax, pool, room)
+      const effects = await this.#run(requests, allowance)
       // An earlier leader's commit can write a head before its pages, which its revision then does not guard.
       for (const space of this.#snapshots === null ? BOTH_SPACES : []) {
         const isTorn =
@@ -88,7 +97,7 @@ export class Attempt {
     }
   }
 
-  async #run(requests: readonly SeededWork[], jobCountMax: number, pool: number, room: Room): Promise<Effects> {
+  async #run(requests: readonly SeededWork[], { jobCountMax, pool, room, time }: Allowance): Promise<Effects> {
     const { config, engine, random } = this.#deps
     const isFrozen = this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true
     // A head from this thread could be newer than the pages that the other one finds.
@@ -118,7 +127,7 @@ export class Attempt {
         return answerFormat.encode({ type: 'end' })
       }
     }
-    const effects = await engine.run(batch, answer, pool).catch(asError)
+    const effects = await engine.run(batch, answer, pool, time).catch(asError)
     if (this.#failure !== null) throw this.#failure.error
     if (effects instanceof Error) throw effects
     return effectsFormat.decode(effects)

@@ -2,6 +2,7 @@
 // these keys are unchanged, store these changes and these receipts". A receipt has the replies to a request, so that the next leader can
 // answer it again.
 import { must } from '../../base/assert.ts'
+import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -33,9 +34,11 @@ import {
   outcomesFormat,
   workFormat,
 } from './formats.ts'
-import type { Room, Work } from './formats.ts'
+import type { Room, TokenTime, Work } from './formats.ts'
+import { LargeTurns } from './large-turns.ts'
 import { ENTRY_ROOM, THRESHOLDS, roomOf } from './room.ts'
 import type { JobSize } from './room.ts'
+import { TokenPace } from './token-pace.ts'
 
 export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
 
@@ -43,7 +46,10 @@ export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part
 export const LANE_TIME_BYTES = 6
 
 const JOBS_PER_BATCH_MAX = 512
-const REQUESTS_PER_BATCH_MAX = 8
+/** Each signed token has its own requests. */
+const REQUESTS_PER_BATCH_MAX = 128
+const WORK_BYTES_PER_BATCH_MAX = 8 * 1024 * 1024
+const REST_POLL_MS = 100
 /** Keys can also expire under a claim. */
 const ATTEMPTS_MAX = 100
 /** For all outcomes of a batch, which share a message with its changes. One that does not fit is lost with the leader. */
@@ -80,7 +86,18 @@ interface Waiting extends Work {
   isAlone: boolean
   /** Of its first job. */
   size: JobSize
+  /** A job that is not ordinary needs a turn, and waits for it outside of the queue. */
+  turn: 'none' | 'wanted' | 'held'
+  /** Only for a signed token. */
+  readonly time: TokenTime | undefined
   isAnswered: boolean
+}
+
+interface Queued {
+  readonly one: Waiting
+  /** With which it has joined the queue. */
+  readonly turn: Waiting['turn']
+  readonly leave: () => void
 }
 
 interface LatestAnswer {
@@ -98,10 +115,10 @@ export type ExecutorDeps = AttemptDeps &
 export class Executor {
   readonly #deps: ExecutorDeps & { readonly freeUntilMs: RecentMap<string, number> }
   /** By entity and pool. Only contains those that have requests. */
-  readonly #queues = new Map<string, Waiting[]>()
+  readonly #queues = new Map<string, Queued[]>()
   readonly #owners = { value: new Turns(ONE_AT_A_TIME), cache: new Turns(ONE_AT_A_TIME) }
-  /** For all writers together, and the same for all readers. */
-  readonly #turns = { large: new Turns({ ...ONE_AT_A_TIME, runningMax: 2 }), huge: new Turns(ONE_AT_A_TIME) }
+  readonly #turns = new LargeTurns()
+  readonly #pace: TokenPace
   /** By lane. Batches that only read leave no receipt, but must not run again, because they might write then. */
   readonly #answers = new RecentMap<string, LatestAnswer>(
     ANSWER_PAGES_MAX,
@@ -110,6 +127,7 @@ export class Executor {
 
   constructor(deps: ExecutorDeps) {
     this.#deps = { ...deps, freeUntilMs: new RecentMap(ENTITIES_MAX) }
+    this.#pace = new TokenPace(deps.clock)
     deps.replicator.channel.respond('jobs', async (request, address) => {
       const failed = { type: 'jobs', outcomes: [], isAlone: false } as const
       try {
@@ -162,45 +180,118 @@ export class Executor {
       ownSpaces: isLocal || work.isReader ? [] : [request.space],
       isApart: work.auditOrigin !== '',
       size: 'ordinary',
+      turn: 'none',
+      time: work.tokenId === '' ? undefined : { usedMs: 0 },
       isAlone: false,
       isAnswered: false,
     }
     if (work.parcelId !== 0) grow(waiting)
-    const id = `${request.entityId} ${poolOf(waiting)}`
-    const queue = this.#queues.get(id)
-    if (queue === undefined) void this.#runQueue(id, [waiting])
-    else queue.push(waiting)
+    this.#serve(waiting).catch((error: unknown) => done.reject(error))
     return done.promise
   }
 
-  async #runQueue(id: string, queue: Waiting[]): Promise<void> {
+  /** A request is only in its queue while it can run, so it holds up no others while it rests or waits for its turn. */
+  async #serve(one: Waiting): Promise<void> {
+    const { clock, replicator, services } = this.#deps
+    const { entityId, space, term } = one.request
+    while (!one.isAnswered) {
+      if (this.#pace.isResting(one)) {
+        await delay(clock, REST_POLL_MS)
+        if (!one.isLocal && (replicator.term !== term || replicator.channel.leadsSinceMs === null))
+          throw insiError('NO_LEADER')
+      } else if (one.turn === 'none') await this.#inQueue(one, 'none')
+      else
+        await this.#turns.run(
+          applicantOf(one),
+          () => services.locks.untilFree(entityId, [space]),
+          async () => (this.#pace.isResting(one) ? undefined : this.#inQueue(one, 'held')),
+        )
+    }
+  }
+
+  /** Resolves when it has left the queue. */
+  #inQueue(one: Waiting, turn: Waiting['turn']): Promise<void> {
+    one.turn = turn
+    const id = `${one.request.entityId} ${poolOf(one)}`
+    const queue = this.#queues.get(id)
+    return new Promise((leave) => {
+      if (queue === undefined) void this.#runQueue(id, [{ one, turn, leave }])
+      // Other entities may be waiting for its turn.
+      else queue[turn === 'held' ? 'unshift' : 'push']({ one, turn, leave })
+    })
+  }
+
+  async #runQueue(id: string, queue: Queued[]): Promise<void> {
     this.#queues.set(id, queue)
-    for (let [first] = queue; first !== undefined; [first] = queue) {
-      await this.#runAsOwner(first, queue.filter(sharesWith(first)).slice(0, REQUESTS_PER_BATCH_MAX), first.ownSpaces)
-      queue.splice(0, queue.length, ...queue.filter(({ isAnswered }) => !isAnswered))
+    const mayStay = ({ one, turn }: Queued): boolean =>
+      !one.isAnswered && one.turn === turn && !this.#pace.isResting(one)
+    for (let next = queue[0]; next !== undefined;) {
+      const first: Waiting = next.one
+      await this.#runPaced(this.#batchOf(first, queue))
+      for (const queued of queue.splice(0)) {
+        if (mayStay(queued)) queue.push(queued)
+        else queued.leave()
+      }
+      // However many tokens are waiting, an API key waits for only one of their batches.
+      next = (first.tokenId === '' ? undefined : queue.find(({ one }) => one.tokenId === '')) ?? queue[0]
     }
     this.#queues.delete(id)
   }
 
-  /** Waits for the spaces one after the other. */
-  async #runAsOwner(first: Waiting, batch: readonly Waiting[], [space, ...others]: readonly Space[]): Promise<void> {
+  /** A commit is checked against one API key. */
+  #batchOf(first: Waiting, queue: readonly Queued[]): [Waiting, ...Waiting[]] {
+    const batch: [Waiting, ...Waiting[]] = [first]
+    const canShare = (one: Waiting): boolean => !one.isApart && !this.#pace.isSuspect(one)
+    let sizeBytes = first.jobs.length
+    for (const { one } of canShare(first) ? queue : []) {
+      if (batch.length === REQUESTS_PER_BATCH_MAX || sizeBytes >= WORK_BYTES_PER_BATCH_MAX) break
+      if (one === first || !canShare(one) || kindOf(one) !== kindOf(first)) continue
+      batch.push(one)
+      sizeBytes += one.jobs.length
+    }
+    return batch
+  }
+
+  /** Charges signed tokens for their time in a thread. A large job also delays its entity while it commits. */
+  async #runPaced(batch: readonly [Waiting, ...Waiting[]]): Promise<void> {
+    const [first] = batch
+    const { size, time, turn } = first
+    const { clock } = this.#deps
+    const [startMs, usedMs] = [clock.monotonicMs(), time?.usedMs ?? 0]
+    const failed = await this.#runAsOwner(first, batch, first.ownSpaces)
+    if (time !== undefined && (size === 'ordinary' || turn === 'held'))
+      this.#pace.charge(batch, size, size === 'ordinary' ? time.usedMs - usedMs : clock.monotonicMs() - startMs)
+    if (failed !== null)
+      this.#fail(
+        batch.filter(({ isAnswered }) => !isAnswered),
+        failed.error,
+      )
+  }
+
+  /** Waits for the spaces one after the other. Resolves with the error of the requests that it has left unanswered. */
+  async #runAsOwner(
+    first: Waiting,
+    batch: readonly Waiting[],
+    [space, ...others]: readonly Space[],
+  ): Promise<{ readonly error: unknown } | null> {
     const { entityId, term } = first.request
     if (space !== undefined) return this.#owners[space].run(entityId, () => this.#runAsOwner(first, batch, others))
     const claim = first.isLocal ? null : new BatchClaim(this.#deps, entityId, term, first.ownSpaces)
     try {
       await this.#runBatch(first, batch, claim)
     } catch (error) {
-      const open = batch.filter(({ isAnswered }) => !isAnswered)
-      if (error instanceof NeedsBothSpaces) for (const one of open) one.ownSpaces = ['value', 'cache']
+      if (error instanceof NeedsBothSpaces) for (const one of batch) one.ownSpaces = ['value', 'cache']
       else if (error instanceof HalfApplied)
-        await this.#deps.services.locks
-          .untilFree(entityId, BOTH_SPACES)
-          .catch((reason: unknown) => this.#fail(open, reason))
+        return await this.#deps.services.locks.untilFree(entityId, BOTH_SPACES).then(
+          () => null,
+          (reason: unknown) => ({ error: reason }),
+        )
       // A script that has run out of time may only have been paused with its node.
-      else this.#fail(open, claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error)
+      else return { error: claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error }
     } finally {
       claim?.end()
     }
+    return null
   }
 
   /** Only the job that is to blame fails, for example the one that exceeds a quota. To find it, each request runs alone, then each job. */
@@ -212,7 +303,11 @@ export class Executor {
       } else if (one.isAlone || one.size !== 'ordinary' || (batch.length === 1 && one.jobCount === 1)) {
         if (one.size !== 'ordinary' || !isTooLargeForEntry(error)) answer(one, [failedOutcome(error)])
         else grow(one)
-      } else [one.isApart, one.isAlone] = [true, batch.length === 1]
+      } else {
+        ;[one.isApart, one.isAlone] = [true, batch.length === 1]
+        // Others may have used the time.
+        if (one.time !== undefined) one.time.usedMs = 0
+      }
     }
   }
 
@@ -225,12 +320,18 @@ export class Executor {
     if (locks.isLocked(request.entityId, [request.space])) await locks.untilFree(request.entityId, [request.space])
     let jobCountMax = isAlone ? 1 : JOBS_PER_BATCH_MAX
     for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
-      const batch = claim === null ? all : all.filter((one) => !one.isAnswered && !this.#recall(one))
+      const batch =
+        claim === null ? all : all.filter((one) => !one.isAnswered && !this.#recall(one) && !this.#expire(one))
       if (batch.length === 0) return
       if (first.size !== 'ordinary')
-        return this.#turns[first.size].run(Number(first.isReader), () => this.#runLarge(first, claim))
+        return first.turn === 'held' ? this.#runLarge(first, claim) : this.#askForTurn(first)
       const attempt = new Attempt(this.#deps, callerOf(request), claim)
-      const effects = await attempt.run(batch, jobCountMax, poolOf(first), this.#roomOf(first))
+      const effects = await attempt.run(batch, {
+        jobCountMax,
+        pool: poolOf(first),
+        room: this.#roomOf(first),
+        time: first.time,
+      })
       if (effects.hasNoRoom) return grow(must(batch[0], 'it has run'))
       const ran = effects.outcomes.flatMap((outcomes, at) =>
         outcomes.length === 0 ? [] : { one: must(batch[at], 'it has run'), outcomes },
@@ -247,6 +348,19 @@ export class Executor {
       if (count > 1) jobCountMax = Math.ceil(ran.reduce((sum, { outcomes }) => sum + outcomes.length, 0) / 2)
     }
     throw insiError('OVERLOADED', `The keys have changed or expired ${ATTEMPTS_MAX} times while the script ran`)
+  }
+
+  /** Only call this if no earlier attempt has been applied, because the sender repeats a job that steps aside. */
+  #askForTurn(one: Waiting): void {
+    if (one.canStepAside && !this.#turns.isFree(applicantOf(one))) answer(one, [])
+    else one.turn = 'wanted'
+  }
+
+  /** Refuses the first job of a token that has expired while it waited. Returns whether it has. */
+  #expire(one: Waiting): boolean {
+    if (one.tokenId !== '' && one.tokenEndsAtMs <= this.#deps.services.clock.nowMs())
+      answer(one, [failedOutcome(insiError('AUTHENTICATION_FAILED'))])
+    return one.isAnswered
   }
 
   get #hasLargeCommits(): boolean {
@@ -268,9 +382,10 @@ export class Executor {
     // The sender then tries again, if it still waits.
     if (jobs === null) throw insiError('NO_LEADER')
     const [caller, work] = [callerOf(request), { ...one, jobs }]
+    const [pool, room] = [FIRST_LARGE_POOL + Number(one.size === 'huge'), this.#roomOf(one)]
     const run = async (lock: OpenCommit | null): Promise<Buffer | null> => {
       const attempt = new Attempt(this.#deps, caller, claim, lock)
-      const effects = await attempt.run([work], 1, FIRST_LARGE_POOL + Number(one.size === 'huge'), this.#roomOf(one))
+      const effects = await attempt.run([work], { jobCountMax: 1, pool, room, time: one.time })
       if (effects.hasNoRoom && one.size === 'large') return (grow(one), null)
       const outcome = must(effects.outcomes[0]?.[0], 'it has run')
       services.keyReads.add(request.entityId, effects.tally)
@@ -284,9 +399,7 @@ export class Executor {
         sequence: request.sequence,
         value: outcomesFormat.encode([fits ? kept : NO_BYTES]),
       }
-      return (await attempt.commitInParts(effects, work, receipt, fits ? NO_BYTES : kept, this.#roomOf(one)))
-        ? outcome
-        : null
+      return (await attempt.commitInParts(effects, work, receipt, fits ? NO_BYTES : kept, room)) ? outcome : null
     }
     const outcome = await (claim === null || one.isReader
       ? run(null)
@@ -385,8 +498,11 @@ function answer(one: Waiting, outcomes: readonly Uint8Array[]): void {
 function grow(one: Waiting): void {
   const isLarge = one.size === 'ordinary' && one.ownSpaces.length > 0 && one.parcelBytes < ENTRY_ROOM.memoryBytesMax / 2
   one.size = isLarge ? 'large' : 'huge'
+  one.turn = 'none'
   one.isApart = true
 }
+
+const applicantOf = ({ isReader, request, size }: Waiting) => ({ entityId: request.entityId, isReader, size })
 
 const nameOfRequest = ({ laneId, sequence }: JobsRequest): string =>
   `${Buffer.from(laneId).toString('hex')} ${sequence}`
@@ -398,11 +514,8 @@ const isTooLargeForEntry = (error: unknown): boolean =>
 const poolOf = ({ isReader, request }: Waiting): number =>
   Number(request.space === 'cache') + FIRST_READER_POOL * Number(isReader)
 
-/** A commit is checked against one API key. */
-function sharesWith(first: Waiting): (other: Waiting) => boolean {
-  const kindOf = ({ isLocal, request }: Waiting): string => `${isLocal} ${request.term} ${request.keyUuid}`
-  return (other) => other === first || (!first.isApart && !other.isApart && kindOf(other) === kindOf(first))
-}
+const kindOf = ({ isLocal, request, tokenId }: Waiting): string =>
+  `${isLocal} ${request.term} ${request.keyUuid} ${tokenId === ''}`
 
 /** The sender has checked the token. Each job has its own grants. */
 function callerOf({ entityId, keyUuid }: JobsRequest): Caller {

@@ -96,6 +96,8 @@ export interface Submitted {
   readonly hints: readonly Place[]
   /** It only begins while this returns true. */
   readonly isWanted?: () => boolean
+  /** Jobs from the same connection keep their order. */
+  readonly connectionId: number
   /** See `workFormat`. */
   readonly auditOrigin?: string
 }
@@ -119,6 +121,13 @@ export const workFormat = payloadOf(
     parcelBytes: added(uint, 0),
     /** For a flush that is the only job: who has sent it, as JSON. The leader then writes its audit records. */
     auditOrigin: added(string, ''),
+    /** If the first job has to wait for its turn, the answer can have no outcomes. The sender then gives it another lane. */
+    canStepAside: added(boolean, false),
+    /** For a signed token: its ID, and when it expires. */
+    tokenId: added(string, ''),
+    tokenEndsAtMs: added(uint, 0),
+    /** A signed token has sent no script and no transaction. */
+    isPlain: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -361,10 +370,15 @@ export const FIRST_READER_POOL = 2
 /** From this one on, they are for large jobs. */
 export const FIRST_LARGE_POOL = 4
 
+/** The time that the job of a signed token has used in all of its attempts. The engine adds to it. */
+export interface TokenTime {
+  usedMs: number
+}
+
 /** Runs a batch. `answer` must not reject. Batches of different pools do not wait for each other. */
 export interface Engine {
   /** Whether it reads values from the store itself. */
   readonly readsValues?: boolean
-  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: number): Promise<Buffer>
+  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: number, time?: TokenTime): Promise<Buffer>
   close(): void
 }

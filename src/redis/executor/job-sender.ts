@@ -1,5 +1,5 @@
-// Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
-// Jobs that arrive in the meantime share the next one.
+// Takes the jobs of this node's clients to the executor. The jobs of an API key or signed token in one space form a lane, which has one
+// request at a time. Jobs that arrive in the meantime share the next one.
 import { whenGathered } from '../../services/gathering.ts'
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
@@ -62,10 +62,9 @@ export class JobSender {
 
   /** Runs the job after those that its API key has passed before. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
-    const { entityId, presentedKeyUuid } = submitted.caller
+    const { entityId, presentedKeyUuid, tokenId } = submitted.caller
     const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
-    // A signed token can have fewer permissions than its key.
-    const lane = `${space} ${entityId} ${presentedKeyUuid} ${mayWriteKeys(submitted.caller)}`
+    const lane = `${space} ${entityId} ${tokenId ?? presentedKeyUuid}`
     const done = Promise.withResolvers<Outcome>()
     const [queue, waiting] = [this.#lanes.get(lane), { ...submitted, done, isAlone: false }]
     if (submitted.auditOrigin !== undefined) this.#runAside(space, [waiting])
@@ -105,6 +104,14 @@ export class JobSender {
         else taken[at]?.done.resolve(outcome)
       }
       queue.unshift(...taken.slice(outcomes.length))
+      if (outcomes.length > 0) continue
+      // The first job has to wait for its turn, and only the rest of its connection has to wait with it.
+      const [all, id] = [queue.splice(0), taken[0]?.connectionId]
+      for (const one of all) if (one.connectionId !== id) queue.push(one)
+      this.#runAside(
+        space,
+        all.filter((one) => one.connectionId === id),
+      )
     }
     this.#lanes.delete(lane)
   }
@@ -217,7 +224,8 @@ export class JobSender {
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
     const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
-    const { entityId, kind, presentedKeyUuid } = caller
+    const { endsAtMs, entityId, kind, presentedKeyUuid, tokenId = '' } = caller
+    const { clock, services } = this.#deps
     const hints = new Map<string, Place>()
     for (const one of all)
       for (const hint of one.hints)
@@ -228,6 +236,10 @@ export class JobSender {
       jobCount: all.length,
       isReader: !mayWriteKeys(caller),
       auditOrigin,
+      canStepAside: lane !== '' && !lane.startsWith(SIDE_LANE),
+      tokenId,
+      tokenEndsAtMs: endsAtMs === null ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
+      isPlain: tokenId !== '' && all.every(({ job }) => job.commands.length === 1 && job.commands[0]?.text === null),
       ...content,
     })
     this.#sequence += 1

@@ -15,13 +15,18 @@ import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
-/** It gets that time once more for this much that it is sent, reads or changes, up to a limit. */
+/** Unless it comes from a signed token, it gets that time once more for this much that it is sent, reads or changes, up to a limit. */
 const KIB_PER_TIME = 4 * 1024
 /** The timeout also restarts each time the script reads or changes this much, so that it can finish on a busy node. */
 const PROGRESS_KIB = 16
 const TIMES_MAX = 24
 const CHECK_MS = 250
 const LARGE_IDLE_MS_MAX = 60_000
+
+const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
+  new RedisError(
+    `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it, or raise limits.commandTime`,
+  )
 
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
@@ -75,8 +80,9 @@ export class Threads implements Engine {
   }
 
   /** Rejects with a RedisError if the batch takes too long. */
-  run(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
-    return this.#turns.run(pool, () => this.#runNow(batch, answer, pool))
+  run(...[batch, answer, pool = 0, time]: Parameters<Engine['run']>): Promise<Buffer> {
+    if (time !== undefined && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
+    return this.#turns.run(pool, () => this.#runNow(batch, answer, pool, time))
   }
 
   close(): void {
@@ -85,7 +91,7 @@ export class Threads implements Engine {
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
-  async #runNow(...[batch, answer, pool = 0]: Parameters<Engine['run']>): Promise<Buffer> {
+  async #runNow(...[batch, answer, pool = 0, time]: Parameters<Engine['run']>): Promise<Buffer> {
     const store = this.#reader?.sharedStore
     const kind = pool >= FIRST_LARGE_POOL ? 'large' : pool >= FIRST_READER_POOL ? 'reader' : 'writer'
     // The others end with their store, which a snapshot has replaced.
@@ -107,13 +113,9 @@ export class Threads implements Engine {
       const kib = Atomics.load(signal, 1)
       if (kib >= progress.kib + PROGRESS_KIB) progress = { kib, afterMs: Math.floor(nowMs - startMs) }
       const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
-      const msMax = Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs)
-      if (nowMs >= startMs + msMax + longestWaitMs)
-        reject(
-          new RedisError(
-            `ERR the command or script takes too long. The limit is ${msMax} ms. Nothing was changed. Split it, or raise limits.commandTime`,
-          ),
-        )
+      const msMax = time === undefined ? Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs) : this.#msMax
+      if (nowMs >= startMs + msMax - (time?.usedMs ?? 0) + longestWaitMs)
+        reject(takesTooLong(msMax, time !== undefined))
     })
     const reply = (data: Buffer): void => {
       longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
@@ -142,6 +144,7 @@ export class Threads implements Engine {
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
+      if (time !== undefined) time.usedMs += Math.max(0, this.#clock.monotonicMs() - startMs - longestWaitMs)
     }
   }
 

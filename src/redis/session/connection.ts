@@ -1,5 +1,4 @@
 // One client: receives its commands, passes them to its dispatcher, and sends the replies.
-import { hash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
@@ -179,9 +178,8 @@ export class RedisConnection {
 
   /** The same for all connections with the same restricted key or signed token. Null for a key without restrictions. */
   get restrictedId(): string | null {
-    const { endsAtMs, grants, presentedKeyUuid } = this.caller
-    if (grants.length === 0) return null
-    return endsAtMs === null ? presentedKeyUuid : hash('sha256', this.#token ?? '')
+    const { grants, presentedKeyUuid, tokenId } = this.caller
+    return grants.length === 0 ? null : (tokenId ?? presentedKeyUuid)
   }
 
   /** For what belongs in the audit log. */

@@ -21,6 +21,8 @@ import type { TokenSecret } from './token-secret.ts'
 import { parseKeyId, parseToken, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
+const TOKEN_ID_BYTES = 18
+
 /** Longest possible signed token. */
 const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
 /** Number of verified tokens a node caches, to avoid computing a MAC for every request. */
@@ -52,7 +54,7 @@ export interface AuthenticatorOptions {
 interface CheckedToken {
   readonly content: TokenContent
   /** Only signed tokens have a grant and an expiration. */
-  readonly signed: { readonly grant: Grant; readonly expiresAtMs: number } | null
+  readonly signed: { readonly id: string; readonly grant: Grant; readonly expiresAtMs: number } | null
   readonly untilMs: number
   /** The same text is another key if it is revoked and chosen again. */
   readonly isChosen: boolean
@@ -202,7 +204,8 @@ export class Authenticator {
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
     const { content, expiresAtMs, grant } = found
-    return this.#authenticateBehindBarrier(this.#remember(token, content, { grant, expiresAtMs }))
+    const id = tokenDigest(token).toString('base64', 0, TOKEN_ID_BYTES)
+    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grant, expiresAtMs }))
   }
 
   /**
@@ -230,6 +233,7 @@ export class Authenticator {
       scope: entity.scopeUuid,
       grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grant ?? []].flat(),
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
+      ...(signed !== null && { tokenId: signed.id }),
     }
   }
 

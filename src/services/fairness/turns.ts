@@ -58,6 +58,12 @@ export class Turns {
     }
   }
 
+  /** Whether work would begin at once. */
+  isFree(entityId: EntityId): boolean {
+    const line = this.#lines.get(entityId)
+    return line === undefined || (line.waiting.length === 0 && this.#fits(line, 1))
+  }
+
   #fits({ running }: Line, weight: number): boolean {
     return running === 0 || running + weight <= this.#limits.runningMax
   }

@@ -2,7 +2,7 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { batchFormat } from '../../../src/redis/executor/formats.ts'
-import type { Batch } from '../../../src/redis/executor/formats.ts'
+import type { Batch, TokenTime } from '../../../src/redis/executor/formats.ts'
 import { Threads } from '../../../src/redis/executor/threads.ts'
 import { RedisNode } from './redis-node.ts'
 
@@ -40,7 +40,7 @@ class SkippingClock implements Clock {
 export interface Steering {
   readonly clock: SkippingClock
   /** Runs when a thread has finished a batch. */
-  afterBatch: (batch: Batch) => Promise<unknown> | void
+  afterBatch: (batch: Batch, time?: TokenTime) => Promise<unknown> | void
 }
 
 export async function startSteeredNode(config = ''): Promise<{ node: RedisNode; steering: Steering }> {
@@ -53,7 +53,7 @@ export async function startSteeredNode(config = ''): Promise<{ node: RedisNode; 
       async run(batch, ...others) {
         const decoded = batchFormat.decode(Buffer.from(batch))
         const effects = await threads.run(batch, ...others)
-        await steering.afterBatch(decoded)
+        await steering.afterBatch(decoded, others[2])
         return effects
       },
       close: () => threads.close(),
