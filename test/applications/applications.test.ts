@@ -78,13 +78,29 @@ test('valkey-go caches with its defaults', async () => {
   )
 })
 
-test("Spring Session's indexed repository sees sessions expire", async () => {
+function startJava(name: string): ExampleProgram {
   const jars = path.join(cluster.layout.home, 'jars')
   execFileSync('mvn', ['-q', 'dependency:copy-dependencies', `-DoutputDirectory=${jars}`], {
     cwd: fileOf('spring'),
     stdio: 'pipe',
   })
-  await using spring = start('java', '-cp', `${jars}/*`, fileOf('spring/Sessions.java'))
+  return start('java', '-cp', `${jars}/*`, fileOf(`spring/${name}.java`))
+}
+
+test("Lettuce's client-side cache keeps no old value after a large write", async () => {
+  await using lettuce = startJava('LocalCache')
+
+  await acrossFailover(
+    lettuce,
+    (stage) => `MSET ${Array.from({ length: 8_000 }, (_, at) => `product:${at} ${stage}`).join(' ')}`,
+    (stage) => lettuce.output.includes(`cached [${stage}]`),
+  )
+
+  expect(lettuce.output).not.toContain('NullPointerException')
+})
+
+test("Spring Session's indexed repository sees sessions expire", async () => {
+  await using spring = startJava('Sessions')
 
   await acrossFailover(
     spring,

@@ -64,10 +64,14 @@ export class Dispatcher implements Dispatching {
       await connection.authenticated()
       const requests = await prepareTransaction(connection)
       this.#meter.onAdmitted()
-      if (connection.tracker !== null) track(connection.tracker, requests, true)
+      if (connection.tracker !== null) await track(connection.tracker, requests, true)
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       await runTransaction(this.#errand, requests, runOwn)
+      // CLIENT TRACKING runs after the transaction's reads.
+      const { tracker } = connection
+      if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))
+        await track(tracker, requests, true).then(() => tracker.onLateRead())
     } finally {
       transaction.end()
     }
@@ -122,7 +126,7 @@ export class Dispatcher implements Dispatching {
     }
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
-    if (connection.tracker !== null) track(connection.tracker, requests)
+    if (connection.tracker !== null) await track(connection.tracker, requests)
     const isAlone = requests.length === 1
     let admittedCount = 0
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {

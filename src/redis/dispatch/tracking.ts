@@ -1,5 +1,4 @@
 // Tells the tracker of a connection what its commands are about to read and write.
-import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { needsDatabase, onlyReads } from '../commands/access.ts'
 import { keyNamesOf, waitOf } from '../commands/command.ts'
 import type { Tracker } from '../session/tracker.ts'
@@ -8,16 +7,13 @@ import type { Request } from './request.ts'
 /** CLIENT CACHING counts for the command after these. */
 const TRANSPARENT: ReadonlySet<string> = new Set(['CLIENT', 'MULTI', 'EXEC'])
 
-export function track(tracker: Tracker, requests: readonly Request[], isTransaction = false): void {
+export async function track(tracker: Tracker, requests: readonly Request[], isTransaction = false): Promise<void> {
   for (const { args, command, context, error } of requests) {
     const { access, fullName, name } = command
     tracker.isOverridden ||= isTransaction && fullName === 'client|caching' && tracker.options.flags.has('optin')
     // Invalidations would have to wait for as long as a command blocks.
     if (error === null && (access === 'get' || command.script) && waitOf(command, args) === null)
-      tracker.onRead(
-        context.space,
-        Math.max(requests.length, args.length) > BRIEF_KEYS_MAX ? null : keyNamesOf(command, args),
-      )
+      await tracker.onRead(context.space, keyNamesOf(command, args))
     if (error === null && needsDatabase(access) && !onlyReads(access)) tracker.onWrite(context.space)
     tracker.isOverridden &&= isTransaction || TRANSPARENT.has(name)
   }

@@ -5,13 +5,14 @@ import type { KeyListener } from '../../services/streams/key-feed.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
 const NAME_BYTES = 256
-const READER_BYTES = 48
+const READER_BYTES = 80
 /** When there is no room, clients have to forget this many of the oldest keys. */
 const DROPPED_COUNT = 256
 
 export interface KeyReader extends Pick<KeyListener, 'onMissed'> {
-  readonly id: number
   invalidate(name: string): void
+  /** There is no room for the names that it has not sent yet. */
+  onOverflow(): void
   send(): void
 }
 
@@ -19,9 +20,8 @@ export class TrackedKeys {
   readonly #services: Services
   readonly #entityId: EntityId
   readonly #held: HeldBytes
-  readonly #readers = new Map<number, KeyReader>()
-  /** IDs can outlast their clients. */
-  readonly #ids = new Map<string, Set<number>>()
+  readonly #namesOf = new Map<KeyReader, Set<string>>()
+  readonly #readersOf = new Map<string, Set<KeyReader>>()
   #endFeed: (() => void) | undefined
 
   constructor(services: Services, entityId: EntityId) {
@@ -32,41 +32,54 @@ export class TrackedKeys {
 
   /** Returns a function that ends it. */
   join(reader: KeyReader): () => void {
-    this.#readers.set(reader.id, reader)
+    this.#namesOf.set(reader, new Set())
     this.#endFeed ??= this.#services.keyWrites.listen(this.#entityId, {
       onChanges: (changes) => this.#drop(changes.map(({ name }) => name)),
-      onMissed: (space) => this.#readers.forEach((one) => one.onMissed(space)),
+      onMissed: (space) => this.#namesOf.keys().forEach((one) => one.onMissed(space)),
     })
     return () => {
-      if (!this.#readers.delete(reader.id) || this.#readers.size > 0) return
+      this.takeAll(reader)
+      if (!this.#namesOf.delete(reader) || this.#namesOf.size > 0) return
       this.#endFeed?.()
       this.#endFeed = undefined
-      this.#ids.clear()
-      this.#held.release()
     }
   }
 
-  add(name: string, { id }: KeyReader): void {
-    const ids = this.#ids.get(name) ?? new Set()
-    if (ids.has(id)) return
-    this.#held.force(READER_BYTES + (ids.size === 0 ? NAME_BYTES + name.length : 0))
-    this.#ids.set(name, ids.add(id))
-    if (this.#held.isOver) this.#drop(this.#ids.keys().take(DROPPED_COUNT))
+  add(name: string, reader: KeyReader): void {
+    const names = this.#namesOf.get(reader)
+    if (names?.has(name) !== false) return
+    const readers = this.#readersOf.get(name) ?? new Set()
+    this.#held.force(READER_BYTES + (readers.size === 0 ? NAME_BYTES + name.length : 0))
+    names.add(name)
+    this.#readersOf.set(name, readers.add(reader))
+    if (this.#held.isOver) this.#drop(this.#readersOf.keys().take(DROPPED_COUNT))
+    if (this.#held.isOver && this.#readersOf.size === 0) reader.onOverflow()
+  }
+
+  /** Stops tracking the keys that a client has read, and returns their names. */
+  takeAll(reader: KeyReader): readonly string[] {
+    const names = [...(this.#namesOf.get(reader) ?? [])]
+    for (const name of names) this.#remove(name, reader)
+    return names
+  }
+
+  #remove(name: string, reader: KeyReader): void {
+    const readers = this.#readersOf.get(name)
+    this.#namesOf.get(reader)?.delete(name)
+    readers?.delete(reader)
+    const isLast = readers?.size === 0 && this.#readersOf.delete(name)
+    this.#held.force(-READER_BYTES - (isLast ? NAME_BYTES + name.length : 0))
   }
 
   #drop(names: Iterable<string>): void {
-    const told = new Set<KeyReader | undefined>()
+    const told = new Set<KeyReader>()
     for (const name of names) {
-      const ids = this.#ids.get(name)
-      if (ids === undefined) continue
-      this.#ids.delete(name)
-      this.#held.force(-NAME_BYTES - name.length - ids.size * READER_BYTES)
-      for (const id of ids) {
-        const reader = this.#readers.get(id)
-        reader?.invalidate(name)
+      for (const reader of this.#readersOf.get(name) ?? []) {
+        this.#remove(name, reader)
+        reader.invalidate(name)
         told.add(reader)
       }
     }
-    for (const reader of told) reader?.send()
+    for (const reader of told) reader.send()
   }
 }

@@ -1,15 +1,18 @@
 // Tells a client with CLIENT TRACKING which keys to remove from its own cache. Whenever a change may have been missed, that is all of them.
+// Some clients only understand names, so it sends those wherever it knows them.
 import { latin1Of } from '../../base/latin1.ts'
+import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { mayRead } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/caller.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { KeyChange } from '../../services/streams/key-feed.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
+import type { Pace } from '../protocol/pace.ts'
 import type { TrackedKeys } from './tracked-keys.ts'
 
-/** If more names wait, the client forgets everything instead. */
-const PENDING_BYTES_MAX = 256 * 1024
+/** Of the names in one message. */
+const MESSAGE_BYTES = 128 * 1024
 const PENDING_NAME_BYTES = 32
 
 /** Names with one character for each byte. Null means all keys. */
@@ -26,13 +29,13 @@ export interface TrackingOptions {
 }
 
 interface Tracked {
-  readonly id: number
   readonly caller: Caller
   readonly deps: RedisDeps
+  readonly pace: Pace
+  nextTurn(): Promise<void>
 }
 
 export class Tracker {
-  readonly id: number
   options: TrackingOptions
   /** CLIENT CACHING has made an exception for the next command. */
   isOverridden = false
@@ -48,29 +51,40 @@ export class Tracker {
   /** An invalidation must not overtake the reply that it is about. */
   #isReading = false
   #isSending = false
+  /** The part of #held for names that are no longer in #pending. */
+  #sendingBytes = 0
 
   constructor(connection: Tracked, keys: TrackedKeys, options: TrackingOptions) {
-    const { caller, deps, id } = connection
-    this.id = id
+    const { caller, deps } = connection
     this.options = options
     this.#connection = connection
     this.#keys = keys
-    this.#held = deps.services.memory.keys.begin(caller)
+    // A name that waits takes the place of a tracked one, which has needed more room.
+    this.#held = deps.services.memory.keys.begin(caller, this.#isBroadcast ? 'brief' : 'lasting')
     this.#cacheBits = deps.reader.entity(caller.entityId)?.cacheBits
-    this.#leave = options.flags.has('bcast') ? deps.services.keyWrites.listen(caller.entityId, this) : keys.join(this)
+    this.#leave = this.#isBroadcast ? deps.services.keyWrites.listen(caller.entityId, this) : keys.join(this)
   }
 
-  /** Call this before keys are read. Null if there are too many. */
-  onRead(space: Space, names: readonly Buffer[] | null): void {
-    const { flags } = this.options
-    if (flags.has('optin') !== this.isOverridden) return
+  get #isBroadcast(): boolean {
+    return this.options.flags.has('bcast')
+  }
+
+  /** Call this before keys are read. */
+  async onRead(space: Space, keys: readonly Buffer[]): Promise<void> {
+    const { caller, deps, pace } = this.#connection
+    if (this.options.flags.has('optin') !== this.isOverridden) return
     this.#isReading = true
     this.#readSpaces.add(space)
-    if (space === 'cache' && this.#connection.deps.services.cacheGroup.isBehind) this.#pending = null
-    if (flags.has('bcast')) return
-    if (names === null) this.#pending = null
-    for (const name of names?.map(latin1Of) ?? [])
-      if (mayRead(this.#connection.caller, { name, space })) this.#keys.add(name, this)
+    await pace.each(this.#isBroadcast ? [] : keys, (key) => {
+      const name = key.length > KEY_BYTES_MAX ? null : latin1Of(key)
+      if (name !== null && mayRead(caller, { name, space })) this.#keys.add(name, this)
+    })
+    if (space === 'cache' && deps.services.cacheGroup.isBehind) this.forgetAll()
+  }
+
+  /** Call this if onRead() was only called after the keys had been read. */
+  onLateRead(): void {
+    if (this.#isReading) this.forgetAll()
   }
 
   onWrite(space: Space): void {
@@ -98,18 +112,24 @@ export class Tracker {
   }
 
   onMissed(space: Space): void {
-    if (this.#readSpaces.has(space) || this.options.flags.has('bcast')) this.forgetAll()
+    if (this.#readSpaces.has(space) || this.#isBroadcast) this.forgetAll()
   }
 
   invalidate(name: string): void {
     if (this.#pending?.has(name) !== false) return
-    if (this.#held.sizeBytes < PENDING_BYTES_MAX && this.#held.add(PENDING_NAME_BYTES + name.length))
-      this.#pending.add(name)
-    else this.#pending = null
+    this.#pending.add(name)
+    this.#held.force(PENDING_NAME_BYTES + name.length)
+    if (this.#isBroadcast && this.#held.isOver) this.onOverflow()
+  }
+
+  onOverflow(): void {
+    this.#pending = null
+    this.#held.release(this.#sendingBytes)
   }
 
   forgetAll(): void {
-    this.#pending = null
+    if (this.#isBroadcast) this.#pending = null
+    for (const name of this.#keys.takeAll(this)) this.invalidate(name)
     this.send()
   }
 
@@ -122,30 +142,55 @@ export class Tracker {
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits
     // A slow read must not delay them for long. They are sent again after its reply.
-    if (!this.#isSending) this.#deliver(this.#pending && [...this.#pending])
+    if (!this.#isSending) void this.#deliver(this.#pending && [...this.#pending])
   }
 
   send(): void {
     if (this.#isReading || this.#isSending || this.#pending?.size === 0) return
     const names = this.#pending && [...this.#pending]
     this.#pending = new Set()
-    this.#held.release()
-    this.#deliver(names)
+    this.#sendingBytes = this.#held.sizeBytes
+    void this.#deliver(names)
   }
 
-  #deliver(names: Invalidation): void {
-    const sending = this.options.deliver(names)
-    if (!(sending instanceof Promise)) return
+  /** Does not wait for anything if one message to this node is enough. */
+  async #deliver(names: Invalidation): Promise<void> {
     this.#isSending = true
-    void sending.then(() => {
-      this.#isSending = false
-      this.send()
-    })
+    const parts = names === null ? [null] : partsOf(names)
+    for (const [at, part] of parts.entries()) {
+      if (at > 0) await this.#connection.nextTurn()
+      const sending = this.options.deliver(part)
+      if (sending instanceof Promise) await sending
+    }
+    this.#held.force(-this.#sendingBytes)
+    this.#sendingBytes = 0
+    this.#isSending = false
+    this.send()
   }
 
   end(): void {
+    this.#isReading = false
+    // The target of a redirection stays, and hears of no more changes.
+    if (this.options.redirectId !== 0) this.forgetAll()
+    else {
+      this.#pending = new Set()
+      this.#held.release(this.#sendingBytes)
+    }
     this.#leave()
-    this.#held.release()
-    if (this.options.redirectId !== 0) void this.options.deliver(null)
   }
+}
+
+/** There is at least one. */
+function partsOf(names: readonly string[]): (readonly string[])[] {
+  const parts: string[][] = [[]]
+  let sizeBytes = 0
+  for (const name of names) {
+    if (sizeBytes >= MESSAGE_BYTES) {
+      parts.push([])
+      sizeBytes = 0
+    }
+    parts.at(-1)?.push(name)
+    sizeBytes += PENDING_NAME_BYTES + name.length
+  }
+  return parts
 }

@@ -114,8 +114,8 @@ test('a restricted key only hears of keys that it may read, and cannot end other
   expect(await all[0]!.line('CLIENT KILL TYPE normal')).toBeInstanceOf(Error)
 })
 
-test('a blocked client gets invalidations, and forgets everything after a snapshot', async () => {
-  const reader = await connect('CLIENT TRACKING ON; GET end')
+test('a blocked client gets invalidations, and with BCAST forgets everything after a snapshot', async () => {
+  const reader = await connect('CLIENT TRACKING ON BCAST')
   void reader.line('BLPOP jobs 0')
   await eventually('it blocks', () => node.http.services.waiters.count || undefined)
   node.http.services.keyWrites.onApplied('value', [{ type: 'installed', index: 1 }])

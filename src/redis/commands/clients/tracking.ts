@@ -81,8 +81,6 @@ async function setTracking(connection: RedisConnection, args: readonly Buffer[])
   const keys = (connection.tenant.trackedKeys ??= new TrackedKeys(connection.deps.services, entityId))
   const tracker = (connection.tracker ??= new Tracker(connection, keys, options))
   Object.assign(tracker, { options, isOverridden: false, isRedirectBroken: false })
-  // The other commands of a transaction have already run.
-  if (connection.isInReply) tracker.onRead(connection.database.space, null)
 }
 
 async function redirectTo(connection: RedisConnection, id: number): Promise<TrackingOptions['deliver']> {
