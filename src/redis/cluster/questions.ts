@@ -1,18 +1,7 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import {
-  anything,
-  choice,
-  count,
-  integer,
-  listOf,
-  mapOf,
-  named,
-  object,
-  optional,
-  string,
-} from '../../contract/shape.ts'
+import { anything, choice, count, integer, listOf, named, object, optional, string } from '../../contract/shape.ts'
 import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { Turns } from '../../services/fairness/turns.ts'
@@ -76,7 +65,8 @@ function questionOf(json: string): Question {
 const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
 /** Earlier releases send no `patterns`. */
 const COUNTS = object({
-  channels: mapOf(count()),
+  // There can be too many to check in one turn.
+  channels: anything,
   patternCount: named('patternCount', count()),
   patterns: optional(listOf(string())),
 })
@@ -153,9 +143,11 @@ export class ClusterQuestions {
     const { channels, patterns } = await this.#ownChannels(entityId)
     let unnamedCount = 0
     for (const other of await this.#askAll({ channelsOf: entityId }, COUNTS)) {
-      await this.#pace.each(Object.keys(other.channels), (name) =>
-        channels.set(name, (channels.get(name) ?? 0) + (other.channels[name] ?? 0)),
-      )
+      const counts = Object(other.channels) as Readonly<Record<string, unknown>>
+      await this.#pace.each(Object.keys(counts), (name) => {
+        const added = counts[name]
+        if (typeof added === 'number') channels.set(name, (channels.get(name) ?? 0) + added)
+      })
       if (other.patterns === undefined) unnamedCount += other.patternCount
       else await this.#pace.each(other.patterns, (name) => patterns.add(name))
     }
