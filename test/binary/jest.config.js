@@ -1,4 +1,4 @@
-// `npm test -- --config test/binary/jest.config.js`: tests the executable in build/. Run `npm run build:binary` first.
+// `npm test -- --config test/binary/jest.config.js`: tests the executable in build/, and the README. Run `make all` first.
 import base from '../cluster/jest.config.js'
 
 export default {

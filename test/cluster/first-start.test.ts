@@ -84,7 +84,7 @@ test('with the cluster.yaml of a checkout, each installation has a different roo
   const text = await readFile(path.resolve(import.meta.dirname, '../../cluster.yaml'), 'utf8')
   const local = text.replaceAll(/127\.0\.0\.1:\d+/g, () => `127.0.0.1:${ports.pop()}`)
   await writeFile(path.join(cwd, 'cluster.yaml'), local)
-  const started = startInsid(['--host', '--config', 'cluster.yaml'], { cwd })
+  const started = startInsid([], { cwd })
   processes.push(started)
   const ran = (...words: string[]) => runInsid(words, { cwd, program: 'insic' })
   await eventually('the node listens', () => (started.output.stdout.includes('Create an API key') ? true : undefined), {
@@ -96,10 +96,26 @@ test('with the cluster.yaml of a checkout, each installation has a different roo
   expect(started.output.stdout + started.output.stderr).not.toContain(rootKey)
 }, 120_000)
 
-test('next to a configuration, it asks which nodes to run', async () => {
-  await writeFile(path.join(cwd, 'cluster.yaml'), '')
-  const { code, stderr } = await runInsid([], { cwd })
-  expect(code).toBe(1)
-  expect(stderr).toContain('either --host or --as NODE')
-  await expect(readFile(path.join(cwd, 'data/cluster.yaml'))).rejects.toThrow('ENOENT')
-}, 30_000)
+const onMachine = (host: string) => ({
+  publicBinding: `${host}:8080`,
+  privateBinding: `${host}:8081`,
+  raftBinding: `${host}:7000`,
+})
+
+test.each([
+  ['asks which nodes to run', { a: onMachine('127.0.0.1'), b: onMachine('127.0.0.2') }, 'either --host or --as NODE'],
+  ['reports its errors', { a: { ...onMachine('127.0.0.1'), redisBindng: '' } }, 'redisBindng'],
+])(
+  'next to a configuration, it %s',
+  async (_, nodes, message) => {
+    await writeFile(
+      path.join(cwd, 'cluster.yaml'),
+      JSON.stringify({ instanceSecret: 'local', defaultLeader: 'a', nodes }),
+    )
+    const { code, stderr } = await runInsid([], { cwd })
+    expect(code).toBe(1)
+    expect(stderr).toContain(message)
+    await expect(readFile(path.join(cwd, 'data/cluster.yaml'))).rejects.toThrow('ENOENT')
+  },
+  30_000,
+)

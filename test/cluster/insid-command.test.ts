@@ -13,6 +13,7 @@ beforeAll(async () => {
     path.join(cwd, 'faulty.yaml'),
     'instanceSecret: hidden-short\ndefaultLeader: nod0\nnodes:\n  node0: { publicBinding: "10.0.0.5:1" }\n',
   )
+  await run('--new-cfg', 'three.yaml')
 })
 afterAll(() => rm(cwd, { recursive: true, force: true }))
 
@@ -46,7 +47,7 @@ test('--version prints the version of the package', async () => {
 }, 30_000)
 
 test.each([
-  [['--config', 'faulty.yaml'], 'either --host or --as NODE'],
+  [['--config', 'three.yaml'], 'either --host or --as NODE'],
   [['--host', '--as', 'node0'], 'only one of --host and --as NODE'],
   [['--nope'], "unknown option '--nope'"],
   [['--set', 'nonsense', '--host'], 'Use the format NAME=VALUE'],

@@ -58,7 +58,7 @@ function reachable(url: string): string {
 
 function lineOf(node: ListeningNode): string {
   const ops = node.opsUrl === null ? '' : `  ops ${node.opsUrl}`
-  const redis = node.redisAddress === null ? '' : `  redis ${node.redisAddress}`
+  const redis = node.redisAddress === null ? '  no Redis port (see redisBinding)' : `  redis ${node.redisAddress}`
   return `  ${node.nodeId}  public ${node.publicUrl}  private ${node.privateUrl}${ops}  raft ${node.raftAddress}${redis}`
 }
 

@@ -58,7 +58,7 @@ const TEMPORARY = 'where to create the temporary directory'
 
 const EXAMPLES = `
 Examples:
-  insid                                       without a configuration, create one and run a single node
+  insid                                       run a single node, and create a configuration if there is none
   insid --host                                run all nodes in cluster.yaml on this machine
   insid --host --config my.yaml               run all nodes in another file
   insid --as node1 --config my.yaml           run a single node
@@ -213,10 +213,18 @@ async function withOwnNode(flags: Flags, isConfigGiven: boolean): Promise<Flags>
   return { ...flags, config: OWN_CONFIG_PATH, host: true }
 }
 
+/** Without --host and --as, there is nothing to choose if the configuration has only one node. */
+async function withOnlyNode(flags: Flags): Promise<Flags> {
+  if (flags.host === true || flags.as !== undefined || flags.check === true) return flags
+  // Nodes on several machines can have the same ports, which is an error on one machine.
+  const { config } = await loadWith(flags, true).catch(() => loadWith(flags, false))
+  return { ...flags, host: Object.keys(config.nodes).length === 1 }
+}
+
 async function runServer(given: Flags, program: Command): Promise<number> {
   if (given.newCfg !== undefined || given.check === true) endBySignals()
   if (given.newCfg !== undefined) return writeNewConfig(given.newCfg, commandNames().insid)
-  const flags = await withOwnNode(given, program.getOptionValueSource('config') !== 'default')
+  const flags = await withOnlyNode(await withOwnNode(given, program.getOptionValueSource('config') !== 'default'))
   const isHost = flags.host === true
   if (flags.check !== true && isHost === (flags.as !== undefined)) {
     program.error(

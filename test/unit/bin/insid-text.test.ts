@@ -75,6 +75,7 @@ test('the banner shows how to use redis-cli if it works without further options'
   expect(bannerWith({ redisAddress: '127.0.0.1:6379' })).toContain('  REDISCLI_AUTH=$INSI_API_KEY redis-cli get user\n')
   expect(bannerWith({ redisAddress: '127.0.0.1:6380' })).toContain('redis-cli -p 6380 get user')
   expect(bannerWith({ redisAddress: '0.0.0.0:6379' })).toContain('redis 0.0.0.0:6379')
+  expect(bannerWith({ redisAddress: null })).toContain('raft 127.0.0.1:7000  no Redis port (see redisBinding)\n')
   for (const changes of [
     { redisAddress: '0.0.0.0:6379' },
     { redisAddress: '127.0.0.1:6379', publicUrl: 'https://127.0.0.1:8080' },
