@@ -79,7 +79,7 @@ export class LeaderRequests {
       const timeoutMs = Math.max(WAIT_MS, endMs - clock.monotonicMs())
       // The leader on this node answers in time.
       const isHere = this.#channel.leadsSinceMs !== null
-      const address = this.#channel.leaderAddress
+      const { leaderAddress: address, leadershipEpoch } = this.#channel
       const attempt =
         isHere || address !== null
           ? request.attempt({ address, timeoutMs, canRepeat, isRepeated })
@@ -97,6 +97,8 @@ export class LeaderRequests {
       }
       if (outcome !== undefined && outcome !== 'forgotten' && (outcome !== null || !isRepeated)) return outcome
       if (outcome === 'forgotten' && !isRepeated) throw insiError('OUTCOME_UNKNOWN')
+      // An attempt can run for long before its leader is lost. The wait for the next one only begins then.
+      if ((isHere || address !== null) && leadershipEpoch !== this.#channel.leadershipEpoch) leaderEndMs = Infinity
       leaderEndMs = noLeader === undefined ? Infinity : Math.min(leaderEndMs, clock.monotonicMs() + WAIT_MS)
       const isLate = clock.monotonicMs() >= Math.min(endMs, leaderEndMs)
       if (outcome !== undefined || isLate) {
