@@ -38,12 +38,19 @@ const GROUPS = [
 ] as const
 type Group = (typeof GROUPS)[number]
 
+/** This database has either no keys, or those of one script. */
+const FLUSHED_NUMBER = 2
+
 const SCRIPT = `local name, n = ARGV[1], redis.call('INCR', ARGV[1])
 for at = 3, #ARGV do
   redis.call('SELECT', ARGV[at])
   for i = 1, ${KEY_COUNT} do redis.call('SET', name .. ':' .. i, '<' .. name .. ' ' .. n .. '>') end
 end
 if name ~= 'cache' then redis.call('PUBLISH', name, n) end
+if name == 'both' then
+  redis.call('SELECT', ${FLUSHED_NUMBER}) redis.call('FLUSHDB')
+  for i = 1, ${KEY_COUNT} do redis.call('SET', n .. ':' .. i, '<flushed ' .. n .. '>') end
+end
 return {n, ARGV[2]}`
 
 class Trial {
@@ -72,7 +79,7 @@ class Trial {
       await this.#finish(
         must(cluster.pick('leader').redis, 'it runs')(0, [['CONFIG', 'SET', 'notify-keyspace-events', 'KA']]),
       )
-    const actions = [this.#script, this.#increment, this.#read, this.#list, this.#backUp]
+    const actions = [this.#script, this.#increment, this.#read, this.#list, this.#flush, this.#backUp]
     const clients = Promise.all(cluster.nodes.flatMap((node) => actions.map((action) => this.#client(node, action))))
     for (let count = 0; count < faultCount; count += 1) {
       await cluster.clock.run(this.#random.between(1_500, 3_000))
@@ -125,6 +132,8 @@ class Trial {
 
   async #checkCounts(): Promise<void> {
     const leader = this.#cluster.pick('leader')
+    // The second one flushes what the first one has written.
+    for (const group of [GROUPS[2], GROUPS[2]]) await this.#script(leader, group)
     for (const [group, known] of this.#known) {
       await this.#increment(leader, group)
       await this.#read(leader, group)
@@ -224,6 +233,19 @@ class Trial {
     this.#see(group, records.map(({ value }) => value).join(), KEY_COUNT, 0)
   }
 
+  readonly #flush = async (node: SimNode, group: Group): Promise<void> => {
+    const reply = await must(node.redis, 'it runs')(FLUSHED_NUMBER, [
+      group.name === 'both' ? ['FLUSHDB'] : ['KEYS', '*'],
+    ])
+    this.#seeFlushed(reply, /^(\d+):/gm)
+    await delay(this.#cluster.clock, 500)
+  }
+
+  #seeFlushed(text: string, pattern: RegExp): void {
+    const seen = [...text.matchAll(pattern)].map(([, number]) => number)
+    if (seen.length % KEY_COUNT !== 0 || new Set(seen).size > 1) this.faults.add('a flush that has left keys')
+  }
+
   readonly #backUp = async (node: SimNode): Promise<void> => {
     const backup = await must(node.services, 'it runs').backups.begin(ROOT_CALLER, 'linearizable')
     let text = ''
@@ -233,6 +255,7 @@ class Trial {
       await backup.end()
     }
     this.counts.backups += Number(text.includes('<values '))
+    this.#seeFlushed(text, /<flushed (\d+)>/g)
     for (const group of GROUPS) this.#see(group, text, KEY_COUNT * group.numbers.length, 0)
   }
 
@@ -265,6 +288,7 @@ test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
 const BUGS = {
   'a visible half': () => replaceMethod(LockTable.prototype, 'phaseOf', () => () => 'free'),
   'a lock that stays': () => replaceMethod(LargeCommits.prototype, 'start', () => () => {}),
+  'a flush that has left keys': () => replaceMethod(LargeCommits.prototype, 'stageRemovals', () => async () => 0),
   'a part that was applied twice': () =>
     replaceMethod(
       LargeCommits.prototype,

@@ -211,7 +211,7 @@ export class Attempt {
   async #recordFlush([request]: readonly Work[]): Promise<void> {
     if (!request?.auditOrigin) return
     const origin = JSON.parse(request.auditOrigin) as AuditTrail['origin']
-    await this.#flush?.record(this.#deps.services.audit.trailFrom(this.#caller.entityId, origin))
+    await this.#flush?.record(this.#deps.services.audit, origin)
   }
 
   #withoutFlushed({ cache, value }: Effects['addedBytes']): Effects['addedBytes'] {

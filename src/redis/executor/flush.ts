@@ -1,12 +1,9 @@
 // Finds the keys that a job's flush removes. A thread only names their prefixes, so there can be any number of them.
 import { placeId } from '../../cache/claims.ts'
 import type { Space } from '../../contract/limits.ts'
-import { VALUES_DELETED } from '../../services/observe/audit-note.ts'
 import type { AuditTrail } from '../../services/observe/audit-note.ts'
-import { shownKey } from '../../state/apply/records.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { AuditService } from '../../services/observe/audit.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import { databaseOfKey } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { CommitParts, workBytesOf } from './commit-parts.ts'
 import type { ChangedRecord } from './effects.ts'
@@ -59,12 +56,9 @@ export class Flush {
   }
 
   /** Call this right before the commit, so that no crash can leave a flush without its records. */
-  async record(audit: AuditTrail): Promise<void> {
-    const entity = this.#entityId === ROOT_ENTITY_ID ? 'root' : (this.#reader.entity(this.#entityId)?.name ?? null)
-    for (const [{ key, space }, removed] of this.#counts) {
-      const details = { db: databaseOfKey(space, key).number, removed, after_revision: this.#afterIndex }
-      await audit.note({ action: VALUES_DELETED, entity, target: shownKey(key), details })
-    }
+  async record(audit: AuditService, origin: AuditTrail['origin']): Promise<void> {
+    for (const [{ key: prefix, space }, removedCount] of this.#counts)
+      await audit.noteFlush(this.#entityId, origin, { space, prefix, removedCount, afterIndex: this.#afterIndex })
   }
 
   /** Each with the size of the record that it removes. */

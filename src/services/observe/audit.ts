@@ -10,7 +10,7 @@ import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { shownKey } from '../../state/apply/records.ts'
 import type { Change, ChangeListener } from '../../state/changes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { DirectCommand, EntityId } from '../../state/commands/commands.ts'
+import type { DirectCommand, EntityId, Space } from '../../state/commands/commands.ts'
 import { databaseOfKey, databasesInBits, isMarked } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
@@ -26,6 +26,14 @@ const AUDIT_LINES_PER_SECOND_MAX = 100
 
 const KEY_ID_PREFIX = 'insi_'
 
+interface FlushedPrefix {
+  readonly space: Space
+  readonly prefix: Uint8Array
+  readonly removedCount: number
+  /** The last log entry before the flush. */
+  readonly afterIndex: number
+}
+
 export class AuditService implements ChangeListener {
   readonly #deps: CommonParts
   readonly #tenantLines = new LineBudget(AUDIT_LINES_PER_SECOND_MAX)
@@ -39,9 +47,18 @@ export class AuditService implements ChangeListener {
     return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
   }
 
-  /** Continues the trail of a request that another node may have received. */
-  trailFrom(entityId: EntityId, origin: AuditTrail['origin']): AuditTrail {
-    return requestTrail(this.#deps, entityId, origin)
+  /** Records that a request, which another node may have received, removes the keys with a stored prefix. */
+  noteFlush(
+    entityId: EntityId,
+    origin: AuditTrail['origin'],
+    { afterIndex, prefix, removedCount, space }: FlushedPrefix,
+  ): Promise<void> {
+    return requestTrail(this.#deps, entityId, origin).note({
+      action: VALUES_DELETED,
+      entity: nameOf(entityId, this.#deps.reader),
+      target: shownKey(prefix),
+      details: { db: databaseOfKey(space, prefix).number, removed: removedCount, after_revision: afterIndex },
+    })
   }
 
   /** Describes the changes that this node makes without a request. */
