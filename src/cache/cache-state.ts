@@ -1,7 +1,6 @@
 // Creates this node's copy of the cache.
 import { insiError } from '../contract/errors.ts'
-import { UNLIMITED } from '../contract/limits.ts'
-import type { Space } from '../contract/limits.ts'
+import { BOTH_SPACES, UNLIMITED } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -44,13 +43,14 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
 
 /**
  * A snapshot of the replicated state with the entries of the cache, wherever they are. It leaves out those that a mixed write was changing,
- * because they may not match the values. `barrier` resolves when this node has every acknowledged write of both.
+ * because they may not match the values. `barrier` resolves when this node has every acknowledged write of both. `waitFor` resolves when
+ * it is worth checking again whether a large commit of an entity is half applied.
  */
 export async function openWholeSnapshot(
   state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
   { machine, place }: Pick<CacheState, 'machine' | 'place'>,
   barrier: () => Promise<void>,
-  locks: { untilFree(entityId: EntityId, spaces: readonly Space[]): Promise<void> },
+  waitFor: (entityId: EntityId) => Promise<void>,
 ): Promise<StreamedSnapshot> {
   const allLocks = () =>
     [state, ...(place.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
@@ -64,11 +64,15 @@ export async function openWholeSnapshot(
       const ended = new Set(allLocks().flatMap(({ id, phase }) => (phase === 'free' ? id : [])))
       // The values then have the writes whose holds and locks have ended before.
       await barrier()
-      const open = allLocks().find(({ id, isMixed, phase }) =>
-        isMixed ? phase !== 'free' || !ended.has(id) : phase === 'applying',
-      )
+      const locks = allLocks()
+      const hasChangedNothing = (id: number): boolean =>
+        locks.filter((one) => one.id === id && one.phase === 'staging').length === BOTH_SPACES.length
+      const open = locks.find(({ id, isMixed, phase }) => {
+        if (!isMixed) return phase === 'applying'
+        return phase === 'free' ? !ended.has(id) : !hasChangedNothing(id)
+      })
       if (open === undefined) return take()
-      await locks.untilFree(open.entityId, ['value', 'cache'])
+      await waitFor(open.entityId)
     }
   }
   if (!place.isInMemory) return betweenCommits(() => state.openSnapshot())

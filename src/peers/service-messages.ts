@@ -148,6 +148,8 @@ export const SERVICE_REQUESTS = {
   }),
   /** Asks for a piece of what is too large for one message. Without a `number`, says that it has arrived. See parcels.ts. */
   parcel: struct({ id: uint, number: nullable(uint) }),
+  /** Asks the leader not to begin large commits for a moment. */
+  'backup-waits': struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -199,6 +201,7 @@ export const SERVICE_RESPONSES = {
   jobs: struct({ outcomes: list(bytes), isAlone: boolean, errorCode: string }),
   /** Null if the node no longer has the parcel. */
   parcel: struct({ piece: nullable(bytes), sizeBytes: uint }),
+  'backup-waits': struct({}),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

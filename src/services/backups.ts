@@ -9,10 +9,12 @@ import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
 import { RELEASED_COMMAND_VERSIONS } from '../config/previous-release.ts'
 import type { Consistency } from '../contract/route.ts'
 import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
+import type { EntityId } from '../state/commands/commands.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { BlobService } from './blobs/blobs.ts'
 import { SourceFailed } from './blobs/content-exchange.ts'
 import type { Caller } from './caller.ts'
+import type { LargeCommits } from './large-commits/large-commits.ts'
 import type { CommonParts } from './parts.ts'
 
 /** Concurrent backups per node, and bytes read at a time. */
@@ -28,9 +30,23 @@ export type BackupKind = 'backup' | 'base'
 
 export interface BackupServiceDeps extends CommonParts {
   /** See openWholeSnapshot(). */
-  readonly snapshots: { openSnapshot(barrier: () => Promise<void>, kind: BackupKind): Promise<StreamedSnapshot> }
+  readonly snapshots: {
+    openSnapshot(
+      kind: BackupKind,
+      barrier: () => Promise<void>,
+      waitFor: (entityId: EntityId) => Promise<void>,
+    ): Promise<StreamedSnapshot>
+  }
   readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
+  readonly largeCommits: Pick<LargeCommits, 'makeWayFor'>
   readonly version: string
+}
+
+export interface BackupClient {
+  /** Aborts when it has disconnected. */
+  readonly signal: AbortSignal
+  /** Called again and again while the backup waits for a large command. */
+  onWait(): void
 }
 
 export class BackupService {
@@ -49,8 +65,13 @@ export class BackupService {
    * Starts a backup that contains every write acknowledged before the call, or with `local` every write this node has applied. Rejects
    * with BACKUP_UNDER_WAY, NODE_STOPPING, NODE_QUARANTINED, NO_LEADER or READ_TIMEOUT.
    */
-  async begin(caller: Caller, consistency: Consistency, kind: BackupKind = 'backup'): Promise<Backup> {
-    const { blobs, clock, readGate, snapshots } = this.#deps
+  async begin(
+    caller: Caller,
+    consistency: Consistency,
+    kind: BackupKind = 'backup',
+    client?: BackupClient,
+  ): Promise<Backup> {
+    const { blobs, clock, largeCommits, readGate, snapshots } = this.#deps
     if (this.#counts[kind] >= BACKUPS_PER_NODE_MAX) throw insiError('BACKUP_UNDER_WAY')
     this.#counts[kind] += 1
     const abortion = new AbortController()
@@ -74,7 +95,11 @@ export class BackupService {
       releaseContent = blobs.keepContent(() =>
         abortion.abort(insiError('DISK_FULL', 'The disk is too full for a backup')),
       )
-      const snapshot = await snapshots.openSnapshot(barrier, kind)
+      const snapshot = await snapshots.openSnapshot(kind, barrier, async (entityId) => {
+        client?.onWait()
+        await largeCommits.makeWayFor(entityId)
+        for (const one of [signal, client?.signal]) one?.throwIfAborted()
+      })
       this.#underWay.add(ended.promise)
       // A base must not contain entries from after its time.
       const createdAt = new Date(

@@ -14,7 +14,7 @@ import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
 import { TokenSecret } from './authorization/token-secret.ts'
 import { BackupService } from './backups.ts'
-import type { BackupKind } from './backups.ts'
+import type { BackupServiceDeps } from './backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './caller.ts'
@@ -138,9 +138,9 @@ export function createServices(given: ServicesDeps) {
   const entities = createEntities(forApiKeys, config.entityDefaults)
 
   const operations = new OperationsService({ clock, channel })
-  const backedUp = {
-    openSnapshot: (barrier: () => Promise<void>, kind: BackupKind) =>
-      kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, locks),
+  const backedUp: BackupServiceDeps['snapshots'] = {
+    openSnapshot: (kind, barrier, waitFor) =>
+      kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, waitFor),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
@@ -206,7 +206,7 @@ export function createServices(given: ServicesDeps) {
     settings: createSettings(forApiKeys, declarations),
     audit,
     cluster,
-    backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, snapshots: backedUp }),
+    backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed: new LogFeed({ ...shared, blobs }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,

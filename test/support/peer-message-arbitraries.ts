@@ -165,6 +165,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     work: bytes,
   }),
   fc.record({ type: type('parcel'), id: uint, number: fc.option(uint) }),
+  fc.record({ type: type('backup-waits') }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -250,6 +251,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     errorCode: text,
   }),
   fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
+  fc.record({ type: type('backup-waits') }),
 )
 
 /** Any message that one node may send to another. */

@@ -137,6 +137,7 @@ export class HttpClient {
     route: Of,
     input: InputOf<Of>,
     options: ReadOptions & { readonly accept?: string } = {},
+    firstSilenceMsMax?: number,
   ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
     if (route.stream !== true) checked(options)
     const fields = fieldsOf(route, input)
@@ -146,7 +147,13 @@ export class HttpClient {
       const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, signal, isStream: true })
       // A stream that succeeded has a body.
       const body = answer.body as AsyncIterable<Uint8Array>
-      const chunks = endingOnSilence(body, this.#clock, silence, (failure) => errorOfFailure(failure, asked))
+      const chunks = endingOnSilence(
+        body,
+        this.#clock,
+        silence,
+        (failure) => errorOfFailure(failure, asked),
+        firstSilenceMsMax,
+      )
       return Object.assign(chunks, { headers: answer.headers })
     }
     const call = { route, options, send: () => this.#repeat(route, true, options, send) }

@@ -100,12 +100,13 @@ export async function* endingOnSilence(
   clock: Pick<Clock, 'after'>,
   silence: AbortController,
   errorOf: (failure: unknown) => unknown,
+  firstSilenceMsMax = SILENCE_MAX_MS,
 ): AsyncGenerator<Uint8Array, void> {
-  const wait = () =>
-    clock.after(SILENCE_MAX_MS, () => {
-      silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${SILENCE_MAX_MS / 1000} s`))
+  const wait = (msMax = SILENCE_MAX_MS) =>
+    clock.after(msMax, () => {
+      silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${msMax / 1000} s`))
     })
-  let timer = wait()
+  let timer = wait(firstSilenceMsMax)
   try {
     for await (const chunk of source) {
       timer.cancel()

@@ -2,7 +2,7 @@
 import { pipeline } from 'node:stream/promises'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import type { StepPlan } from '../../contract/cluster-view.ts'
-import type { BackupKind } from '../../services/backups.ts'
+import type { Backup, BackupKind } from '../../services/backups.ts'
 import { binaryHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'
@@ -10,7 +10,10 @@ import { parseInput } from '../input.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { REQUEST_WORDS, invalidField, readFields } from '../request-fields.ts'
 import type { FieldWords } from '../request-fields.ts'
-import { routeHandler } from '../route-handler.ts'
+import { abortSignalOf, routeHandler } from '../route-handler.ts'
+
+/** Longer than a node waits for a leader, which it reports in the status. Shorter than clients wait for the status. */
+const STATUS_WAIT_MS_MAX = 7_000
 
 const JOIN_WORDS: FieldWords = { ...REQUEST_WORDS, missing: () => 'Missing followerId or followerAddr parameters' }
 
@@ -52,15 +55,21 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
   }
 }
 
-async function sendBackup(ctx: RequestContext, { services: { backups } }: HttpDeps, kind: BackupKind): Promise<void> {
-  const backup = await backups.begin(callerOf(ctx), consistencyOf(ctx, readFields(ctx)), kind)
+async function sendBackup(ctx: RequestContext, { clock, services }: HttpDeps, kind: BackupKind): Promise<void> {
+  const { res } = ctx
+  const sendStatus = (): void => (res.headersSent ? undefined : res.writeHead(200, binaryHeaders(ctx)).flushHeaders())
+  const dueMs = clock.monotonicMs() + STATUS_WAIT_MS_MAX
+  const client = { signal: abortSignalOf(res), onWait: () => (clock.monotonicMs() < dueMs ? undefined : sendStatus()) }
+  let backup: Backup | undefined
   try {
-    ctx.res.writeHead(200, binaryHeaders(ctx))
-    await pipeline(backup.chunks(), ctx.res, { signal: backup.signal })
+    backup = await services.backups.begin(callerOf(ctx), consistencyOf(ctx, readFields(ctx)), kind, client)
+    sendStatus()
+    await pipeline(backup.chunks(), res, { signal: backup.signal })
     await backup.end()
   } catch (error) {
-    // The status has already been sent, so breaking the connection is the only way to tell the client that the backup is incomplete.
-    ctx.res.destroy()
-    await backup.end(error)
+    if (!res.headersSent) throw error
+    // Breaking the connection is now the only way to tell the client that the backup is incomplete.
+    res.destroy()
+    await backup?.end(error)
   }
 }

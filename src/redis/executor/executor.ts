@@ -49,7 +49,7 @@ const JOBS_PER_BATCH_MAX = 512
 /** Each signed token has its own requests. */
 const REQUESTS_PER_BATCH_MAX = 128
 const WORK_BYTES_PER_BATCH_MAX = 8 * 1024 * 1024
-const REST_POLL_MS = 100
+const PAUSE_POLL_MS = 100
 /** Keys can also expire under a claim. */
 const ATTEMPTS_MAX = 100
 /** For all outcomes of a batch, which share a message with its changes. One that does not fit is lost with the leader. */
@@ -195,8 +195,8 @@ export class Executor {
     const { clock, replicator, services } = this.#deps
     const { entityId, space, term } = one.request
     while (!one.isAnswered) {
-      if (this.#pace.isResting(one)) {
-        await delay(clock, REST_POLL_MS)
+      if (one.turn === 'none' ? this.#pace.isResting(one) : this.#mustPause(one)) {
+        await delay(clock, PAUSE_POLL_MS)
         if (!one.isLocal && (replicator.term !== term || replicator.channel.leadsSinceMs === null))
           throw insiError('NO_LEADER')
       } else if (one.turn === 'none') await this.#inQueue(one, 'none')
@@ -204,9 +204,14 @@ export class Executor {
         await this.#turns.run(
           applicantOf(one),
           () => services.locks.untilFree(entityId, [space]),
-          async () => (this.#pace.isResting(one) ? undefined : this.#inQueue(one, 'held')),
+          async () => (this.#mustPause(one) ? undefined : this.#inQueue(one, 'held')),
         )
     }
+  }
+
+  #mustPause(one: Waiting): boolean {
+    const wouldLock = one.size !== 'ordinary' && one.ownSpaces.length > 0
+    return this.#pace.isResting(one) || (wouldLock && this.#deps.services.largeCommits.isHeldBack)
   }
 
   /** Resolves when it has left the queue. */
@@ -352,7 +357,7 @@ export class Executor {
 
   /** Only call this if no earlier attempt has been applied, because the sender repeats a job that steps aside. */
   #askForTurn(one: Waiting): void {
-    if (one.canStepAside && !this.#turns.isFree(applicantOf(one))) answer(one, [])
+    if (one.canStepAside && (!this.#turns.isFree(applicantOf(one)) || this.#mustPause(one))) answer(one, [])
     else one.turn = 'wanted'
   }
 

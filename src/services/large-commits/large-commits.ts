@@ -28,6 +28,8 @@ const REPLY_PIECE_BYTES = 256 * 1024
 const REPLY_KEPT_MS = 30_000
 /** Between two locks of an entity, so that its other requests get through. */
 const FREE_MS = 4 * LOCK_POLL_MS
+/** No commit begins for this long after a backup has asked for that. */
+const HELD_BACK_MS = 1_000
 const SWEPT_COUNT = 128
 const SWEEPS_MAX = 8
 const ENTITIES_MAX = 10_000
@@ -56,7 +58,7 @@ export interface OpenCommit extends Commit {
   readonly caller: Caller
 }
 
-type LargeCommitsDeps = Parts<'clock' | 'log' | 'proposer' | 'random' | 'reader' | 'replicator'> & {
+type LargeCommitsDeps = Parts<'clock' | 'locks' | 'log' | 'proposer' | 'random' | 'reader' | 'replicator'> & {
   readonly commandBytesMax: number
   readonly cacheGroup: Pick<CacheGroup, 'figures' | 'isLeading' | 'proposeHere' | 'withoutHolds'>
 }
@@ -72,9 +74,11 @@ export class LargeCommits {
   readonly #keptUntilMs = new RecentMap<string, number>(ENTITIES_MAX)
   /** Replies that had to make way for the next commit before they were delivered. */
   readonly #displaced = new Map<string, readonly Buffer[]>()
+  #heldBackUntilMs = -Infinity
 
   constructor(deps: LargeCommitsDeps) {
     this.#deps = deps
+    deps.replicator.channel.respond('backup-waits', () => (this.#holdBack(), { type: 'backup-waits' }))
     this.#upkeep = regularWork(deps.clock, POLL_MS, () => this.#endAbandoned())
   }
 
@@ -84,6 +88,24 @@ export class LargeCommits {
 
   stop(): Promise<void> {
     return this.#upkeep.stop()
+  }
+
+  /** Whether a backup is waiting for a moment when no commit is half applied. New ones should then wait. */
+  get isHeldBack(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#heldBackUntilMs
+  }
+
+  /** For a backup on any node. Holds back new commits, and waits briefly for the end of an entity's current one. Rejects with NO_LEADER. */
+  async makeWayFor(entityId: EntityId): Promise<void> {
+    const { clock, locks, replicator } = this.#deps
+    const { leaderAddress } = replicator.channel
+    if (leaderAddress === null) this.#holdBack()
+    else void replicator.channel.ask(leaderAddress, { type: 'backup-waits' }, HELD_BACK_MS)
+    await Promise.race([locks.untilFree(entityId, BOTH_SPACES), delay(clock, POLL_MS)])
+  }
+
+  #holdBack(): void {
+    this.#heldBackUntilMs = this.#deps.clock.monotonicMs() + HELD_BACK_MS
   }
 
   /** Runs `work` while the caller's keys are locked. Then applies what it has decided, or drops the commit. */

@@ -23,9 +23,12 @@ test('a backup during the move into memory contains each entry once, as it is in
 
   const restored = await StateDriver.open()
   const incoming = await restored.machine.beginInstall()
-  const snapshot = await openWholeSnapshot(state.machine, { machine, place }, async () => {}, {
-    untilFree: async () => {},
-  })
+  const snapshot = await openWholeSnapshot(
+    state.machine,
+    { machine, place },
+    async () => {},
+    async () => {},
+  )
   for await (const chunk of snapshot.chunks(1_000)) await incoming.write(Buffer.from(chunk))
   await snapshot.close()
   await incoming.verify()
