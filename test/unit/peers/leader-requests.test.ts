@@ -21,7 +21,7 @@ async function outcomeAfter(hasNewLeader: boolean): Promise<unknown> {
     .run({ attempt, canRepeat: () => true, totalMs: 600_000 })
     .catch((error: unknown) => error)
     .then((result) => (outcome = result))
-  await clock.run(70_000)
+  for (const durationMs of [1, 70_000]) await clock.run(durationMs)
   return outcome
 }
 
