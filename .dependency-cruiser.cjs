@@ -18,6 +18,29 @@ const onlyRoomUses = (name, rooms, modules, comment) => ({
 /** Each can import those before it. */
 const REDIS_FOLDERS = ['protocol', 'trees', 'lua', 'cluster', 'session', 'commands', 'executor', 'dispatch']
 
+const SERVICE_FOLDERS = [
+  'fairness',
+  'core',
+  'rates',
+  'events',
+  'changes',
+  'authorization',
+  'keys',
+  'blobs',
+  'cluster',
+  'observe',
+  'entities',
+]
+
+const oneWay = (room, folders) =>
+  folders.map((folder, at) => ({
+    name: `${room}-${folder}-layer`,
+    severity: 'error',
+    comment: `Imports in ${room}/ go one way: ${folders.toReversed().join(' -> ')}.`,
+    from: { path: `^src/${room}/${folder}/` },
+    to: { path: `^src/${room}/`, pathNot: `^src/${room}/(${folders.slice(0, at + 1).join('|')})/` },
+  }))
+
 module.exports = {
   forbidden: [
     {
@@ -151,13 +174,8 @@ module.exports = {
       ],
       'redis/ only speaks the protocol. Put what HTTP needs as well in services/.',
     ),
-    ...REDIS_FOLDERS.map((folder, at) => ({
-      name: `redis-${folder}-layer`,
-      severity: 'error',
-      comment: `Imports in redis/ go one way: ${REDIS_FOLDERS.toReversed().join(' -> ')}.`,
-      from: { path: `^src/redis/${folder}/` },
-      to: { path: '^src/redis/', pathNot: `^src/redis/(${REDIS_FOLDERS.slice(0, at + 1).join('|')})/` },
-    })),
+    ...oneWay('redis', REDIS_FOLDERS),
+    ...oneWay('services', SERVICE_FOLDERS),
     only(
       'cache-layer',
       'cache',

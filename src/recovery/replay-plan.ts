@@ -9,8 +9,8 @@ import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
 import { delay, systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
-import { VALUES_DELETED } from '../services/observe/audit-note.ts'
-import type { AuditNote } from '../services/observe/audit-note.ts'
+import { VALUES_DELETED } from '../services/core/audit-note.ts'
+import type { AuditNote } from '../services/core/audit-note.ts'
 import { decodeCommand } from '../state/commands/command-codec.ts'
 
 /** How long to wait for a point that is about to be archived. */

@@ -12,7 +12,7 @@ import type {
   EntityId,
   OnceCommand,
 } from '../../src/state/commands/commands.ts'
-import type { Caller } from '../../src/services/caller.ts'
+import type { Caller } from '../../src/services/core/caller.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { OperationSource } from './workload-operations.ts'
 import { RestoreSource } from './workload-restores.ts'

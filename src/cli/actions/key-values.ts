@@ -67,8 +67,8 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   },
   groups: printGroups,
   watch: (context, store) => watchKeys(context, store, printChanges),
-  export: async (context, store) => (await import('./export.ts')).exportEntries(context, store),
-  import: async (context) => (await import('./import.ts')).importEntries(context),
+  export: async (context, store) => (await import('../transfer/export.ts')).exportEntries(context, store),
+  import: async (context) => (await import('../transfer/import.ts')).importEntries(context),
 }
 
 /** Returns a function that looks up a command. Commands that are not listed above call the route with the same name. */

@@ -3,9 +3,9 @@ import { ClientError } from '../../client/errors.ts'
 import { runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import type { Space } from '../../contract/limits.ts'
-import { TOO_LARGE } from './collection-parts.ts'
-import type { Row } from './collection-parts.ts'
-import type { SourceReply } from './collection-reader.ts'
+import { TOO_LARGE } from '../transfer/collection-parts.ts'
+import type { Row } from '../transfer/collection-parts.ts'
+import type { SourceReply } from '../transfer/collection-reader.ts'
 
 export class RedisDatabases {
   readonly #http: HttpClient

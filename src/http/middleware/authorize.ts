@@ -3,7 +3,7 @@
 import type { RequestField, Route } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/caller.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { spaceField, topicField } from '../field-types.ts'
 import { eachVariant, locating } from '../input.ts'

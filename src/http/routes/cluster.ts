@@ -2,7 +2,7 @@
 import { pipeline } from 'node:stream/promises'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import type { StepPlan } from '../../contract/cluster-view.ts'
-import type { Backup, BackupKind } from '../../services/backups.ts'
+import type { Backup, BackupKind } from '../../services/cluster/backups.ts'
 import { binaryHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'

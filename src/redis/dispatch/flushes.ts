@@ -1,6 +1,6 @@
 // Sends a flush to the executor, and makes sure that the audit log has it.
-import { VALUES_DELETED } from '../../services/observe/audit-note.ts'
-import type { Caller } from '../../services/caller.ts'
+import { VALUES_DELETED } from '../../services/core/audit-note.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import { databasesInBits } from '../../state/database-keys.ts'
 import { routeOf } from '../commands/access.ts'
 import { UNWANTED } from '../executor/formats.ts'

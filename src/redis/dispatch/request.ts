@@ -2,7 +2,7 @@
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
-import type { Caller } from '../../services/caller.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import { authorize, needsDatabase, routeOf } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'

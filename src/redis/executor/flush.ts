@@ -1,7 +1,7 @@
 // Finds the keys that a job's flush removes. A thread only names their prefixes, so there can be any number of them.
 import { placeId } from '../../cache/claims.ts'
 import type { Space } from '../../contract/limits.ts'
-import type { AuditTrail } from '../../services/observe/audit-note.ts'
+import type { AuditTrail } from '../../services/core/audit-note.ts'
 import type { AuditService } from '../../services/observe/audit.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'

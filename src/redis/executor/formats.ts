@@ -18,7 +18,7 @@ import { InsiError, messageOf } from '../../base/errors.ts'
 import { insiError, isErrorCode } from '../../contract/errors.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
-import type { Caller } from '../../services/caller.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { RedisError, errorReplyText } from '../protocol/errors.ts'
 

@@ -1,6 +1,6 @@
 // Takes the jobs of this node's clients to the executor. The jobs of an API key or signed token in one space form a lane, which has one
 // request at a time. Jobs that arrive in the meantime share the next one.
-import { whenGathered } from '../../services/gathering.ts'
+import { whenGathered } from '../../services/keys/gathering.ts'
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'

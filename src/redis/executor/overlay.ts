@@ -2,7 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { placeId } from '../../cache/claims.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
-import { emptyTally } from '../../services/observe/key-reads.ts'
+import { emptyTally } from '../../services/core/key-reads.ts'
 import { COLLECTION_ID_BYTES, isPageKey } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { hasStoredPrefix } from '../../state/database-keys.ts'

@@ -2,7 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { isInt64, parseInt64 } from '../../base/int64.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
-import { checkedKeySize } from '../../services/names.ts'
+import { checkedKeySize } from '../../services/keys/names.ts'
 import { STRICT_INTEGER_TEXT } from '../../state/apply/updated.ts'
 import type { Update } from '../../state/commands/update-codec.ts'
 import { DATABASE_COUNT, storedKeyOf } from '../../state/database-keys.ts'

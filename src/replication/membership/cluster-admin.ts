@@ -67,7 +67,7 @@ interface ReplicaAdminDeps extends Pick<
   readonly refusal: () => InsiError | null
 }
 
-/** Implements ClusterAdmin in services/cluster.ts, which describes the methods. */
+/** Implements ClusterAdmin in services/cluster/cluster.ts, which describes the methods. */
 export class ReplicaAdmin {
   readonly #deps: ReplicaAdminDeps
   readonly #leader: LeaderRequests

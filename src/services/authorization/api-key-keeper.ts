@@ -4,9 +4,9 @@ import { messageOf } from '../../base/errors.ts'
 import { EXPIRY_POLL_INTERVAL_MS } from '../../contract/limits.ts'
 import { useTimeOf } from '../../state/apply/api-keys.ts'
 import type { KeyRecord } from '../../state/state-reader.ts'
-import type { Parts } from '../parts.ts'
-import { regularWork } from '../regular-work.ts'
-import type { RegularWork } from '../regular-work.ts'
+import type { Parts } from '../core/parts.ts'
+import { regularWork } from '../core/regular-work.ts'
+import type { RegularWork } from '../core/regular-work.ts'
 import type { TokenSecret } from './token-secret.ts'
 
 export const KEY_USE_REPORT_INTERVAL_MS = 60_000

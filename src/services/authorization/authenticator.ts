@@ -12,9 +12,8 @@ import { rootKeyOf } from '../../contract/root-key.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
-import type { Caller } from '../caller.ts'
-import type { DeclaredEntities } from '../entities/declared-entities.ts'
-import type { Parts } from '../parts.ts'
+import type { Caller } from '../core/caller.ts'
+import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
 import { expiredToken, isSignedToken, verifySignedToken } from './signed-tokens.ts'
 import type { TokenSecret } from './token-secret.ts'
@@ -33,7 +32,8 @@ const TOKEN_CHARS_PER_ENTRY = 400
 interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   /** This node's clock. */
   readonly localClock: Clock
-  readonly declared: Pick<DeclaredEntities, 'awaitKey' | 'declares'>
+  /** See entities/declared-entities.ts. */
+  readonly declared: { declares(digest: Buffer): boolean; awaitKey(digest: Buffer): Promise<void> }
   readonly lease: AuthorizationLease
   readonly secret: TokenSecret
   /** Called with the key of each request. */

@@ -3,8 +3,8 @@
 import { InsiError } from '../../base/errors.ts'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../contract/limits.ts'
 import { SESSION_ID_BYTES } from '../../state/commands/command-kinds.ts'
-import type { Caller } from '../caller.ts'
-import type { ApiKeyParts } from '../entities/api-keys.ts'
+import type { Caller } from '../core/caller.ts'
+import type { ApiKeyParts } from './api-key-parts.ts'
 
 const HEADER = { alg: 'dir', enc: 'A256GCM' } as const
 const TIME_BYTES = 6

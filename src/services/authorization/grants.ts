@@ -5,7 +5,7 @@ import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.t
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
 import type { Input } from '../../contract/route.ts'
 import { nameOf } from '../../state/database-keys.ts'
-import type { Caller } from '../caller.ts'
+import type { Caller } from '../core/caller.ts'
 import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
 import { coversTopics } from '../events/topics.ts'
 

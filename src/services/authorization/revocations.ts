@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { AUTHORIZATION_LEASE_MS, AUTHORIZATION_RENEW_MS, REVOCATION_WAIT_MS } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
-import type { Parts } from '../parts.ts'
+import type { Parts } from '../core/parts.ts'
 
 // Determines whether this node can use its own state to decide which keys are valid. It can do so for a while after passing a read
 // barrier, because its state then contains all deletions acknowledged before the barrier started. Later deletions are acknowledged with a

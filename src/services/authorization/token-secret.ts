@@ -7,7 +7,7 @@
 // remain valid, because their digests are stored.
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import { insiError } from '../../contract/errors.ts'
-import type { CommonParts } from '../parts.ts'
+import type { CommonParts } from '../core/parts.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 

@@ -8,6 +8,7 @@
 // key's ID.
 import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
+import { bytesToUuid } from '../../base/random.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 
 /** Longest possible token. Anything longer is rejected without parsing. */
@@ -96,9 +97,4 @@ function idBytes({ keyUuid, kind }: TokenContent): Buffer {
   const uuid = Buffer.from(keyUuid.replaceAll('-', ''), 'hex')
   assert(uuid.length === UUID_BYTES, 'a key UUID has 16 bytes')
   return Buffer.concat([Buffer.of(TOKEN_VERSION), uuid, Buffer.of(KIND_CODES[kind])])
-}
-
-export function bytesToUuid(bytes: Buffer): string {
-  const hex = bytes.toString('hex')
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }

@@ -5,7 +5,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader, StoredBlob } from '../../state/state-reader.ts'
-import type { CommonParts } from '../parts.ts'
+import type { CommonParts } from '../core/parts.ts'
 
 export const CONTENT_ID_BYTES = 16
 

@@ -19,9 +19,9 @@ import {
 import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../peers/service-messages.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { requireUpload } from '../authorization/grants.ts'
-import type { Caller } from '../caller.ts'
+import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
-import { isRepeated } from '../idempotency.ts'
+import { isRepeated } from '../core/idempotency.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
 import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 

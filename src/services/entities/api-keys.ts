@@ -8,26 +8,18 @@ import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
 import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
-import type { Authenticator } from '../authorization/authenticator.ts'
-import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
-import type { Revocations } from '../authorization/revocations.ts'
+import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
+import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
 import { keyIdOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
-import type { Caller } from '../caller.ts'
-import { isRepeated, newUuid } from '../idempotency.ts'
-import type { CommonParts } from '../parts.ts'
+import type { Caller } from '../core/caller.ts'
+import { isRepeated, newUuid } from '../core/idempotency.ts'
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
 
 /** What the services for entities and their keys depend on. */
-export interface ApiKeyParts extends CommonParts {
-  readonly secret: TokenSecret
-  readonly authenticator: Authenticator
-  readonly revocations: Revocations
-}
-
 type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 
 /** Requires the entity's own API key, or one with permission to manage them. */

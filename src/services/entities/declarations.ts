@@ -16,9 +16,9 @@ import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { tokenDigest } from '../authorization/tokens.ts'
-import { isRepeated, newUuid, once } from '../idempotency.ts'
-import type { Requester } from '../idempotency.ts'
-import type { CommonParts } from '../parts.ts'
+import { isRepeated, newUuid, once } from '../core/idempotency.ts'
+import type { Requester } from '../core/idempotency.ts'
+import type { CommonParts } from '../core/parts.ts'
 
 /** A declaration as it is written. */
 export interface WantedEntity {

@@ -11,11 +11,11 @@ import type { EntityId, EntityLimits } from '../../state/commands/commands.ts'
 import { isCurrentChosen } from '../../state/tables/entity-table.ts'
 import { tokenDigest } from '../authorization/tokens.ts'
 import type { TokenContent } from '../authorization/tokens.ts'
-import type { Caller } from '../caller.ts'
-import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../idempotency.ts'
-import type { Requester } from '../idempotency.ts'
-import { rejectionErrorForTarget } from '../proposer.ts'
-import type { ApiKeyParts } from './api-keys.ts'
+import type { Caller } from '../core/caller.ts'
+import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../core/idempotency.ts'
+import type { Requester } from '../core/idempotency.ts'
+import { rejectionErrorForTarget } from '../core/proposer.ts'
+import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 
 export type EntityService = ReturnType<typeof createEntities>
 

@@ -6,9 +6,9 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../state/expiry-rounds.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
-import type { CommonParts } from '../parts.ts'
-import { regularWork } from '../regular-work.ts'
-import type { RegularWork } from '../regular-work.ts'
+import type { CommonParts } from '../core/parts.ts'
+import { regularWork } from '../core/regular-work.ts'
+import type { RegularWork } from '../core/regular-work.ts'
 
 /** How often the leader removes old audit records, and how many at a time. */
 export const AUDIT_SWEEP_INTERVAL_MS = 60_000

@@ -6,8 +6,8 @@ import type { Consistency } from '../../contract/route.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
 import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
 import { requireAccess, requireFlushable } from '../authorization/grants.ts'
-import type { Caller } from '../caller.ts'
-import type { ApiKeyParts } from './api-keys.ts'
+import type { Caller } from '../core/caller.ts'
+import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { Declarations } from './declarations.ts'
 
 export function createSettings(

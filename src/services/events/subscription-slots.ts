@@ -9,10 +9,10 @@ import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SLOT_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { Caller } from '../caller.ts'
-import type { CommonParts } from '../parts.ts'
-import { regularWork } from '../regular-work.ts'
-import type { RegularWork } from '../regular-work.ts'
+import type { Caller } from '../core/caller.ts'
+import type { CommonParts } from '../core/parts.ts'
+import { regularWork } from '../core/regular-work.ts'
+import type { RegularWork } from '../core/regular-work.ts'
 
 /** Subscriptions per node that can wait for a slot. */
 const PENDING_SUBSCRIPTIONS_MAX = 2_000

@@ -16,10 +16,10 @@ import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
 import { permissionsOf } from '../authorization/grants.ts'
 import { keyIdOf } from '../authorization/tokens.ts'
-import type { Caller } from '../caller.ts'
-import type { CommonParts } from '../parts.ts'
-import { VALUES_DELETED, encodeAuditNote } from './audit-note.ts'
-import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from './audit-note.ts'
+import type { Caller } from '../core/caller.ts'
+import type { CommonParts } from '../core/parts.ts'
+import { VALUES_DELETED, encodeAuditNote } from '../core/audit-note.ts'
+import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from '../core/audit-note.ts'
 
 /** Log lines per second for audit records caused by tenants. Those caused by root are always logged. */
 const AUDIT_LINES_PER_SECOND_MAX = 100

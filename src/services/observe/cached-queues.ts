@@ -2,7 +2,7 @@
 import { RecentMap } from '../../base/recent-map.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { Parts } from '../parts.ts'
+import type { Parts } from '../core/parts.ts'
 
 const QUEUES_MAX = 1_000
 const SHOWN_MAX = 20

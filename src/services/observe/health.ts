@@ -2,8 +2,8 @@
 import type { Timer } from '../../base/clock.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
-import type { Parts } from '../parts.ts'
-import type { ScrubStatus, Scrubber } from '../scrubber.ts'
+import type { Parts } from '../core/parts.ts'
+import type { ScrubStatus, Scrubber } from '../cluster/scrubber.ts'
 
 /** How long one disk operation can take before the node is no longer ready, and before it is no longer live. */
 const READINESS_DISK_STALL_MS = 5_000

@@ -2,7 +2,7 @@
 import { InsiError } from '../../base/errors.ts'
 import type { ClusterStatus } from '../../contract/cluster-view.ts'
 import type { NodeProblems, Overview } from '../../contract/node-routes.ts'
-import type { ClusterService } from '../cluster.ts'
+import type { ClusterService } from '../cluster/cluster.ts'
 import type { ClusterHistory } from './cluster-history.ts'
 import { CURES } from './health.ts'
 import type { NodeReports } from './node-reports.ts'

@@ -1,8 +1,8 @@
 // Tells operators whose requests a limit has refused: in the metrics, the log and the problems of the node.
 import type { ErrorCode } from '../../contract/errors.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import type { Caller } from '../caller.ts'
-import type { Parts } from '../parts.ts'
+import type { Caller } from '../core/caller.ts'
+import type { Parts } from '../core/parts.ts'
 import { CURES } from './health.ts'
 import type { LoadHistory } from './request-history.ts'
 

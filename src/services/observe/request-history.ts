@@ -4,7 +4,7 @@ import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
 import type { Load, SlowRequest } from '../../contract/node-routes.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import type { Caller } from '../caller.ts'
+import type { Caller } from '../core/caller.ts'
 
 const LOAD_KINDS = ['reads', 'writes', 'other'] as const
 export type LoadKind = (typeof LOAD_KINDS)[number]

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { EntityRecord, EntityUsage, StateReader } from '../../state/state-reader.ts'
-import type { Parts } from '../parts.ts'
+import type { Parts } from '../core/parts.ts'
 
 /** Usage statistics: entities read per turn of the event loop, how long the result is cached, and what counts as close to a limit. */
 const USAGE_SAMPLE_ENTITIES_PER_TURN = 500

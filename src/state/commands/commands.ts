@@ -217,7 +217,7 @@ export interface AuditedCommand extends Timed {
   readonly type: 'audited'
   /** The entity whose key was used. */
   readonly entityId: EntityId
-  /** JSON text that describes who did what. At most 65,535 bytes. See services/observe/audit-note.ts. */
+  /** JSON text that describes who did what. At most 65,535 bytes. See services/core/audit-note.ts. */
   readonly note: Uint8Array
   /** For later steps of a bulk deletion, the log index of the first step, whose record counts all keys. Otherwise 0. */
   readonly continues: number

@@ -1,6 +1,6 @@
 // What a node keeps for a while must not keep much larger buffers in memory.
 import { LogEntryCache } from '../../../src/replication/log/entry-cache.ts'
-import { ChangeWindow } from '../../../src/services/streams/change-window.ts'
+import { ChangeWindow } from '../../../src/services/changes/change-window.ts'
 import { Slabs } from '../../../src/base/fifo.ts'
 
 const COUNT = 1_000

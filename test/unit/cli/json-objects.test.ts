@@ -1,5 +1,5 @@
 // Objects are found wherever the chunks of a file end, and as soon as they are complete.
-import { objectsOf } from '../../../src/cli/actions/json-objects.ts'
+import { objectsOf } from '../../../src/cli/transfer/json-objects.ts'
 
 const TEXT = '\n[{"a":"}\\"{"},\n{\n"b":[{}]}, {"c":1}]\n{"d":"ü"}'
 

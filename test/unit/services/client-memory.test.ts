@@ -1,6 +1,6 @@
 // How the entities of a node share its memory.
 import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
-import type { Caller } from '../../../src/services/caller.ts'
+import type { Caller } from '../../../src/services/core/caller.ts'
 import { RecentMap } from '../../../src/base/recent-map.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'

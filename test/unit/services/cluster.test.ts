@@ -1,6 +1,6 @@
-import { LEAVE_HOLD_MS, ClusterService } from '../../../src/services/cluster.ts'
+import { LEAVE_HOLD_MS, ClusterService } from '../../../src/services/cluster/cluster.ts'
 import type { ClusterMember, ClusterView } from '../../../src/contract/cluster-view.ts'
-import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster.ts'
+import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster/cluster.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'

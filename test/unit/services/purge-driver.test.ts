@@ -1,4 +1,4 @@
-import type { Caller } from '../../../src/services/caller.ts'
+import type { Caller } from '../../../src/services/core/caller.ts'
 import { EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../../src/contract/limits.ts'
 import { PURGE_POLL_INTERVAL_MS } from '../../../src/services/entities/purge-driver.ts'
 import { eventually } from '../../support/eventually.ts'

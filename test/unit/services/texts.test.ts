@@ -1,5 +1,5 @@
 import { durationText } from '../../../src/base/duration-text.ts'
-import { normalizedName } from '../../../src/services/ping.ts'
+import { normalizedName } from '../../../src/services/cluster/ping.ts'
 
 test.each([
   [0, '0s'],

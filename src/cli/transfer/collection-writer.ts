@@ -1,0 +1,198 @@
+// Stores the parts of collections for `import`. Each is built under a temporary name, and replaces its key only when it is complete.
+import { must } from '../../base/assert.ts'
+import { systemRandom } from '../../base/random.ts'
+import { ClientError } from '../../client/errors.ts'
+import { decodeKey } from '../../contract/encoded-key.ts'
+import { KEY_BYTES_MAX } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
+import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import type { Part, Row, Word } from './collection-parts.ts'
+import { hasExpired, ttlOf } from './import-file.ts'
+import type { ImportedEntry } from './import-file.ts'
+import type { LeftOut } from './left-out.ts'
+import type { RedisDatabases } from '../actions/redis-databases.ts'
+
+/** If the import is killed, its temporary keys expire this long after their last part. */
+const DRAFT_TTL_SECONDS = '3600'
+const CLEANUP_MS_MAX = 5_000
+const REQUEST_SIZE_MAX = 1024 * 1024
+
+/** A part, with the place where it is stored. */
+export type PlacedPart = ImportedEntry & { readonly part: Part; readonly space: Space; readonly db: number }
+
+/** A collection that is being built. */
+interface Draft {
+  readonly first: PlacedPart
+  readonly key: Buffer
+  readonly name: Buffer
+  latest: PlacedPart
+  /** Why it is left out. Empty if that need not be reported. */
+  problem: string | undefined
+}
+
+type Step = readonly [Draft, Row]
+
+export class CollectionWriter {
+  readonly #databases: RedisDatabases
+  readonly #leftOut: LeftOut
+  /** The drafts that may exist on the server. */
+  readonly #drafts = new Set<Draft>()
+  #open: Draft | undefined
+
+  constructor(databases: RedisDatabases, leftOut: LeftOut) {
+    this.#databases = databases
+    this.#leftOut = leftOut
+  }
+
+  /** The first part of the collection that is not complete yet. An import can only continue from there. */
+  get unfinished(): ImportedEntry | undefined {
+    return this.#open?.first
+  }
+
+  /** Returns the last part of each collection that was stored. */
+  async write(parts: readonly PlacedPart[], isEnd: boolean, signal: AbortSignal): Promise<PlacedPart[]> {
+    const steps: Step[] = []
+    for (const entry of parts) {
+      const draft = await this.#draftFor(entry, signal)
+      for (const command of commandsOf(draft.name, entry.part)) steps.push([draft, command])
+      this.#open = entry.part.isLast ? undefined : draft
+    }
+    if (isEnd) this.#giveUp()
+    await this.#run(steps, signal)
+    const ended = [...this.#drafts].filter((draft) => draft !== this.#open)
+    const complete = ended.filter(({ latest }) => latest.part.isLast && !hasExpired(latest))
+    // The steps of a collection stay in one request, so that a temporary key never remains without a TTL.
+    const measure = (draft: Draft): number => sizeOf(replacingSteps(draft).flatMap(([, command]) => command))
+    for (const run of runsOf(complete, REQUEST_SIZE_MAX, measure)) await this.#run(run.flatMap(replacingSteps), signal)
+    const stored = complete.filter(({ problem }) => problem === undefined)
+    for (const draft of stored) this.#drafts.delete(draft)
+    const rest = ended.filter((draft) => this.#drafts.has(draft))
+    for (const { key, problem } of rest) if (problem !== undefined && problem !== '') this.#leftOut.add(problem, key)
+    await this.#delete(rest, signal)
+    return stored.map(({ latest }) => latest)
+  }
+
+  /** Deletes the temporary keys after an error, if that is still possible. */
+  async cleanUp(): Promise<void> {
+    await this.#delete([...this.#drafts], AbortSignal.timeout(CLEANUP_MS_MAX)).catch(() => {})
+  }
+
+  async #draftFor(entry: PlacedPart, signal: AbortSignal): Promise<Draft> {
+    const { db, part, space } = entry
+    const key = must(decodeKey(entry.key, entry.keyEncoding ?? null), 'the key was checked')
+    const open = this.#open
+    if (open?.first.db === db && open.key.equals(key)) {
+      if (part.number !== open.latest.part.number + 1 && part.number > 0) open.problem ??= 'incomplete'
+      if (part.number > 0) return Object.assign(open, { latest: entry })
+      // An export that was continued repeats the collection from its beginning.
+      this.#open = undefined
+    }
+    this.#giveUp()
+    // The name begins with the key, because the API key may be limited to a prefix.
+    const suffix = Buffer.from(`.insic-import-${systemRandom.uuid()}`)
+    const name = Buffer.concat([key.subarray(0, KEY_BYTES_MAX - suffix.length), suffix])
+    const problem = (await this.#databases.obstacle(db, space, signal)) ?? (part.number > 0 ? 'incomplete' : undefined)
+    const draft = { first: entry, latest: entry, key, name, problem }
+    this.#drafts.add(draft)
+    return draft
+  }
+
+  #giveUp(): void {
+    // The reader of a Redis server has already given the reason.
+    if (this.#open !== undefined) this.#open.problem ??= this.#open.first.leaveOut === undefined ? 'incomplete' : ''
+    this.#open = undefined
+  }
+
+  async #run(all: readonly Step[], signal: AbortSignal): Promise<void> {
+    for (const [db, inDatabase] of Map.groupBy(all, ([draft]) => draft.first.db)) {
+      for (const run of runsOf(inDatabase, REQUEST_SIZE_MAX, ([, command]) => sizeOf(command))) {
+        const steps = run.filter(([draft]) => draft.problem === undefined)
+        const startMs = Date.now()
+        const commands = steps.map(([, command]) => command)
+        const replies = await this.#ask(db, commands, signal)
+        for (const [at, [draft, [command]]] of steps.entries()) {
+          const reply = replies[at]
+          const message = reply instanceof Error ? reply.message : undefined
+          if (draft.problem !== undefined) continue
+          if (message === 'ERR no such key' || (reply === 0 && (command === 'EXISTS' || command === 'PEXPIRE')))
+            draft.problem =
+              hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
+          else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
+          else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.place}: ${message}`)
+          else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0)
+            this.#leftOut.add('pending_but_deleted_stream_entry', draft.key)
+        }
+      }
+    }
+  }
+
+  /** After an interruption, the request gets time to finish. Otherwise, its commands could run after the cleanup. */
+  async #ask(db: number, commands: readonly Row[], signal: AbortSignal): Promise<readonly unknown[]> {
+    signal.throwIfAborted()
+    const late = new AbortController()
+    const stop = (): unknown => setTimeout(() => late.abort(), CLEANUP_MS_MAX).unref()
+    signal.addEventListener('abort', stop)
+    try {
+      return await this.#databases.ask(db, commands, late.signal)
+    } finally {
+      signal.removeEventListener('abort', stop)
+    }
+  }
+
+  async #delete(drafts: readonly Draft[], signal: AbortSignal): Promise<void> {
+    const steps: Step[] = []
+    for (const draft of drafts) {
+      this.#drafts.delete(draft)
+      if ((await this.#databases.obstacle(draft.first.db, draft.first.space, signal)) === undefined)
+        steps.push([{ ...draft, problem: undefined }, ['DEL', draft.name]])
+    }
+    await this.#run(steps, signal)
+  }
+}
+
+function replacingSteps(draft: Draft): Step[] {
+  const { key, latest, name } = draft
+  return [
+    [draft, latest.ttlMs === undefined ? ['PERSIST', name] : ['PEXPIRE', name, String(ttlOf(latest))]],
+    [draft, ['RENAME', name, key]],
+  ]
+}
+
+function commandsOf(name: Word, part: Part): Row[] {
+  const expire = ['EXPIRE', name, DRAFT_TTL_SECONDS]
+  // If the cache has evicted the earlier parts, the key is missing, or is created again without a TTL. The reply is 0 then.
+  const check = ['PEXPIRE', name, `${DRAFT_TTL_SECONDS}000`, 'XX']
+  if (part.number > 0) return [['EXISTS', name], ...additionsOf(name, part), check, expire]
+  // Only a group can create a stream that has no entries.
+  const emptyStream = [
+    ['XGROUP', 'CREATE', name, 'group', '0', 'MKSTREAM'],
+    ['XGROUP', 'DESTROY', name, 'group'],
+  ]
+  return [...(part.section === 'members' ? [] : emptyStream), ...additionsOf(name, part), expire]
+}
+
+function additionsOf(name: Word, { rows, section, type }: Part): Row[] {
+  if (type !== 'stream') {
+    const command = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' }[type]
+    return chunksOf(rows).map((chunk) => [
+      command,
+      name,
+      ...chunk.flatMap((row) => (type === 'zset' ? row.toReversed() : row)),
+    ])
+  }
+  return rows.map((row) => {
+    const [first = '', second = '', third = '', time = '', count = ''] = row
+    switch (section) {
+      case 'members':
+        return ['XADD', name, ...row]
+      case 'ids':
+        return ['XSETID', name, first, 'ENTRIESADDED', second, 'MAXDELETEDID', third]
+      case 'groups':
+        return ['XGROUP', 'CREATE', name, first, second, 'ENTRIESREAD', third]
+      case 'consumers':
+        return ['XGROUP', 'CREATECONSUMER', name, first, second]
+      case 'pending':
+        return ['XCLAIM', name, first, second, '0', third, 'TIME', time, 'RETRYCOUNT', count, 'FORCE', 'JUSTID']
+    }
+  })
+}

@@ -1,0 +1,120 @@
+// Passes the writes or the notices of a tenant's keys to its listeners on this node, in order. Tenants take turns.
+import { must } from '../../base/assert.ts'
+import { Fifo } from '../../base/fifo.ts'
+import { latin1Of } from '../../base/latin1.ts'
+import type { Space } from '../../contract/limits.ts'
+import type { Change } from '../../state/changes.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from '../../state/database-keys.ts'
+import type { Database } from '../../state/database-keys.ts'
+import type { HeldBytes } from '../fairness/byte-budget.ts'
+import type { Parts } from '../core/parts.ts'
+
+const TURN_MS = 2
+/** A listener gets this many at a time. */
+const CHANGES_PER_STEP = 16
+const CHANGE_BYTES = 128
+
+export interface KeyChange extends Database {
+  /** With one character for each byte. */
+  readonly name: string
+  /** Empty for a write. */
+  readonly event: string
+}
+
+export interface KeyListener {
+  onChanges(changes: readonly KeyChange[]): void
+  /** It will not hear of some changes in this space. */
+  onMissed(space: Space): void
+}
+
+interface Audience {
+  readonly listeners: Set<KeyListener>
+  readonly held: HeldBytes
+  readonly waiting: Fifo<KeyChange>
+}
+
+export class KeyFeed {
+  readonly #deps: Parts<'clock' | 'memory' | 'reader'>
+  readonly #type: 'notice' | 'write'
+  readonly #audiences = new Map<EntityId, Audience>()
+  /** The steps of those with waiting changes. */
+  readonly #due = new Map<Audience, Generator<void>>()
+  #isScheduled = false
+
+  constructor(deps: Parts<'clock' | 'memory' | 'reader'>, type: 'notice' | 'write') {
+    this.#deps = deps
+    this.#type = type
+  }
+
+  /** Returns a function that ends it. */
+  listen(entityId: EntityId, listener: KeyListener): () => void {
+    const audience = this.#audiences.get(entityId) ?? {
+      listeners: new Set(),
+      held: this.#deps.memory.keys.begin({ entityId }),
+      waiting: new Fifo(),
+    }
+    this.#audiences.set(entityId, audience)
+    audience.listeners.add(listener)
+    return () => {
+      if (audience.listeners.delete(listener) && audience.listeners.size === 0) this.#audiences.delete(entityId)
+    }
+  }
+
+  /** `space` is the one that a snapshot among the changes replaces. */
+  onApplied(space: Space, changes: readonly Change[]): void {
+    if (this.#audiences.size === 0) return
+    const missed = new Set<Audience | undefined>()
+    for (const change of changes) {
+      if (change.type === 'installed') this.onMissed(space)
+      else if (change.type === 'entity-restored') missed.add(this.#audiences.get(change.replacedId ?? -1))
+      else if (change.type === this.#type) {
+        const audience = this.#audiences.get(change.entityId)
+        if (audience !== undefined && !this.#add(audience, change)) missed.add(audience)
+      }
+    }
+    for (const audience of missed) for (const one of audience?.listeners ?? []) one.onMissed(space)
+    if (!this.#isScheduled) this.#takeTurns()
+  }
+
+  onMissed(space: Space): void {
+    for (const { listeners } of this.#audiences.values()) for (const one of listeners) one.onMissed(space)
+  }
+
+  /** Returns false if there is no room. */
+  #add(audience: Audience, change: Extract<Change, { readonly type: 'notice' | 'write' }>): boolean {
+    // The cluster keeps some records among root's keys.
+    if ((change.key[0] ?? 0) >= TEXT_END_BYTE && !isMarked(change.key)) return true
+    const { number, space } = databaseOfKey(change.space, change.key)
+    // Redis clients see only one space for each number.
+    if (this.#deps.reader.databaseOf(change.entityId, number).space !== space) return true
+    const name = latin1Of(nameOf(change.key))
+    if (!audience.held.add(CHANGE_BYTES + name.length)) return false
+    audience.waiting.push({ number, space, name, event: change.type === 'notice' ? change.event : '' })
+    if (!this.#due.has(audience)) this.#due.set(audience, stepsOf(audience))
+    return true
+  }
+
+  #takeTurns(): void {
+    const { clock } = this.#deps
+    const endMs = clock.monotonicMs() + TURN_MS
+    // One that is added again is visited again.
+    for (const [audience, steps] of this.#due) {
+      this.#due.delete(audience)
+      if (steps.next().done !== true) this.#due.set(audience, steps)
+      if (clock.monotonicMs() >= endMs) break
+    }
+    this.#isScheduled = this.#due.size > 0
+    if (this.#isScheduled) clock.after(0, () => this.#takeTurns(), { unref: true })
+  }
+}
+
+function* stepsOf({ held, listeners, waiting }: Audience): Generator<void> {
+  while (waiting.length > 0) {
+    const changes = Array.from({ length: Math.min(CHANGES_PER_STEP, waiting.length) }, () =>
+      must(waiting.shift(), 'it is not empty'),
+    )
+    for (const { name } of changes) held.force(-CHANGE_BYTES - name.length)
+    for (const listener of listeners) yield listener.onChanges(changes)
+  }
+}

@@ -1,0 +1,186 @@
+// Cluster operations: status, membership changes, adding a node, and stopping a node without losing the quorum.
+import { delay } from '../../base/clock.ts'
+import { InsiError } from '../../base/errors.ts'
+import type { CLUSTER, MembershipStep } from '../../contract/cluster-routes.ts'
+import type { ClusterStatus, ClusterView, StepOutcome } from '../../contract/cluster-view.ts'
+import { insiError } from '../../contract/errors.ts'
+import { JOIN_TIMEOUT_MS } from '../../contract/limits.ts'
+import { PREVIOUS_RELEASE } from '../../config/previous-release.ts'
+import type { OutputOf } from '../../contract/route.ts'
+import type { AuditChange, AuditTrail } from '../core/audit-note.ts'
+import type { Parts } from '../core/parts.ts'
+import type { Scrubber } from './scrubber.ts'
+
+const JOIN_POLL_INTERVAL_MS = 100
+/** The leave gate: how long it waits, how often it checks, and how long permission to leave is valid. */
+const LEAVE_TIMEOUT_MS_DEFAULT = 10_000
+const LEAVE_POLL_INTERVAL_MS = 200
+export const LEAVE_HOLD_MS = 30_000
+
+/** Views and changes the membership. Implemented by replication/membership/cluster-admin.ts. */
+export interface ClusterAdmin {
+  /** The leader's view of the cluster. Without a leader, this node's view. */
+  view(): Promise<ClusterView>
+  /**
+   * Makes a membership change and resolves once it is committed. With `planOnly`, only returns what it would do. Rejects with
+   * QUORUM_AT_RISK, CHANGE_PENDING, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBER_LEADS, MEMBER_NOT_READY, TRANSFER_FAILED, NO_LEADER or
+   * OUTCOME_UNKNOWN.
+   */
+  step(step: MembershipStep, planOnly: boolean): Promise<StepOutcome>
+  /** Asks the leader whether the cluster can keep its quorum without this node. If so, the leader lets no other node leave for `holdMs`. */
+  leave(holdMs: number): Promise<LeaveAnswer>
+}
+
+export interface LeaveAnswer {
+  readonly granted: boolean
+  /** False if the cluster can never keep its quorum without the node. */
+  readonly possible: boolean
+  readonly reason: string
+}
+
+interface ClusterServiceDeps extends Parts<'clock' | 'reader' | 'replicator'> {
+  readonly admin: ClusterAdmin
+  readonly scrubber: Pick<Scrubber, 'status'>
+}
+
+/** Temporary errors that can occur while a node joins. */
+const PASSING = new Set(['CHANGE_PENDING', 'NO_LEADER', 'MEMBER_EXISTS', 'OUTCOME_UNKNOWN'])
+
+export class ClusterService {
+  readonly #deps: ClusterServiceDeps
+  /** Monotonic time at which the leave gate last handed over the leadership. */
+  #handedOverAtMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time of the last request to the leave gate. */
+  #askedToLeaveAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(deps: ClusterServiceDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether this node is about to stop. True if a request is waiting at the leave gate, or just was. */
+  get isLeaving(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#askedToLeaveAtMs < LEAVE_HOLD_MS
+  }
+
+  /** Rejects with NO_LEADER if this node is not a member and cannot find a leader. */
+  async status(): Promise<ClusterStatus> {
+    const view = await this.#deps.admin.view()
+    const { areDisksFull, nodeId } = this.#deps.replicator.status()
+    const { completedAtMs, lostValueCount, part } = this.#deps.scrubber.status
+    const { reader, replicator } = this.#deps
+    const isKept = replicator.channel.commandVersion <= PREVIOUS_RELEASE.commandVersion
+    return {
+      ...view,
+      rollback: {
+        release: PREVIOUS_RELEASE.name,
+        state: reader.hasPreviousFormats ? (isKept ? 'kept' : 'possible') : 'impossible',
+      },
+      state: stateOf(view, areDisksFull),
+      data: {
+        nodeId,
+        isChecking: part !== 'waiting',
+        checkedAt: completedAtMs === null ? null : new Date(completedAtMs).toISOString(),
+        lostValues: lostValueCount,
+      },
+    }
+  }
+
+  /** Makes a membership change and records it. With `planOnly`, only returns what it would do. See ClusterAdmin.step() for the errors. */
+  async step(step: MembershipStep, planOnly: boolean, audit?: AuditTrail): Promise<StepOutcome> {
+    const record = (target: string | null, details: AuditChange['details']): Promise<void> | undefined =>
+      audit?.note({ action: `cluster.${step.type}`, entity: null, target, details })
+    try {
+      const outcome = await this.#deps.admin.step(step, planOnly)
+      if (outcome.changed) await record(outcome.plan.memberId, 'force' in step && step.force ? { force: true } : {})
+      return outcome
+    } catch (error) {
+      const isUnknown = error instanceof InsiError && error.code === 'OUTCOME_UNKNOWN' && !planOnly
+      // Do not wait for the record, because there may be no leader.
+      if (isUnknown) void record('nodeId' in step ? step.nodeId : step.target, { outcome: 'unknown' })
+      throw error
+    }
+  }
+
+  /** Resolves once the node is a voter. Rejects with NO_LEADER or JOIN_FAILED. */
+  async join(nodeId: string, raftAddress: string, audit?: AuditTrail): Promise<void> {
+    const deadlineMs = this.#deps.clock.monotonicMs() + JOIN_TIMEOUT_MS
+    let obstacle = 'it is a learner and not up to date yet'
+    for (;;) {
+      const { leader, members } = await this.#deps.admin.view()
+      if (leader === null) throw insiError('NO_LEADER')
+      const own = members.filter((member) => member.nodeId === nodeId)
+      if (own.some((member) => member.role === 'voter')) return
+      if (own.some((member) => member.demoted)) throw joinFailed('it was demoted. Promote it first')
+      if (own.length === 0) {
+        obstacle = await this.#admit({ type: 'add', nodeId, memberId: null, raftAddress }, audit)
+      }
+      if (this.#deps.clock.monotonicMs() >= deadlineMs) throw joinFailed(obstacle)
+      await delay(this.#deps.clock, JOIN_POLL_INTERVAL_MS)
+    }
+  }
+
+  /**
+   * Prepares this node for shutdown. Waits up to `waitMs` until the cluster can keep its quorum without it, and hands over the leadership.
+   * Nodes that ask at the same time leave one by one. Never rejects because of the cluster's state, since the node will stop anyway.
+   */
+  async leaveGate(waitMs: number | null): Promise<OutputOf<typeof CLUSTER.leave>> {
+    const deadlineMs = this.#deps.clock.monotonicMs() + (waitMs ?? LEAVE_TIMEOUT_MS_DEFAULT)
+    for (;;) {
+      this.#askedToLeaveAtMs = this.#deps.clock.monotonicMs()
+      const answer = await this.#tryToLeave()
+      if (answer.granted || !answer.possible || this.#deps.clock.monotonicMs() >= deadlineMs) {
+        const leader = this.#deps.replicator.status().leader?.nodeId ?? null
+        return { safe: answer.granted, leader, reason: answer.reason }
+      }
+      await delay(this.#deps.clock, LEAVE_POLL_INTERVAL_MS)
+    }
+  }
+
+  async #tryToLeave(): Promise<LeaveAnswer> {
+    try {
+      let answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
+      // Hand over only now, and only once. Otherwise nodes that all want to leave would keep handing over to each other, and each new
+      // leader would not know which nodes the previous one released.
+      const hasHandedOver = this.#deps.clock.monotonicMs() - this.#handedOverAtMs < LEAVE_HOLD_MS
+      if (answer.granted && !hasHandedOver && this.#deps.replicator.status().role === 'leader') {
+        await this.#handOver()
+        this.#handedOverAtMs = this.#deps.clock.monotonicMs()
+        // The new leader must also know that this node is leaving.
+        answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
+      }
+      return answer
+    } catch (error) {
+      if (!(error instanceof InsiError)) throw error
+      return { granted: false, possible: true, reason: error.message }
+    }
+  }
+
+  async #handOver(): Promise<void> {
+    const { quorum } = await this.#deps.admin.view()
+    if (quorum.voters > 1) await this.#deps.admin.step({ type: 'transfer', target: null }, false)
+  }
+
+  /** Adds or promotes the node. Returns why it is not a voter yet. */
+  async #admit(step: MembershipStep, audit: AuditTrail | undefined): Promise<string> {
+    try {
+      await this.step(step, false, audit)
+      return 'it is a learner and not up to date yet'
+    } catch (error) {
+      if (!(error instanceof InsiError)) throw error
+      if (!PASSING.has(error.code)) throw joinFailed(error.message)
+      return error.message
+    }
+  }
+}
+
+function stateOf({ leader, quorum, members }: ClusterView, areDisksFull: boolean): ClusterStatus['state'] {
+  if (leader === null || (quorum.margin ?? -1) < 0) return 'no_quorum'
+  // A single voter cannot have a spare one. With more, none may be missing, even if all that are left work.
+  const hasNoSpare = quorum.voters > 1 && quorum.margin === 0
+  if (areDisksFull || hasNoSpare) return 'degraded'
+  return members.every((member) => member.role === 'learner' || member.storing === true) ? 'ok' : 'degraded'
+}
+
+function joinFailed(reason: string): InsiError {
+  return insiError('JOIN_FAILED', `Failed to join follower: ${reason}`)
+}

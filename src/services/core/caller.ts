@@ -1,0 +1,23 @@
+// The authenticated caller of a request.
+import type { Grant } from '../../contract/grant.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { KeyKind } from '../../state/state-reader.ts'
+import type { Requester } from './idempotency.ts'
+
+export interface Caller extends Requester {
+  readonly kind: 'root' | KeyKind
+  /** The entity whose data and limits the request uses. */
+  readonly entityId: EntityId
+  /** The entity's own key, even if another one was used. For root, the configured root prefix. */
+  readonly keyUuid: string
+  /** The key that was sent with the request, or that signed the token. */
+  readonly presentedKeyUuid: string
+  /** Name of the isolated namespace. For root, the configured root prefix. */
+  readonly scope: string
+  /** The caller may only do what all of these allow. Empty for callers that may do everything. */
+  readonly grants: readonly Grant[]
+  /** Monotonic time at which the request's signed token expires. Null for a key. */
+  readonly endsAtMs: number | null
+  /** Identifies a signed token without revealing it. */
+  readonly tokenId?: string
+}

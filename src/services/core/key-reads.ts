@@ -1,0 +1,39 @@
+// Counts the reads of single keys on this node, whichever protocol or kind of request they arrive in.
+import { RecentMap } from '../../base/recent-map.ts'
+import type { EntityId, Space } from '../../state/commands/commands.ts'
+
+const ENTITIES_MAX = 20_000
+
+const noReads = () => ({ hit: 0, miss: 0 })
+
+/** The hits and misses of work that may still be thrown away. */
+export type ReadTally = Record<Space, ReturnType<typeof noReads>>
+
+export const emptyTally = (): ReadTally => ({ value: noReads(), cache: noReads() })
+
+export class KeyReads {
+  readonly totals = emptyTally()
+  readonly #cached = new RecentMap<EntityId, ReturnType<typeof noReads>>(ENTITIES_MAX)
+
+  count(entityId: EntityId, space: Space, isHit: boolean, readCount = 1): void {
+    if (readCount === 0) return
+    const result = isHit ? 'hit' : 'miss'
+    this.totals[space][result] += readCount
+    if (space === 'cache') this.ofCache(entityId)[result] += readCount
+  }
+
+  add(entityId: EntityId, tally: ReadTally): void {
+    for (const space of ['value', 'cache'] as const) {
+      this.count(entityId, space, true, tally[space].hit)
+      this.count(entityId, space, false, tally[space].miss)
+    }
+  }
+
+  /** Starts again at 0 if too many other entities have read since. */
+  ofCache(entityId: EntityId): ReturnType<typeof noReads> {
+    const known = this.#cached.get(entityId)
+    const reads = known ?? noReads()
+    if (known === undefined) this.#cached.set(entityId, reads)
+    return reads
+  }
+}

@@ -1,0 +1,129 @@
+// Turns the operations that callers request into commands. Used by the services for single operations, and by batch and txn.
+import { must } from '../../base/assert.ts'
+import type { Clock } from '../../base/clock.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import type { ParsedVariant } from '../../contract/parsed-input.ts'
+import type { OPERATIONS } from '../../contract/transaction-routes.ts'
+import type { OperationCommand, ReceiptCommand, Space } from '../../state/commands/commands.ts'
+import type { Copy, Put, Update } from '../../state/commands/update-codec.ts'
+import type { Caller } from './caller.ts'
+
+export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
+
+/** Operations that only other protocols than HTTP have. */
+export type StoreOperation =
+  | ParsedOperation
+  /** Like set, but it also replaces a collection. */
+  | ({ readonly op: 'replace'; readonly space: Space } & RequestOf<'set'>)
+  /** Adds to a number that is written as Redis writes them. */
+  | { readonly op: 'count'; readonly space: Space; readonly key: Buffer; readonly delta: bigint }
+  | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
+  | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
+  | ({ readonly op: 'put'; readonly space: Space; readonly key: Buffer } & Put)
+  | { readonly op: 'notice'; readonly space: Space; readonly key: Buffer; readonly event: string }
+  | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
+
+/** Parameters of operation `Op`. */
+export type RequestOf<Op extends ParsedOperation['op']> = Omit<
+  Extract<ParsedOperation, { readonly op: Op }>,
+  'op' | 'space'
+>
+
+export interface OperationOptions {
+  /** Default TTL by space. 0 means no expiration. */
+  readonly standardTtlMs: Readonly<Record<Space, number>>
+  /** At the memory limit, evict cache entries instead of rejecting the write. */
+  readonly evict: boolean
+  readonly retainMs: number
+  readonly retainSizeBytes: number
+  /** Whether a key can hold a collection. Until then, commands keep a format that earlier releases can read. */
+  readonly hasCollections: () => boolean
+}
+
+/** Turns an operation of a caller into a command. */
+export type TranslateOperation = (caller: Caller, operation: StoreOperation) => OperationCommand
+
+export function createCommandOf(
+  clock: Clock,
+  { evict, hasCollections, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
+): TranslateOperation {
+  return ({ entityId }, operation) => {
+    const timeMs = clock.nowMs()
+    if (operation.op === 'publish') {
+      const { data, topic } = operation
+      return { type: 'event.publish', timeMs, entityId, topic, data, retainMs, retainSizeBytes }
+    }
+    const { key, space } = operation
+    // The most frequent operation is built without spreading, which takes ten times as long.
+    if (operation.op === 'replace' || (operation.op === 'set' && !hasCollections())) {
+      const { value } = operation
+      const ttlMs = operation.ttlMs ?? standardTtlMs[space]
+      return space === 'cache' && evict
+        ? { type: 'kv.set', timeMs, space, entityId, key, evict, value, ttlMs }
+        : { type: 'kv.set', timeMs, space, entityId, key, value, ttlMs }
+    }
+    const target = { timeMs, space, entityId, key }
+    const writeTarget = space === 'cache' && evict ? { ...target, evict } : target
+    switch (operation.op) {
+      case 'get':
+      case 'delete':
+        return { type: `kv.${operation.op}`, ...target }
+      case 'update': {
+        const { change, conditions, expiry, withValue } = operation
+        const valueBytesMax = Math.min(operation.valueBytesMax, PEER_VALUE_SIZE_BYTES_MAX)
+        return { type: 'kv.update', ...writeTarget, change, conditions, expiry, valueBytesMax, withValue }
+      }
+      case 'copy': {
+        const { isMove, isNew, target: copied } = operation
+        return { type: 'kv.copy', ...writeTarget, target: copied, isMove, isNew }
+      }
+      case 'put': {
+        const { expiresAtMs, isCollection, isFree, keepsPages, value } = operation
+        const put = {
+          type: 'kv.put',
+          timeMs,
+          space,
+          entityId,
+          key,
+          value,
+          expiresAtMs,
+          isCollection,
+          keepsPages,
+          isFree,
+        } as const
+        return writeTarget === target ? put : { ...put, evict }
+      }
+      case 'notice':
+        return { type: 'kv.notice', ...target, event: operation.event }
+      case 'receipt':
+        return { type: 'kv.receipt', ...target, sequence: operation.sequence, value: operation.value }
+      case 'count': {
+        const { delta } = operation
+        return { type: 'kv.bump', ...writeTarget, ttlMs: standardTtlMs[space], delta, min: null, isStrict: true }
+      }
+      case 'expire':
+        return { type: 'kv.expire', ...target, ttlMs: operation.ttlMs ?? 0 }
+      case 'bump':
+        return {
+          type: 'kv.bump',
+          ...writeTarget,
+          ttlMs: standardTtlMs[space],
+          delta: operation.value,
+          min: operation.min,
+        }
+      case 'cas': {
+        const { newValue, oldValue, revision } = operation
+        const command = { ...writeTarget, newValue, ttlMs: operation.ttlMs ?? standardTtlMs[space] }
+        return oldValue === null
+          ? { type: 'kv.cas-revision', ...command, revision: must(revision, 'cas has either a value or a revision') }
+          : { type: 'kv.cas', ...command, oldValue }
+      }
+      default: {
+        const { op, value } = operation
+        const type = op === 'setnx' ? 'kv.setnx' : 'kv.set'
+        const command = { type, ...writeTarget, value, ttlMs: operation.ttlMs ?? standardTtlMs[space] } as const
+        return op === 'set' ? { ...command, isStrict: true } : command
+      }
+    }
+  }
+}

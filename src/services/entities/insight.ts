@@ -1,0 +1,64 @@
+// Shows root the keys, aliases, usage and limits of entities.
+import { insiError } from '../../contract/errors.ts'
+import type { EntityInsight, INSIGHT } from '../../contract/insight-routes.ts'
+import { ENTITIES_PER_PAGE_MAX } from '../../contract/limits.ts'
+import type { Consistency, OutputOf } from '../../contract/route.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
+import type { TokenCodec } from '../authorization/tokens.ts'
+import type { Caller } from '../core/caller.ts'
+import { aliasTokens } from './api-keys.ts'
+import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
+
+export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts) {
+  function insightOf(entity: EntityRecord, codec: TokenCodec): EntityInsight {
+    const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
+    return {
+      token: secret.issuedToken(codec, { kind: 'entity', keyUuid }),
+      aliases: aliasTokens(secret, codec, entity, reader),
+      name,
+      scopeUuid,
+      keyUuid,
+      status,
+      ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && { declared: true }),
+      usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
+    }
+  }
+
+  return {
+    /** Rejects with API_KEY_NOT_FOUND or KEY_IS_ALIAS. */
+    async entity(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
+      await readGate.enter(caller, consistency)
+      const found = authenticator.resolveIfKnown(token)
+      if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
+      if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
+      return insightOf(found.entity, await secret.needed())
+    },
+
+    /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
+    async entityByAlias(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
+      await readGate.enter(caller, consistency)
+      const found = authenticator.resolveIfKnown(token)
+      if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
+      return insightOf(found.entity, await secret.needed())
+    },
+
+    /** Entities by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
+    async entities(
+      caller: Caller,
+      { limit, offset }: { readonly offset: number | null; readonly limit: number | null },
+      consistency: Consistency,
+    ): Promise<OutputOf<typeof INSIGHT.entities>> {
+      await readGate.enter(caller, consistency)
+      const from = offset ?? 0
+      const countMax = Math.min(limit ?? ENTITIES_PER_PAGE_MAX, ENTITIES_PER_PAGE_MAX)
+      const found = reader.listEntities(from, countMax + 1)
+      if (found.length === 0) return { entities: [], nextOffset: null }
+      const codec = await secret.needed()
+      return {
+        entities: found.slice(0, countMax).map((entity) => insightOf(entity, codec)),
+        nextOffset: found.length > countMax ? from + countMax : null,
+      }
+    },
+  }
+}

@@ -1,0 +1,329 @@
+// The operations of the value store and the cache. Blobs share the way in which they list keys.
+import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
+import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
+import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import type { Consistency, OutputOf } from '../../contract/route.ts'
+import { shownKey, valueLost } from '../../state/apply/records.ts'
+import type { RejectionCode, Space } from '../../state/commands/commands.ts'
+import { DATABASE_COUNT, storedPrefixesOf } from '../../state/database-keys.ts'
+import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../../state/state-reader.ts'
+import type { Caller } from '../core/caller.ts'
+import { Turns } from '../fairness/turns.ts'
+import { stepOf } from '../core/idempotency.ts'
+import type { ParsedOperation, RequestOf } from '../core/operation-commands.ts'
+import type { Parts } from '../core/parts.ts'
+import { rejectionError } from '../core/proposer.ts'
+import type { AppliedResult } from '../core/proposer.ts'
+
+/** Keys deleted per step of a range deletion, and steps per request. */
+export const DELETE_RANGE_KEYS_PER_STEP = 1_000
+const DELETE_RANGE_STEPS_MAX = 1_000
+
+/** Size of the keys and values on one page of entries. An entry larger than this is returned on a page by itself. */
+const ENTRIES_PAGE_BYTES_MAX = 4 * 1024 * 1024
+
+/** A page of groups covers at most this many keys, or ends after this many bytes. */
+const GROUPS_PAGE_KEYS_MAX = 100_000
+const GROUPS_PAGE_BYTES_MAX = 32 * 1024 * 1024
+/** It also ends when its groups need this much memory. */
+const GROUPS_BYTES_MAX = 2 * 1024 * 1024
+export const GROUP_BOUNDS = {
+  keysMax: GROUPS_PAGE_KEYS_MAX,
+  sizeBytesMax: GROUPS_PAGE_BYTES_MAX,
+  groupsBytesMax: GROUPS_BYTES_MAX,
+}
+
+type KeyValueDeps = Parts<'clock' | 'commandOf' | 'readGate' | 'proposer' | 'replicator'>
+
+/** How much of a long string is read before others get a turn. */
+const LONG_STEP_BYTES = 256 * 1024
+
+/** Returns a function that reads a range of a long string. `fetch` returns null if a page is missing. */
+export type OpenLongString = (
+  head: Buffer,
+  fetch: (key: Buffer) => Buffer | null,
+) => (start: number, end: number) => Buffer
+
+export interface LongRequest extends Abortable {
+  readonly key: Buffer
+  readonly open: OpenLongString
+  /** Receives the length of the string, and returns how much of it to read. */
+  readonly admit: (sizeBytes: number) => number
+}
+
+/** Without a TTL, the space's default TTL applies. */
+type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'ttlMs'> & { readonly ttlMs?: number | null }
+
+export interface ListRequest extends Abortable {
+  readonly prefix: Buffer
+  /** The page starts after this key. The key must have the prefix. */
+  readonly after: Buffer | null
+  readonly offset: number
+  readonly limit: number
+}
+
+export interface KeyPage {
+  readonly keys: readonly Buffer[]
+  /** Offset of the next page if this one ended early because of its size, otherwise null. */
+  readonly nextOffset: number | null
+}
+
+export interface EntriesRequest extends Abortable {
+  readonly prefix: Buffer
+  /** The page starts after this key, or before it with `reverse`. The key must have the prefix. */
+  readonly after: Buffer | null
+  readonly limit: number
+  readonly reverse: boolean
+}
+
+export interface FoundEntries extends ListPage {
+  /** The page contains every write up to this index. */
+  readonly asOf: number
+}
+
+export type KeyValueService = ReturnType<typeof createKeyValues>
+
+/** Keys and values are UTF-8. The HTTP layer has already checked their length. Writes resolve with their result, including the new revision. */
+export function createKeyValues({ clock, commandOf, proposer, readGate, replicator }: KeyValueDeps, space: Space) {
+  /** Each page being read takes up several MiB, and reading many keys delays other requests. */
+  const pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+
+  /** Calls `read` when it is the entity's turn. */
+  function inTurn<Result>(
+    caller: Caller,
+    consistency: Consistency,
+    read: (lists: Lists, nowMs: number) => Promise<Result>,
+  ): Promise<Result> {
+    // The barrier comes later, because the entity's data could be replaced while the request waits for its turn.
+    return pages.run(caller.entityId, () =>
+      readGate.list(caller, consistency, space, (lists) => read(lists, clock.nowMs())),
+    )
+  }
+
+  function removeSome(caller: Caller, prefix: Buffer): Promise<AppliedResult> {
+    return proposer.applyFor(caller, {
+      type: 'kv.delete-range',
+      timeMs: clock.nowMs(),
+      space,
+      entityId: caller.entityId,
+      prefix,
+      countMax: DELETE_RANGE_KEYS_PER_STEP,
+    })
+  }
+
+  async function run(
+    caller: Caller,
+    operation: Exclude<ParsedOperation, { readonly op: 'publish' }>,
+  ): Promise<AppliedResult> {
+    const result = await proposer.submitFor(caller, commandOf(caller, operation))
+    if (result.ok) return result
+    if (result.code === 'KEY_EXISTS') throw insiError('KEY_EXISTS', rejectionText(result.code, operation))
+    throw rejectionError(result.code, result.details)
+  }
+
+  return {
+    /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. A long string needs getLong(). */
+    get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
+      return readGate.read(
+        caller,
+        consistency,
+        [space],
+        (entries) => {
+          const record = entries.get(space, caller.entityId, key, clock.nowMs())
+          readGate.keyReads.count(caller.entityId, space, record !== undefined)
+          requireString(record)
+          readGate.count(caller, record.value.length)
+          return record
+        },
+        [key],
+      )
+    },
+
+    /** Like get(), but reads a long string from a snapshot, in steps. */
+    async getLong(
+      caller: Caller,
+      { admit, key, open, signal }: LongRequest,
+      consistency: Consistency,
+    ): Promise<StoredRecord> {
+      const frozen = await readGate.freeze(caller, consistency, space)
+      try {
+        const nowMs = clock.nowMs()
+        const record = frozen.get(space, caller.entityId, key, nowMs)
+        requireString(record)
+        if (record.collection === undefined) return record
+        const read = open(record.value, (page) => frozen.get(space, caller.entityId, page, nowMs)?.value ?? null)
+        const value = Buffer.allocUnsafe(admit(record.collection.memberCount))
+        for (let at = 0; at < value.length; at += LONG_STEP_BYTES) {
+          await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
+          signal?.throwIfAborted()
+          value.set(read(at, Math.min(value.length, at + LONG_STEP_BYTES)), at)
+        }
+        return { ...record, value }
+      } catch (error) {
+        // The error would name a page.
+        throw error instanceof InsiError && error.code === 'VALUE_LOST' ? valueLost(key) : error
+      } finally {
+        await frozen.close()
+      }
+    },
+
+    /** Keys in byte order, without the scope prefix. */
+    async list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
+      const owner = { space, entityId: caller.entityId }
+      return inTurn(caller, consistency, (lists, nowMs) => readKeyPage(lists, owner, request, nowMs))
+    },
+
+    /** Keys with their values, revisions and expirations. */
+    async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<FoundEntries> {
+      const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
+      return inTurn(caller, consistency, (lists, nowMs) => lists.list({ ...bounds, ...request }, nowMs))
+    },
+
+    /** Number of keys with the prefix. */
+    async count(caller: Caller, prefix: Buffer, consistency: Consistency, signal?: AbortSignal): Promise<number> {
+      return inTurn(caller, consistency, (lists, nowMs) => lists.count(space, caller.entityId, prefix, nowMs, signal))
+    },
+
+    /** The numbers of the databases in which a name begins with `prefix`. */
+    async databases(caller: Caller, prefix: Buffer, consistency: Consistency): Promise<number[]> {
+      const first = { space, entityId: caller.entityId, offset: 0, limit: 1 }
+      return inTurn(caller, consistency, async (lists, nowMs) => {
+        const numbers = new Set<number>()
+        for (let number = 0; number < DATABASE_COUNT; number += 1) {
+          for (const stored of storedPrefixesOf({ space, number }, prefix)) {
+            if ((await lists.listKeys({ ...first, prefix: stored }, nowMs)).length > 0) numbers.add(number)
+          }
+        }
+        return [...numbers]
+      })
+    },
+
+    /** What the keys with the prefix use, by group. */
+    async groups(
+      caller: Caller,
+      request: Pick<ListRequest, 'after' | 'prefix' | 'signal'>,
+      consistency: Consistency,
+    ): Promise<GroupsPage> {
+      const owner = { space, entityId: caller.entityId }
+      return inTurn(caller, consistency, (lists, nowMs) =>
+        lists.groups({ ...owner, ...GROUP_BOUNDS, ...request }, nowMs),
+      )
+    },
+
+    /** Remaining TTL of a record in milliseconds. Null if it never expires. */
+    ttlMsOf({ expiresAtMs }: StoredRecord): number | null {
+      return expiresAtMs === 0 ? null : Math.max(0, expiresAtMs - clock.nowMs())
+    },
+
+    set(caller: Caller, request: Write<'set'>): Promise<AppliedResult> {
+      return run(caller, { op: 'set', space, ttlMs: null, ...request })
+    },
+
+    /** Rejects with KEY_EXISTS. */
+    setnx(caller: Caller, request: Write<'setnx'>): Promise<AppliedResult> {
+      return run(caller, { op: 'setnx', space, ttlMs: null, ...request })
+    },
+
+    /** Rejects with CAS_MISMATCH, CAS_KEY_MISSING or, if a revision is expected, REVISION_MISMATCH {current}. */
+    cas(caller: Caller, request: Write<'cas'>): Promise<AppliedResult> {
+      return run(caller, { op: 'cas', space, ttlMs: null, ...request })
+    },
+
+    /** Resolves with the new number as text and its revision. Rejects with NOT_AN_INTEGER or INTEGER_OVERFLOW. */
+    async bump(caller: Caller, request: RequestOf<'bump'>): Promise<{ data: string; revision: number }> {
+      const { revision, value } = await run(caller, { op: 'bump', space, ...request })
+      return { data: String(must(value, 'a bump returns the new number')), revision }
+    },
+
+    /** Sets or removes the TTL of a key. Rejects with KEY_NOT_FOUND. */
+    expire(caller: Caller, request: RequestOf<'expire'>): Promise<AppliedResult> {
+      return run(caller, { op: 'expire', space, ...request })
+    },
+
+    /** Deletes a key and resolves with the value that it had. Rejects with KEY_NOT_FOUND. */
+    async getdel(caller: Caller, request: RequestOf<'delete'>): Promise<{ value: Buffer; revision: number }> {
+      const then = (['get', 'delete'] as const).map((op) => commandOf(caller, { op, space, ...request }))
+      // Not a batch, which would delete the key even if its value cannot be read.
+      const whole = { timeMs: clock.nowMs(), entityId: caller.entityId }
+      const result = await proposer.submitFor(caller, { type: 'txn', ...whole, compare: [], then, else: [] })
+      if (!result.ok)
+        throw result.code === 'VALUE_TOO_LARGE' ? insiError(result.code, ONLY_GET) : rejectionError(result.code)
+      const read = result.results?.[0]
+      readGate.keyReads.count(caller.entityId, space, read?.ok === true && read.value !== undefined)
+      if (read?.ok !== true || read.value === undefined) throw insiError('KEY_NOT_FOUND')
+      return { value: read.value, revision: result.revision }
+    },
+
+    /** Succeeds even if the key does not exist. */
+    delete(caller: Caller, request: RequestOf<'delete'>): Promise<AppliedResult> {
+      return run(caller, { op: 'delete', space, ...request })
+    },
+
+    /**
+     * Removes the keys with one of the prefixes in atomic steps of limited size. If a step fails, the previous steps are not undone. If the request is
+     * repeated, it continues after the steps that were already applied.
+     */
+    async deleteRange(caller: Caller, ...prefixes: Buffer[]): Promise<OutputOf<StoreRoutes['deleteRange']>> {
+      let removed = 0
+      let firstRevision = 0
+      let revision = 0
+      for (let step = 0; step < DELETE_RANGE_STEPS_MAX; step += 1) {
+        const { audit } = caller
+        // All steps share one audit record.
+        const requester =
+          audit === undefined ? caller : { ...caller, audit: audit.continuing(removed === 0 ? 0 : firstRevision) }
+        let result: AppliedResult
+        try {
+          result = await removeSome(stepOf(requester, step), must(prefixes[0], 'a prefix is left'))
+        } catch (error) {
+          // Earlier steps have already removed keys, so only an error in the first step can say that nothing was changed.
+          if (removed > 0 && isCertainlyUnchanged(error)) return { revision, removed, done: false }
+          throw error
+        }
+        revision = result.revision
+        if (removed === 0) firstRevision = revision
+        removed += result.removedCount ?? 0
+        if (result.done === true) prefixes.shift()
+        if (prefixes.length === 0) return { revision, removed, done: true }
+      }
+      return { revision, removed, done: false }
+    },
+  }
+}
+
+function requireString(record: StoredRecord | undefined): asserts record is StoredRecord {
+  if (record === undefined) throw insiError('KEY_NOT_FOUND')
+  const type = record.collection?.type ?? 'string'
+  if (type !== 'string') throw insiError('WRONG_TYPE', `The key holds a ${type}, not a value`)
+}
+
+/** Over HTTP, values that are too large to write are rejected before they become operations. */
+const ONLY_GET = 'The stored value is too large for this operation. Read it with a separate get request'
+
+/** Says why an operation was rejected. */
+export function rejectionText(code: RejectionCode, operation?: ParsedOperation): string {
+  if (code === 'VALUE_TOO_LARGE') return ONLY_GET
+  const isKeyNamed = code === 'KEY_EXISTS' && operation !== undefined && 'key' in operation
+  return isKeyNamed ? `key '${shownKey(operation.key)}' already exists` : ERRORS[code].meaning
+}
+
+/** True if the error means that the step has not been and will not be applied. */
+export function isCertainlyUnchanged(error: unknown): boolean {
+  if (!(error instanceof InsiError) || !isErrorCode(error.code)) return false
+  return error.code !== 'OUTCOME_UNKNOWN' && ERRORS[error.code].status !== 500
+}
+
+/** The keys of values, cache entries or blobs in byte order, without the scope prefix. */
+export async function readKeyPage(
+  lists: Lists,
+  owner: Pick<IterateOptions, 'space' | 'entityId'>,
+  request: ListRequest,
+  nowMs: number,
+): Promise<KeyPage> {
+  const keys = await lists.listKeys({ ...owner, ...request, sizeBytesMax: ITERATE_PAGE_BYTES_MAX }, nowMs)
+  const sizeBytes = keys.reduce((sum, key) => sum + key.length, 0)
+  const isCut = sizeBytes >= ITERATE_PAGE_BYTES_MAX && keys.length < request.limit
+  return { keys, nextOffset: isCut ? request.offset + keys.length : null }
+}

@@ -1,0 +1,362 @@
+// Runs several operations on values, cache and events in a single log entry. In a batch they are independent, and a txn is atomic. A batch
+// that only reads needs no log entry.
+import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
+import type { CacheGroup } from '../../cache/cache-group.ts'
+import { ERRORS, insiError } from '../../contract/errors.ts'
+import {
+  BATCH_COMMANDS_MAX,
+  BOTH_SPACES,
+  GUARDED_COMMANDS_MAX,
+  OPERATIONS_BYTES_MAX,
+  PROCESSED_OPERATIONS_PER_ENTITY_MAX,
+  READ_BYTES_PER_REQUEST_MAX,
+  WAITING_MS_MAX,
+  WAITING_REQUESTS_PER_ENTITY_MAX,
+} from '../../contract/limits.ts'
+import type { ParsedInputOf } from '../../contract/parsed-input.ts'
+import type { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import { foundHead, refusalOfHead } from '../../state/collection-records.ts'
+import { isRead, placesUsedBy } from '../../state/commands/command-needs.ts'
+import { accepted, rejected } from '../../state/commands/commands.ts'
+import type {
+  BatchCommand,
+  CommandResult,
+  Compare,
+  GuardedCommand,
+  OperationCommand,
+  Space,
+  TxnCommand,
+} from '../../state/commands/commands.ts'
+import { operationSizeBytes } from '../../state/commands/operation-codec.ts'
+import type { Entries } from '../../state/state-reader.ts'
+import type { Caller } from '../core/caller.ts'
+import { Turns } from '../fairness/turns.ts'
+import { rejectionText } from './key-values.ts'
+import type { ParsedOperation, StoreOperation } from '../core/operation-commands.ts'
+import type { Parts } from '../core/parts.ts'
+import { rejectionError } from '../core/proposer.ts'
+import type { AppliedResult } from '../core/proposer.ts'
+import { SharedCommits } from './shared-commits.ts'
+
+export interface TxnResult {
+  /** True if all comparisons were true and `then` ran. Otherwise `else` ran. */
+  readonly succeeded: boolean
+  readonly results: readonly AppliedResult[]
+  readonly revision: number
+}
+
+type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'locks' | 'proposer' | 'readGate' | 'replicator'> & {
+  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readWithValues'>
+}
+interface Place {
+  readonly space: Space
+  readonly key: Uint8Array
+}
+interface RunOptions {
+  readonly compare: readonly Compare[]
+  readonly isAtomic: boolean
+}
+export interface Ran {
+  readonly succeeded: boolean
+  readonly results: readonly CommandResult[]
+}
+type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
+
+/** More reads than this wait for the entity's turn. */
+const BRIEF_READS_MAX = 64
+/** The first attempt may have no lease yet. */
+const MIXED_READ_ATTEMPTS_MAX = 2
+/** For each entity. Their results share the connection to the leader with the log. */
+const LEADER_READS_MAX = 2
+type Get = Extract<ParsedOperation, { readonly op: 'get' }>
+
+export class TransactionService {
+  readonly shared: SharedCommits
+  readonly #deps: TransactionServiceDeps
+  /** Whatever uses the cache has its own turns, so that a pause of the cache does not hold up values. */
+  readonly #turns: Readonly<Record<Space, Turns>>
+  /** Reads do not wait for writes to be stored. */
+  readonly #readTurns: Readonly<Record<Space, Turns>>
+  readonly #leaderReads: Turns
+
+  constructor(deps: TransactionServiceDeps) {
+    this.#deps = deps
+    this.shared = new SharedCommits(deps)
+    const limits = {
+      runningMax: PROCESSED_OPERATIONS_PER_ENTITY_MAX,
+      waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
+      patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX, excusedUntilMs: deps.locks.excusedUntilMs },
+    }
+    this.#turns = { value: new Turns(limits), cache: new Turns(limits) }
+    this.#readTurns = { value: new Turns(limits), cache: new Turns(limits) }
+    this.#leaderReads = new Turns({ ...limits, runningMax: LEADER_READS_MAX })
+  }
+
+  /**
+   * Runs all operations in order in a single commit. Each can fail without affecting the others. Resolves with all results, including
+   * rejections. Rejects with BODY_TOO_LARGE if the operations together are too large to be replicated.
+   */
+  async batch(
+    caller: Caller,
+    operations: readonly ParsedOperation[],
+    signal?: AbortSignal,
+  ): Promise<readonly CommandResult[]> {
+    if (operations.every((operation) => operation.op === 'get')) return this.#readAll(caller, operations, signal)
+    const commands = this.#commandsOf(caller, operations)
+    checkSize(commands)
+    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
+    const result = await this.#submit(caller, { type: 'batch', ...whole, commands }, commands.length, signal)
+    if (!result.ok) throw rejectionError(result.code, result.details)
+    return must(result.results, 'a batch returns the results of its operations')
+  }
+
+  /** Reads all keys from the same state. */
+  #readAll(caller: Caller, gets: readonly Get[], signal: AbortSignal | undefined): Promise<readonly CommandResult[]> {
+    const readAll = async (): Promise<readonly CommandResult[]> => {
+      signal?.throwIfAborted()
+      const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
+      if (cached.length === 0 || cached.length === gets.length)
+        return this.#read(caller, gets, (read) => readEach(gets, read))
+      for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
+        const results = await this.#deps.cacheGroup.readWithValues(caller.entityId, cached, (isOneState) =>
+          this.#read(caller, gets, (read) => (isOneState() ? readEach(gets, read) : null)),
+        )
+        if (results !== null) return results
+      }
+      return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
+    }
+    return this.#readTurns[laneOf(gets)].run(caller.entityId, readAll, gets.length)
+  }
+
+  /** The leader can make writes of the entries wait, so this also works if there is always one in progress. */
+  async #readOnLeader(caller: Caller, gets: readonly Get[]): Promise<readonly CommandResult[]> {
+    const { clock, proposer, readGate } = this.#deps
+    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands: this.#commandsOf(caller, gets) }
+    const result = await proposer.submit({ type: 'batch', ...whole }).catch((error: unknown) => {
+      throw error instanceof InsiError && error.code === 'OUTCOME_UNKNOWN' ? insiError('READ_TIMEOUT') : error
+    })
+    // The entity may have been deleted or restored before the read.
+    await readGate.enter(caller, 'linearizable')
+    this.#countReads(caller, whole.commands, result)
+    if (!result.ok) throw rejectionError(result.code, result.details)
+    return must(result.results, 'a batch returns the results of its operations')
+  }
+
+  /**
+   * Like batch(), but also for operations that HTTP does not have. With `isAtomic`, only if all comparisons are true, and it
+   * rejects like txn().
+   */
+  async run(
+    caller: Caller,
+    operations: readonly StoreOperation[],
+    { compare = [], isAtomic = false }: Partial<RunOptions> = {},
+  ): Promise<Ran> {
+    const commands = operations.map((operation) => this.#deps.commandOf(caller, operation))
+    const [only] = commands
+    if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
+      return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
+    }
+    checkSize(commands, compare)
+    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
+    const result = await this.#submit(
+      caller,
+      isAtomic || commands.length > BATCH_COMMANDS_MAX
+        ? { type: 'guarded', ...whole, compare, isAtomic }
+        : { type: 'batch', ...whole },
+      commands.length,
+      undefined,
+    )
+    if (!result.ok) throw rejectedTxn(result)
+    return {
+      succeeded: result.succeeded ?? true,
+      results: must(result.results, 'a batch returns the results of its operations'),
+    }
+  }
+
+  /**
+   * Like an atomic run(), for the executor. It does not wait for a turn, because those who have one may be waiting for its claim. Resolves
+   * with false if a comparison was false.
+   */
+  async commit(
+    caller: Caller,
+    operations: readonly StoreOperation[],
+    compare: readonly Compare[],
+    isWanted?: () => boolean,
+  ): Promise<boolean> {
+    const { clock, commandOf, proposer } = this.#deps
+    const commands = operations.map((operation) => commandOf(caller, operation))
+    checkSize(commands, compare)
+    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands, compare }
+    const result = await proposer.submitFor(caller, { type: 'guarded', ...whole, isAtomic: true }, isWanted)
+    if (result.ok) return result.succeeded === true
+    // A receipt shows that an earlier attempt was applied.
+    if (result.code === 'KEY_EXISTS') return false
+    throw rejectionError(result.code, result.details)
+  }
+
+  /**
+   * Calls `work` when this node has every acknowledged write. It receives a function that gives the same results for updates that change
+   * nothing as run() would, and calls it for about as many `operations`. All of them read the same state.
+   */
+  read<Result>(
+    caller: Caller,
+    operations: readonly Place[],
+    work: (read: ReadRecord, entries: Entries) => Result,
+  ): Promise<Result> {
+    const count = operations.length
+    if (count <= BRIEF_READS_MAX) return this.#read(caller, operations, work)
+    const { channel } = this.#deps.replicator
+    const unhurried = async (): Promise<Result> => {
+      await new Promise<void>((resolve) => channel.schedule(resolve))
+      return this.#read(caller, operations, work)
+    }
+    return this.#readTurns[laneOf(operations)].run(caller.entityId, unhurried, count)
+  }
+
+  #read<Result>(
+    caller: Caller,
+    operations: readonly Place[],
+    work: (read: ReadRecord, entries: Entries) => Result,
+  ): Promise<Result> {
+    const { clock, readGate } = this.#deps
+    return readGate.read(
+      caller,
+      'linearizable',
+      spacesOf(operations),
+      (entries) => {
+        const nowMs = clock.nowMs()
+        let readBytes = 0
+        const result = work(({ key, space, withValue }) => {
+          const revision = entries.revisionIn(space)
+          try {
+            const record = entries.get(space, caller.entityId, key, nowMs)
+            readGate.keyReads.count(caller.entityId, space, record !== undefined)
+            if (record === undefined) return { ok: true, revision, succeeded: true }
+            const { collection, expiresAtMs, value } = record
+            if (collection !== undefined) {
+              const found = foundHead(collection, expiresAtMs)
+              return withValue
+                ? rejected(refusalOfHead(collection))
+                : accepted(revision, { succeeded: true, record: found })
+            }
+            readBytes += value.length
+            const sizeBytes = value.length
+            const found = withValue ? { sizeBytes, expiresAtMs, value } : { sizeBytes, expiresAtMs }
+            return { ok: true, revision, succeeded: true, record: found }
+          } catch (error) {
+            if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
+            throw error
+          }
+        }, entries)
+        readGate.count(caller, readBytes)
+        return result
+      },
+      operations.map(({ key }) => key),
+    )
+  }
+
+  /** Rejects with the code of the first operation that fails. Nothing is changed in this case. */
+  async txn(
+    caller: Caller,
+    { compare: comparisons, ...branches }: ParsedInputOf<typeof TRANSACTIONS.txn>,
+    signal?: AbortSignal,
+  ): Promise<TxnResult> {
+    const compare = comparisons.map(({ op, ...target }) => {
+      // A missing key has revision 0, as for `cas`.
+      const type = 'revision' in target && target.revision === 0 ? 'missing' : op
+      return { type, ...target } as Compare
+    })
+    const thenCommands = this.#commandsOf(caller, branches.then)
+    const elseCommands = this.#commandsOf(caller, branches.else)
+    checkSize([...thenCommands, ...elseCommands], compare)
+    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
+    const command = { type: 'txn', ...whole, compare, then: thenCommands, else: elseCommands } as const
+    const result = await this.#submit(
+      caller,
+      command,
+      compare.length + thenCommands.length + elseCommands.length,
+      signal,
+    )
+    if (!result.ok) throw rejectedTxn(result, rejectionText(result.code))
+    const results = must(result.results, 'a txn returns the results of its operations')
+    return {
+      succeeded: result.succeeded === true,
+      results: results.filter((one) => one.ok),
+      revision: result.revision,
+    }
+  }
+
+  /** Does nothing if `signal` aborts before it begins. */
+  #submit(
+    caller: Caller,
+    command: BatchCommand | GuardedCommand | TxnCommand,
+    operationCount: number,
+    signal: AbortSignal | undefined,
+  ): Promise<CommandResult> {
+    const submit = async (): Promise<CommandResult> => {
+      signal?.throwIfAborted()
+      const result = await this.#deps.proposer.submitFor(caller, command)
+      const branch = result.ok && result.succeeded === true ? 'then' : 'else'
+      this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)
+      return result
+    }
+    return this.#turns[placesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
+  }
+
+  /** Counts the reads that were part of a commit. */
+  #countReads({ entityId }: Caller, commands: readonly OperationCommand[], result: CommandResult): void {
+    if (!result.ok) return
+    commands.forEach((command, at) => {
+      const one = result.results?.[at]
+      if (one?.ok !== true || !isRead(command) || !('space' in command)) return
+      this.#deps.readGate.keyReads.count(entityId, command.space, (one.value ?? one.record) !== undefined)
+    })
+  }
+
+  #commandsOf(caller: Caller, operations: readonly ParsedOperation[]): OperationCommand[] {
+    return operations.map((operation) => this.#deps.commandOf(caller, operation))
+  }
+}
+
+function spacesOf(places: readonly Place[]): readonly Space[] {
+  const first = places[0]?.space
+  if (first === undefined) return []
+  return places.every(({ space }) => space === first) ? [first] : BOTH_SPACES
+}
+
+const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
+
+function readEach(gets: readonly Get[], read: ReadRecord): CommandResult[] {
+  let readBytes = 0
+  return gets.map(({ key, space }) => {
+    if (readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
+    const result = read({ key, space, withValue: true })
+    if (!result.ok) return result
+    const value = result.record?.value
+    readBytes += value?.length ?? 0
+    return accepted(result.revision, value && { value })
+  })
+}
+
+function rejectedTxn(
+  { code, details }: Extract<CommandResult, { readonly ok: false }>,
+  reason: string = ERRORS[code].meaning,
+): Error {
+  const operation = details?.['operation']
+  if (operation === undefined) return rejectionError(code, details)
+  return insiError(code, `operation ${operation}: ${reason}`, details)
+}
+
+function checkSize(commands: readonly OperationCommand[], compare: readonly Compare[] = []): void {
+  if (commands.length > GUARDED_COMMANDS_MAX) {
+    const message = `There are too many operations: ${commands.length}. The limit is ${GUARDED_COMMANDS_MAX}`
+    throw insiError('BODY_TOO_LARGE', message)
+  }
+  const counted = commands.filter(({ type }) => type !== 'kv.receipt')
+  const compareBytes = compare.reduce((sum, one) => sum + one.key.length + ('value' in one ? one.value.length : 0), 0)
+  const sizeBytes = counted.reduce((sum, command) => sum + operationSizeBytes(command), compareBytes)
+  if (sizeBytes <= OPERATIONS_BYTES_MAX) return
+  const message = `The operations together are too large: ${sizeBytes} bytes. The limit is ${OPERATIONS_BYTES_MAX} bytes`
+  throw insiError('BODY_TOO_LARGE', message)
+}
