@@ -30,7 +30,6 @@ import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
-import { QuotaMargin } from './keys/quota-margin.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
 import { LockWaits } from './core/lock-waits.ts'
@@ -235,7 +234,6 @@ export function createServices(given: ServicesDeps) {
     missingKeys,
     keyNotices,
     keyWrites,
-    margin: new QuotaMargin(shared),
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),

@@ -3,12 +3,13 @@ import { InsiError } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
-import { isQuotaCode, isWorkerKey } from '../../services/keys/quota-margin.ts'
+import { isQuotaCode } from '../../services/keys/quota-margin.ts'
 import type { Ran } from '../../services/keys/transactions.ts'
 import { needsString } from '../../state/apply/updated.ts'
 import type { CommandResult, Compare } from '../../state/commands/commands.ts'
 import { isRead, mayCreateWithoutTtl, updateOf } from '../commands/plan.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
+import { isWorkersWrite } from '../commands/queue-libraries.ts'
 import { answerWith, operationsOf } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
@@ -30,7 +31,8 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
     const shared = transactions.shared.submit(caller, only)
     const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
     // Only the executor can use the margin.
-    if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkerKey(only.key)) return false
+    if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkersWrite([only]))
+      return false
     // The same goes for long strings.
     if (results[0]?.ok === false && results[0].code === 'VALUE_TOO_LARGE') return false
     answerWith(errand, requests, results)
@@ -79,7 +81,7 @@ function isIndependent({ context, plan }: Request, _at: number, all: readonly Re
   return operations.every((one) => {
     // The cache and the log each have their own limit for a commit.
     if (context.space === 'cache' && (one.op === 'publish') !== (all[0]?.command.access === 'publish')) return false
-    if (one.op !== 'publish' && operations.length === 1 && isWorkerKey(one.key)) return false
+    if (one.op !== 'publish' && operations.length === 1 && isWorkersWrite([one])) return false
     return operations.length === 1 && (one.op !== 'update' || !needsString(one))
   })
 }

@@ -2,12 +2,13 @@
 // a snapshot instead.
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
+import { latin1Of } from '../../base/latin1.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import { accessOf } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import { isQuotaCode } from '../../services/keys/quota-margin.ts'
+import { fitsIntoMargin, isQuotaCode } from '../../services/keys/quota-margin.ts'
 import type { Changes, LargeCommits, OpenCommit } from '../../services/keys/large-commits.ts'
 import type { AuditTrail } from '../../services/core/audit-note.ts'
 import type { StoreOperation } from '../../services/core/operation-commands.ts'
@@ -18,6 +19,7 @@ import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
 import { pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { compareOf, updateOf } from '../commands/plan.ts'
+import { isWorkersWrite } from '../commands/queue-libraries.ts'
 import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import { NeedsBothSpaces } from './batch-claim.ts'
@@ -225,7 +227,7 @@ export class Attempt {
     requests: readonly Work[],
     store: (isFree: (space: Space) => boolean) => Promise<boolean>,
   ): Promise<boolean> {
-    const { services } = this.#deps
+    const { reader, services } = this.#deps
     const { entityId } = this.#caller
     const addedBytes = this.#withoutFlushed(effects.addedBytes)
     // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
@@ -235,8 +237,9 @@ export class Attempt {
       const isAtQuota = error instanceof InsiError && isQuotaCode(error.code)
       if (!isAtQuota || !isOneKind || space === undefined || other !== undefined) throw error
       const sent = Buffer.concat(requests.map(({ jobs }) => jobs.subarray(-PEER_MESSAGE_SIZE_BYTES_MAX)))
-      const isWork = otherCount === 0 || services.margin.isForJob(entityId, sent, changes)
-      if (isWork && services.margin.hasRoom(entityId, space, addedBytes[space])) return store(() => true)
+      const find = (where: Space, key: Buffer) => reader.get(where, entityId, key, services.clock.nowMs())
+      const isWork = otherCount === 0 || isWorkersWrite(changes, { sent: latin1Of(sent), find })
+      if (isWork && fitsIntoMargin(reader, entityId, space, addedBytes[space])) return store(() => true)
       throw error
     })
   }
