@@ -5,6 +5,8 @@ import { ClusterQuestions } from './cluster/questions.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
+import { THRESHOLDS } from './executor/room.ts'
+import type { Thresholds } from './executor/room.ts'
 import { Threads } from './executor/threads.ts'
 import { answerHere } from './session/all-clients.ts'
 import type { ConnectionDeps } from './session/connection.ts'
@@ -20,13 +22,15 @@ export interface RedisService {
 }
 
 export function createRedisService(
-  deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'>,
+  deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'> & {
+    readonly thresholds?: Thresholds
+  },
   engine: Engine = new Threads(deps.clock, { reader: deps.reader, msMax: deps.config.limits.commandTimeMs }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
   return {
     questions,
-    jobs: new JobSender({ ...deps, engine, questions, parcels: new Parcels(deps) }),
+    jobs: new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, parcels: new Parcels(deps) }),
     close: () => engine.close(),
   }
 }

@@ -2,7 +2,9 @@
 import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
-import type { ExecutorDeps, JobsRequest } from '../../src/redis/executor/executor.ts'
+import type { ExecutorDeps } from '../../src/redis/executor/executor.ts'
+import type { JobsRequest } from '../../src/redis/executor/pending-request.ts'
+import { THRESHOLDS } from '../../src/redis/executor/room.ts'
 import { EMPTY_OUTCOME, outcomeFormat } from '../../src/redis/executor/formats.ts'
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { JobSender } from '../../src/redis/executor/job-sender.ts'
@@ -45,7 +47,7 @@ function depsWith(changes: object) {
     ...changes,
   }
   const replicator = { term: 1, channel }
-  const deps = { ...parts, random: systemRandom, services, engine, questions: {}, replicator }
+  const deps = { ...parts, random: systemRandom, services, engine, questions: {}, replicator, thresholds: THRESHOLDS }
   return { deps: deps as unknown as ExecutorDeps, replicator }
 }
 

@@ -4,7 +4,6 @@ import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
 import { InsiError } from '../../src/base/errors.ts'
 import { BOTH_SPACES } from '../../src/contract/limits.ts'
-import { THRESHOLDS } from '../../src/redis/executor/room.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'
 import type { KeyFeed } from '../../src/services/changes/key-feed.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
@@ -23,12 +22,7 @@ const FREE_BYTES = 64 * 1024
 const PADDING = 'x'.repeat(1_000)
 const { entityId } = ROOT_CALLER
 
-// Test files share their modules.
-const REAL_THRESHOLDS = { ...THRESHOLDS }
-beforeAll(() => {
-  Object.assign(THRESHOLDS, { keyCountMax: 2, partRecordsMax: 2, replyBytesMax: 100, workBytesMax: PADDING.length })
-})
-afterAll(() => void Object.assign(THRESHOLDS, REAL_THRESHOLDS))
+const thresholds = { keyCountMax: 2, partRecordsMax: 2, replyBytesMax: 100, workBytesMax: PADDING.length }
 
 /** The keys of a group always have the same value, in all of its databases. The first one also has its counter. */
 const GROUPS = [
@@ -67,7 +61,13 @@ class Trial {
   constructor(seed: number) {
     const faults = { dropRate: 0, disconnectRate: 0.002, latencyMsMax: 5 }
     const replica = { logEntriesMax: 40, logRetainedEntries: 10 }
-    this.#cluster = new PlainCluster(seed, 3, { faults, replica, commandVersion: COMMAND_VERSION, hasSkew: false })
+    this.#cluster = new PlainCluster(seed, 3, {
+      faults,
+      replica,
+      commandVersion: COMMAND_VERSION,
+      hasSkew: false,
+      thresholds,
+    })
     this.#random = new SimRandom(seed)
   }
 

@@ -1,6 +1,7 @@
 // A simulated cluster without random faults, for tests that inject faults themselves.
 import { must } from '../../src/base/assert.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
+import { THRESHOLDS } from '../../src/redis/executor/room.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
@@ -29,14 +30,28 @@ export class PlainCluster {
   constructor(
     seed: number,
     nodeCount: number,
-    { faults = FAULTS, commandVersion = REPLICA_DEFAULTS.commandVersion, hasSkew = true, replica = {} } = {},
+    {
+      faults = FAULTS,
+      commandVersion = REPLICA_DEFAULTS.commandVersion,
+      hasSkew = true,
+      replica = {},
+      thresholds = THRESHOLDS,
+    } = {},
   ) {
     this.#random = new SimRandom(seed)
     const network = new SimNetwork({ clock: this.clock, random: this.#random.fork() })
     network.setFaults(faults)
     this.network = network
     const committed = new CommittedLog(this.trace)
-    const world = { clock: this.clock, network, trace: this.trace, committed, bug: null, marker: () => this.marker }
+    const world = {
+      clock: this.clock,
+      network,
+      trace: this.trace,
+      committed,
+      bug: null,
+      marker: () => this.marker,
+      thresholds,
+    }
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
     this.nodes = peers.map(({ nodeId, raftAddress }) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)

@@ -26,7 +26,7 @@ import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
 import { Flush } from './flush.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
-import type { Answer, Effects, Engine, Found, Place, Question, Room, TokenTime, Work } from './formats.ts'
+import type { Answer, Effects, Engine, Found, Place, Pool, Question, Room, TokenTime, Work } from './formats.ts'
 
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
@@ -42,7 +42,7 @@ type SeededWork = Work & { readonly seed: number }
 
 interface Allowance {
   readonly jobCountMax: number
-  readonly pool: number
+  readonly pool: Pool
   readonly room: Room
   /** Undefined for API keys. */
   readonly time: TokenTime | undefined
@@ -185,9 +185,8 @@ export class Attempt {
   async commitInParts(
     effects: Effects,
     request: Work,
-    receipt: Parameters<LargeCommits['decide']>[2],
-    reply: Buffer,
     room: Room,
+    { receipt, reply }: { readonly receipt: Parameters<LargeCommits['decide']>[2]; readonly reply: Buffer },
   ): Promise<boolean> {
     const { largeCommits } = this.#deps.services
     const lock = must(this.#lock, 'it has a lock')

@@ -1,4 +1,5 @@
 // The claim of one batch on the leader. See cache/claims.ts.
+import { assert } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import type { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
@@ -8,9 +9,11 @@ import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { Place } from './formats.ts'
 
-interface ClaimDeps extends Pick<RedisDeps, 'clock' | 'replicator' | 'services'> {
+export interface ClaimDeps extends Pick<RedisDeps, 'clock' | 'replicator' | 'services'> {
   /** Until when an entity has no claim in some spaces, so that writes that had to wait can pass. In monotonic time. */
   readonly freeUntilMs: RecentMap<string, number>
+  /** The entities and spaces that have a batch. */
+  readonly ownedIds: Set<string>
 }
 
 /** The batch has to run again while the entity has no other one. */
@@ -33,6 +36,10 @@ export class BatchClaim {
     this.#deps = deps
     this.#entityId = entityId
     this.#term = term
+    for (const id of this.#ownedIds) {
+      assert(!deps.ownedIds.has(id), 'an entity has one writing batch in each space')
+      deps.ownedIds.add(id)
+    }
   }
 
   /** False after its term. */
@@ -77,6 +84,7 @@ export class BatchClaim {
   end(): void {
     const { clock, freeUntilMs, services } = this.#deps
     this.#isEnded = true
+    for (const id of this.#ownedIds) this.#deps.ownedIds.delete(id)
     if (
       this.#sinceMs === null ||
       !this.spaces.map((space) => services.claims.end(this.#entityId, space)).includes(true)
@@ -84,6 +92,10 @@ export class BatchClaim {
       return
     const nowMs = clock.monotonicMs()
     freeUntilMs.set(this.#id, nowMs + Math.min(1 + nowMs - this.#sinceMs, 2 * CLAIM_PAUSE_MS_MAX))
+  }
+
+  get #ownedIds(): string[] {
+    return this.spaces.map((space) => `${this.#entityId} ${space}`)
   }
 
   get #id(): string {

@@ -365,10 +365,9 @@ export const answerFormat = payloadOf(
 )
 export type Answer = ReturnType<typeof answerFormat.decode>
 
-/** Pools from this one on are for callers that may not write. */
-export const FIRST_READER_POOL = 2
-/** From this one on, they are for large jobs. */
-export const FIRST_LARGE_POOL = 4
+/** Each has its own threads. Readers are callers that may not write. */
+export const POOLS = ['value-writers', 'cache-writers', 'value-readers', 'cache-readers', 'large', 'huge'] as const
+export type Pool = (typeof POOLS)[number]
 
 /** The time that the job of a signed token has used in all of its attempts. The engine adds to it. */
 export interface TokenTime {
@@ -379,6 +378,6 @@ export interface TokenTime {
 export interface Engine {
   /** Whether it reads values from the store itself. */
   readonly readsValues?: boolean
-  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: number, time?: TokenTime): Promise<Buffer>
+  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: Pool, time?: TokenTime): Promise<Buffer>
   close(): void
 }

@@ -13,11 +13,12 @@ import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
-import { EXECUTOR_VERSION, Executor, LANE_TIME_BYTES } from './executor.ts'
-import type { ExecutorDeps, JobsAnswer, JobsRequest } from './executor.ts'
+import { EXECUTOR_VERSION, Executor } from './executor.ts'
+import type { ExecutorDeps } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
 import type { Outcome, Place, Submitted, Work } from './formats.ts'
-import { THRESHOLDS } from './room.ts'
+import type { JobsAnswer, JobsRequest } from './pending-request.ts'
+import { LANE_TIME_BYTES } from './receipts.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
 /** Each connection can add a whole pipeline, whose memory it counts itself. */
@@ -205,7 +206,7 @@ export class JobSender {
       () => new Promise((resolve) => channel.schedule(resolve)),
     )
     const parcelBytes = pieces.reduce((sum, { length }) => sum + length, 0)
-    if (parcelBytes <= THRESHOLDS.workBytesMax)
+    if (parcelBytes <= this.#deps.thresholds.workBytesMax)
       return send(this.#requestOf(lane, space, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
     if (
       lane !== '' &&

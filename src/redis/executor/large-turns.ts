@@ -1,13 +1,6 @@
 // Limits how many large and huge jobs a node runs at a time. Entities take turns, and writers do not wait for readers.
 import { Turns } from '../../services/fairness/turns.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
-import type { JobSize } from './room.ts'
-
-export interface Applicant {
-  readonly entityId: EntityId
-  readonly isReader: boolean
-  readonly size: JobSize
-}
+import type { Pending } from './pending-request.ts'
 
 const turnsOf = (runningMax: number) => ({
   /** Only one job of an entity waits for the turn of the node. */
@@ -19,19 +12,23 @@ export class LargeTurns {
   readonly #large = turnsOf(2)
   readonly #huge = turnsOf(1)
 
-  isFree(one: Applicant): boolean {
+  isFree(one: Pending): boolean {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
     return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine)
   }
 
   /** `untilReady` waits for anything else that the job needs, so that it does not leave its turn unused. */
-  run(one: Applicant, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
+  run(one: Pending, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
     return ofEntity.run(entityLine, () => untilReady().then(() => ofNode.run(nodeLine, work)))
   }
 
-  #linesOf({ entityId, isReader, size }: Applicant) {
+  #linesOf({ isReader, request, state }: Pending) {
     const nodeLine = Number(isReader)
-    return { ...(size === 'huge' ? this.#huge : this.#large), entityLine: 2 * entityId + nodeLine, nodeLine }
+    return {
+      ...(state?.size === 'huge' ? this.#huge : this.#large),
+      entityLine: 2 * request.entityId + nodeLine,
+      nodeLine,
+    }
   }
 }

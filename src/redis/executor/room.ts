@@ -4,7 +4,7 @@ import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
 import { MIB } from '../lua/lua-stack.ts'
 import type { Room } from './formats.ts'
 
-/** The simulation makes these tiny. */
+/** From which size on jobs and their replies need several log entries or messages. The simulation passes tiny ones. */
 export const THRESHOLDS = {
   keyCountMax: BRIEF_KEYS_MAX,
   /** Of a job on the leader, so that it fits into a receipt. */
@@ -13,6 +13,7 @@ export const THRESHOLDS = {
   workBytesMax: (PEER_MESSAGE_SIZE_BYTES_MAX * 3) / 4,
   partRecordsMax: 500,
 }
+export type Thresholds = Readonly<typeof THRESHOLDS>
 
 /** All that one log entry can take. */
 export const ENTRY_ROOM: Room = {
@@ -41,18 +42,17 @@ interface Kind {
   readonly canLock: boolean
 }
 
-const largeRoom = (memoryBytesMax: number, usedBytesMax: number): Room => ({
-  ...THRESHOLDS,
-  isLarge: true,
-  memoryBytesMax,
-  usedBytesMax,
-  changedBytesMax: memoryBytesMax,
-  replyBytesMax: Math.floor(memoryBytesMax / 2),
-})
-
-export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number): Room {
-  if (size === 'huge') return largeRoom(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
-  if (size === 'large') return largeRoom(ENTRY_ROOM.memoryBytesMax, ENTRY_ROOM.memoryBytesMax)
+export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number, thresholds: Thresholds): Room {
+  const large = (memoryBytesMax: number, usedBytesMax: number): Room => ({
+    ...thresholds,
+    isLarge: true,
+    memoryBytesMax,
+    usedBytesMax,
+    changedBytesMax: memoryBytesMax,
+    replyBytesMax: Math.floor(memoryBytesMax / 2),
+  })
+  if (size === 'huge') return large(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
+  if (size === 'large') return large(ENTRY_ROOM.memoryBytesMax, ENTRY_ROOM.memoryBytesMax)
   if (isLocal) return { ...ENTRY_ROOM, replyBytesMax: ENTRY_ROOM.memoryBytesMax / 2 }
-  return canLock ? { ...ENTRY_ROOM, ...THRESHOLDS, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_ROOM
+  return canLock ? { ...ENTRY_ROOM, ...thresholds, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_ROOM
 }

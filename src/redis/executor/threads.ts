@@ -6,7 +6,7 @@ import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
 import { RedisError } from '../protocol/errors.ts'
-import { FIRST_LARGE_POOL, FIRST_READER_POOL } from './formats.ts'
+import { POOLS } from './formats.ts'
 import type { Engine } from './formats.ts'
 import { bufferOf, movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
@@ -80,9 +80,9 @@ export class Threads implements Engine {
   }
 
   /** Rejects with a RedisError if the batch takes too long. */
-  run(...[batch, answer, pool = 0, time]: Parameters<Engine['run']>): Promise<Buffer> {
+  run(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
     if (time !== undefined && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
-    return this.#turns.run(pool, () => this.#runNow(batch, answer, pool, time))
+    return this.#turns.run(POOLS.indexOf(pool), () => this.#runNow(batch, answer, pool, time))
   }
 
   close(): void {
@@ -91,9 +91,9 @@ export class Threads implements Engine {
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
-  async #runNow(...[batch, answer, pool = 0, time]: Parameters<Engine['run']>): Promise<Buffer> {
+  async #runNow(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
     const store = this.#reader?.sharedStore
-    const kind = pool >= FIRST_LARGE_POOL ? 'large' : pool >= FIRST_READER_POOL ? 'reader' : 'writer'
+    const kind = pool.endsWith('-writers') ? 'writer' : pool.endsWith('-readers') ? 'reader' : 'large'
     // The others end with their store, which a snapshot has replaced.
     const at = this.#idle.findLastIndex((one) => one.store === store && one.kind === kind)
     const [thread = await this.#start(store, kind)] = at === -1 ? [] : this.#idle.splice(at, 1)

@@ -1,8 +1,7 @@
 // Makes signed tokens rest after slow jobs. Anyone who opens a page can get a token, and its tenant waits while its job runs.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
-import type { Work } from './formats.ts'
+import type { Batch, Pending } from './pending-request.ts'
 import type { JobSize } from './room.ts'
 
 /** An ordinary batch is only slow by the time that it takes beyond this. */
@@ -15,11 +14,6 @@ const REST_FACTOR = 5
 const SHARE = 1 / 4
 const BURST_MS = 6_000
 const TOKENS_MAX = 10_000
-
-export interface PacedWork extends Pick<Work, 'isPlain' | 'isReader' | 'tokenId'> {
-  readonly request: { readonly entityId: EntityId }
-  readonly size: JobSize
-}
 
 /** All times are monotonic. */
 export class TokenPace {
@@ -34,21 +28,21 @@ export class TokenPace {
   }
 
   /** Plain commands of other tokens do not wait for the rest of all, so one visitor cannot stop the pages of the others. */
-  isResting(one: PacedWork): boolean {
+  isResting(one: Pending): boolean {
     if (one.tokenId === '') return false
     const ownMs = this.#tokens.get(one.tokenId)
-    const isHarmless = one.isPlain && one.size === 'ordinary' && ownMs === undefined
+    const isHarmless = one.isPlain && one.state?.size === 'ordinary' && ownMs === undefined
     const groupMs = isHarmless ? undefined : this.#groups.get(groupOf(one))
     return Math.max(ownMs ?? -Infinity, groupMs ?? -Infinity) > this.#clock.monotonicMs()
   }
 
   /** Whether it has to run without others, so that it is clear who takes the time. */
-  isSuspect({ tokenId }: PacedWork): boolean {
+  isSuspect({ tokenId }: Pending): boolean {
     return tokenId !== '' && this.#tokens.get(tokenId) !== undefined
   }
 
   /** Call this after a batch of tokens. `size` is the one with which it has run. */
-  charge(batch: readonly [PacedWork, ...PacedWork[]], size: JobSize, durationMs: number): void {
+  charge(batch: Batch, size: JobSize, durationMs: number): void {
     const [first] = batch
     const slowMs = Math.min(SLOW_MS_MAX, durationMs - (size === 'ordinary' ? BRIEF_MS : 0))
     const nowMs = this.#clock.monotonicMs()
@@ -65,4 +59,4 @@ export class TokenPace {
   }
 }
 
-const groupOf = ({ isReader, request }: PacedWork): string => `${request.entityId} ${isReader}`
+const groupOf = ({ isReader, request }: Pending): string => `${request.entityId} ${isReader}`

@@ -1,4 +1,5 @@
 // The commands that spread one atomic change over many log entries. See docs/architecture/large-commands.md.
+import { assert } from '../../base/assert.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { stagedKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -18,6 +19,12 @@ import { afterForgetting, applyReceipt } from './once.ts'
 import { applyNotice, cellOf } from './records.ts'
 
 const CLEARED_COUNT_MAX = 8
+
+const NEXT_PHASES: Readonly<Record<Lock['phase'], readonly Lock['phase'][]>> = {
+  free: ['staging'],
+  staging: ['applying', 'free'],
+  applying: ['free'],
+}
 
 type Step = CommandOf<'commit.check' | 'commit.clear' | 'commit.end' | 'commit.stage' | 'commit.step'>
 
@@ -144,7 +151,13 @@ const end = (tx: EntryContext, entityId: EntityId, isDecided: boolean): void =>
   update(tx, entityId, { phase: isDecided ? 'applying' : 'free', isDecided })
 
 function update(tx: EntryContext, entityId: EntityId, changed: Partial<Lock>): void {
-  const lock = { ...tx.tables.locks.get(entityId), ...changed }
+  const before = tx.tables.locks.get(entityId)
+  const lock = { ...before, ...changed }
+  assert(
+    lock.phase === before.phase || NEXT_PHASES[before.phase].includes(lock.phase),
+    'the phases of a lock are in order',
+  )
+  assert(lock.phase !== 'applying' || lock.isDecided, 'only a decided commit is applied')
   tx.writes.fold(2 * lock.next + Number(lock.isDecided))
   tx.tables.locks.set(tx, entityId, lock)
 }

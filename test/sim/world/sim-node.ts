@@ -306,7 +306,11 @@ export class SimNode {
       committed.recovered(log.entries(from, appliedIndex + 1, Number.POSITIVE_INFINITY) ?? [])
     }
     if ((state.installedSnapshot?.index ?? 0) > log.base.index) trace.reach('log behind the state')
-    const services = await createSimServices({ clock, random, disk: this.#disk }, state.inner, replica)
+    const services = await createSimServices(
+      { clock, random, disk: this.#disk, thresholds: this.#world.thresholds },
+      state.inner,
+      replica,
+    )
     await replica.start()
     services.start()
     process.services = services

@@ -4,6 +4,7 @@ import { Duplex } from 'node:stream'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { RedisConnection } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
+import type { Thresholds } from '../../../src/redis/executor/room.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import { simEngine } from './sim-engine.ts'
 
@@ -18,7 +19,7 @@ export type SimRedis = (database: number, commands: readonly Words[]) => Promise
 export const arrayOf = (words: Words): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
 
-export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'>): SimRedis {
+export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonly thresholds: Thresholds }): SimRedis {
   const { clock, config, random } = node
   const metrics = { onCommand: () => {}, onServerError: () => {} }
   const service = createRedisService(node, simEngine(clock, random))

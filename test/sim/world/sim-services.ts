@@ -10,6 +10,8 @@ import type { Services } from '../../../src/services/services.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 import { unwatched } from '../../support/nodes/unwatched.ts'
+import { THRESHOLDS } from '../../../src/redis/executor/room.ts'
+import type { Thresholds } from '../../../src/redis/executor/room.ts'
 import { mountBlobFiles } from './sim-blob-files.ts'
 import type { SimDisk } from './sim-disk.ts'
 import { simRedis } from './sim-redis.ts'
@@ -28,7 +30,17 @@ export interface SimServices {
 }
 
 export async function createSimServices(
-  { clock, disk, random }: { readonly clock: Clock; readonly random: Random; readonly disk: SimDisk },
+  {
+    clock,
+    disk,
+    random,
+    thresholds = THRESHOLDS,
+  }: {
+    readonly clock: Clock
+    readonly random: Random
+    readonly disk: SimDisk
+    readonly thresholds: Thresholds | undefined
+  },
   state: StateMachine,
   replica: Replica,
 ): Promise<SimServices> {
@@ -51,7 +63,7 @@ export async function createSimServices(
   const redisDeps = { clock, config: CONFIG, random, reader: state.reader, replicator: replica, services }
   return {
     services,
-    redis: simRedis({ ...redisDeps, log: silentLog, version: '1.2.3' }),
+    redis: simRedis({ ...redisDeps, log: silentLog, thresholds, version: '1.2.3' }),
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()

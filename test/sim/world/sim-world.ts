@@ -1,6 +1,7 @@
 // The types that all nodes of a simulation share.
 import type { Clock } from '../../../src/base/clock.ts'
 import type { Entry } from '../../../src/raft/types.ts'
+import type { Thresholds } from '../../../src/redis/executor/room.ts'
 import type { DurableLog } from '../../../src/replication/ports.ts'
 import type { CommittedLog } from '../checks/committed-log.ts'
 import type { SimClock } from './sim-clock.ts'
@@ -27,4 +28,6 @@ export interface SimWorld {
   readonly bug: PlantedBug | null
   /** An external identity marker for all nodes. By default, each node has its own. */
   readonly marker?: () => string | null
+  /** By default, those of real nodes. */
+  readonly thresholds?: Thresholds
 }

@@ -1,0 +1,33 @@
+// A request to the executor that has no answer yet.
+import type { ServiceRequestOf } from '../../peers/service-messages.ts'
+import type { Pool, TokenTime, Work } from './formats.ts'
+import type { RequestState } from './request-state.ts'
+
+export type JobsRequest = Omit<ServiceRequestOf<'jobs'>, 'type'>
+
+export interface JobsAnswer {
+  /** Those of the first jobs. The others have not run. */
+  readonly outcomes: readonly Uint8Array[]
+  /** The others should be sent one by one, because one of them has made a batch fail. */
+  readonly isAlone: boolean
+}
+
+export interface Pending extends Work {
+  readonly request: JobsRequest
+  /** It has no receipt, and does not need the leader. */
+  readonly isLocal: boolean
+  /** Of its sender. Null for this node. */
+  readonly address: string | null
+  readonly seed: number
+  /** Only for a signed token. */
+  readonly time: TokenTime | undefined
+  readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
+  /** Null once it has its answer. */
+  state: RequestState | null
+}
+
+/** They are of the same entity and API key. The state of the first one applies to all. */
+export type Batch = readonly [Pending, ...Pending[]]
+
+/** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
+export const poolOf = ({ isReader, request }: Pending): Pool => `${request.space}-${isReader ? 'readers' : 'writers'}`
