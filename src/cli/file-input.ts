@@ -94,7 +94,8 @@ export async function* utf8Of(file: AsyncIterable<Buffer>): AsyncGenerator<Buffe
   const packed = PACKED_STARTS.find(([beginning]) => beginning === start)?.[1]
   if (packed !== undefined) throw invalidArgument(`the file is ${packed}. Save or unpack it as text first`)
   if (start.startsWith(GZIP_START)) yield* utf8Of(pipeline(all, createGunzip(), () => {}))
-  else if (start === ZSTD_START) yield* utf8Of(unzstd(all, invalidArgument))
+  else if (start === ZSTD_START)
+    yield* utf8Of(unzstd(all, (reason) => invalidArgument(`the file cannot be unpacked: ${reason}`)))
   else if (utf16 !== undefined) yield* transcoded(all, new TextDecoder(utf16, { fatal: true }))
   else yield* start === UTF8_MARK ? withoutStart(all) : all
 }

@@ -4,3 +4,9 @@
 export const RELEASED_COMMAND_VERSIONS = { '0.1.0': 6, '0.2.0': 8 } as const
 
 export const PREVIOUS_RELEASE = { name: '0.2.0', commandVersion: RELEASED_COMMAND_VERSIONS['0.2.0'] } as const
+
+/** The oldest release that can apply all commands of a cluster, or else the previous one. */
+export function releaseWith(commandVersion: number): { readonly name: string; readonly commandVersion: number } {
+  const found = Object.entries(RELEASED_COMMAND_VERSIONS).find(([, version]) => version >= commandVersion)
+  return found === undefined ? PREVIOUS_RELEASE : { name: found[0], commandVersion: found[1] }
+}

@@ -11,7 +11,7 @@ import { prefixOf, valueLost } from './apply/records.ts'
 import { summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import { COMMAND_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
+import { LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
@@ -135,12 +135,7 @@ export class StateReader {
     return record && decodeRecord(key, record).payload
   }
 
-  /** Whether the previous release can still read the state and the cache. It has the same formats as this one. */
-  get hasPreviousFormats(): boolean {
-    return this.hasFormatsOf(COMMAND_VERSION)
-  }
-
-  /** The same for the release whose newest commands have this version. */
+  /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
     return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
   }

@@ -178,7 +178,7 @@ describe('keepFormatsOf', () => {
       const held = await restart(INSID, '0.1.0')
       expect(await held.sendAll([countAll, ['RPUSH', 'list', member]])).toEqual(['1', 1])
       expect(await held.send(...setLong)).toHaveProperty('message', expect.stringContaining('TRYAGAIN'))
-      expect(await cluster.status('node0')).toMatchObject({ rollback: { state: 'kept' } })
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: '0.1.0', state: 'kept' } })
       expect(await cluster.insic('--root', 'cluster', 'backup', 'held.insi')).toMatchObject({ code: 0 })
       const old = await restart(released())
       expect(await old.sendAll([countAll, ['RPUSH', 'list', 'b'], ['LPOP', 'list', 2]])).toEqual([

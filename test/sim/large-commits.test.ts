@@ -285,6 +285,20 @@ test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
   TRIAL_TIMEOUT_MS,
 )
 
+test('a backup on a follower holds back the large commits of the leader, but only while it asks', async () => {
+  const cluster = new PlainCluster(1, 3, {
+    faults: { dropRate: 0, disconnectRate: 0, latencyMsMax: 5 },
+    commandVersion: COMMAND_VERSION,
+  })
+  await cluster.formed()
+  const commitsOf = (role: string) => must(cluster.pick(role).services, 'it runs').largeCommits
+  expect(commitsOf('leader').isHeldBack).toBe(false)
+
+  void commitsOf('follower').makeWayFor(entityId)
+  await cluster.until('the leader holds them back', () => commitsOf('leader').isHeldBack)
+  await cluster.until('they can begin again', () => !commitsOf('leader').isHeldBack)
+})
+
 const BUGS = {
   'a visible half': () => replaceMethod(LockTable.prototype, 'phaseOf', () => () => 'free'),
   'a lock that stays': () => replaceMethod(LargeCommits.prototype, 'start', () => () => {}),

@@ -38,7 +38,7 @@ export async function status(context: CommandContext): Promise<void> {
 }
 
 const ROLLBACKS = {
-  kept: 'is possible while the cluster only writes its formats, as it does now',
+  kept: "is possible, because the cluster writes only that release's formats",
   possible: 'is possible, but the next write can end that (see keepFormatsOf)',
   impossible: 'is no longer possible',
 }

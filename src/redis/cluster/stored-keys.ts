@@ -143,16 +143,21 @@ export async function permittedKeyCount(lists: StoredKeys): Promise<number> {
   return count
 }
 
-export async function randomKey(lists: StoredKeys, random: Random): Promise<Buffer | undefined> {
-  const count = await permittedKeyCount(lists)
-  if (count === 0) return undefined
-  let offset = random.int(count)
+/** Undefined if there are fewer keys. */
+export async function keyAt(lists: StoredKeys, position: number): Promise<Buffer | undefined> {
+  let offset = position
   for (const prefix of prefixesOf(lists)) {
     const { keys } = await lists.list({ prefix, after: null, offset, limit: 1 })
     if (keys[0] !== undefined) return keys[0]
     offset -= await lists.count(prefix)
     if (offset < 0) break
   }
-  // Keys have been deleted in the meantime.
-  return (await pageOf(lists, { pattern: ALL_KEYS, after: NO_BYTES, limit: 1 })).keys[0]
+  return undefined
+}
+
+export async function randomKey(lists: StoredKeys, random: Random): Promise<Buffer | undefined> {
+  const count = await permittedKeyCount(lists)
+  if (count === 0) return undefined
+  // Keys can be deleted in the meantime.
+  return (await keyAt(lists, random.int(count))) ?? keyAt(lists, 0)
 }

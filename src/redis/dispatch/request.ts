@@ -94,7 +94,7 @@ function requireBrief({ argumentsMax }: TableEntry, args: readonly Buffer[]): vo
   const countMax = argumentsMax ?? BRIEF_KEYS_MAX
   if (args.length - 1 > countMax) throw new Refusal(`ERR the command has too many arguments. The limit is ${countMax}`)
   if (argumentsMax === undefined && args.reduce((sum, { length }) => sum + length, 0) > SERVED_BYTES_MAX)
-    throw new Refusal(`ERR the command has too many bytes. The limit is ${SERVED_BYTES_MAX}`)
+    throw new Refusal(`ERR the command is too large. The limit is ${SERVED_BYTES_MAX} bytes`)
 }
 
 /** Whether planning a command, or checking its keys, would hold up the node. A thread does that then. */

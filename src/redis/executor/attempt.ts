@@ -17,7 +17,7 @@ import type { Entries, Frozen } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
-import { pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
+import { keyAt, pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { compareOf, updateOf } from '../commands/plan.ts'
 import { isWorkersWrite } from '../commands/queue-libraries.ts'
 import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
@@ -44,6 +44,8 @@ interface Allowance {
   readonly jobCountMax: number
   readonly pool: Pool
   readonly room: Room
+  /** Whether a job without room could run again under a lock. */
+  readonly canLock: boolean
   /** Undefined for API keys. */
   readonly time: TokenTime | undefined
 }
@@ -92,7 +94,9 @@ export class Attempt {
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
       const removals = room.isLarge ? [] : await flush.removals(room)
-      if (removals === null) return { ...effects, hasNoRoom: true }
+      // Only a large commit changes both spaces with an entry that can also have an audit record.
+      const needsLock = flush.spaces.size > 1 && requests[0]?.auditOrigin !== '' && allowance.canLock
+      if (removals === null || needsLock) return { ...effects, hasNoRoom: true }
       return { ...effects, changes: [...removals, ...effects.changes] }
     } finally {
       for (const snapshot of this.#snapshots?.values() ?? []) snapshot.then((one) => one.close()).catch(() => {})
@@ -175,9 +179,10 @@ export class Attempt {
           return { op: 'put', space, key, value, expiresAtMs, isCollection, keepsPages, isFree: isFree(space) }
         return updateOf(key, { space, valueBytesMax: 0 }, { expiry: { type: 'at', ms: expiresAtMs } })
       })
-      return services.transactions.commit(this.#caller, [...operations, ...more], reads.map(compareOf), isWanted)
+      return this.#audited(requests, !spaces.has('cache'), (caller) =>
+        services.transactions.commit(caller, [...operations, ...more], reads.map(compareOf), isWanted),
+      )
     }
-    await this.#recordFlush(requests)
     return this.#withinQuota(effects, requests, store)
   }
 
@@ -200,19 +205,39 @@ export class Attempt {
         this.#flush?.partsIn(one.space, room) ?? [],
       )
       const addedBytes = Math.max(0, Math.ceil(this.#withoutFlushed(effects.addedBytes)[one.space]))
-      all.push({ ...one, addedBytes, removalCount, isSplit: one.isSplit || removalCount > 0 })
+      all.push({
+        ...one,
+        addedBytes,
+        removalCount,
+        isSplit: one.isSplit || (removalCount > 0 && removalCount + one.parts.length > 1),
+      })
     }
     if (all.every(({ parts, removalCount }) => parts.length + removalCount === 0)) return true
     await this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, null, isFree))
     await largeCommits.stage(lock, all, reply)
-    await this.#recordFlush([request])
-    return this.#withinQuota(effects, [request], (isFree) => largeCommits.decide(lock, all, receipt, isFree))
+    return this.#withinQuota(effects, [request], (isFree) =>
+      this.#audited([request], lock.spaces[0] === 'value', (decider) =>
+        largeCommits.decide(lock, all, receipt, isFree, decider),
+      ),
+    )
   }
 
-  async #recordFlush([request]: readonly Work[]): Promise<void> {
-    if (!request?.auditOrigin) return
+  /**
+   * Calls `commit` with a caller that writes the audit record of a flush in the same log entry. Without `isInLog`, there is no such entry,
+   * so the record follows.
+   */
+  async #audited(
+    [request]: readonly Work[],
+    isInLog: boolean,
+    commit: (caller: Caller) => Promise<boolean>,
+  ): Promise<boolean> {
+    const prefixes = this.#flush?.prefixes ?? []
+    if (!request?.auditOrigin || prefixes.length === 0) return commit(this.#caller)
     const origin = JSON.parse(request.auditOrigin) as AuditTrail['origin']
-    await this.#flush?.record(this.#deps.services.audit, origin)
+    const { noteOthers, trail } = this.#deps.services.audit.ofFlush(this.#caller.entityId, origin, prefixes)
+    if (!(await commit(isInLog ? { ...this.#caller, audit: trail } : this.#caller))) return false
+    await noteOthers(isInLog)
+    return true
   }
 
   #withoutFlushed({ cache, value }: Effects['addedBytes']): Effects['addedBytes'] {
@@ -264,6 +289,7 @@ export class Attempt {
     const snapshot = await this.#snapshotOf(database.space)
     if (snapshot === undefined) await this.#leading?.claimAll(database.space)
     const lists = storedKeysIn(this.#deps, this.#caller, database, accessOf({ grants }), snapshot)
+    if (question.type === 'key') return { type: 'key', key: (await keyAt(lists, question.offset)) ?? null }
     if (question.type === 'count') return { type: 'count', count: await permittedKeyCount(lists) }
     const { after, cursor } = question
     const page = await (cursor === null ? pageOf(lists, question) : scanPage(lists, { ...question, cursor }))

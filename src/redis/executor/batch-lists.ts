@@ -13,6 +13,8 @@ import { globOf } from '../protocol/glob.ts'
 import { runOperations } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
+/** If these all find deleted keys, few are left. */
+const DRAWS_MAX = 8
 const NO_BYTES = Buffer.alloc(0)
 
 interface Lists {
@@ -38,15 +40,7 @@ export function batchListsOf(open: (number?: number) => Lists, seed: number, onF
         keys.map((key) => updateOf(key, { space, valueBytesMax: 0 })),
       ),
     matching: (pattern) => keysOf(lists, pattern),
-    random() {
-      let offset = seededInt(seed, 0, countOf(lists) || 1)
-      for (const keys of pagesOf(lists, ALL_KEYS)) {
-        if (offset < keys.length) return keys[offset]
-        offset -= keys.length
-      }
-      // There are none, or some have expired since they were counted.
-      return pagesOf(lists, ALL_KEYS).find((keys) => keys.length > 0)?.[0]
-    },
+    random: () => randomKeyOf(lists, seed),
     count: () => countOf(lists),
     flush(numbers = [database.number]) {
       for (const one of numbers.map((number) => open(number))) flush(one, onFlush)
@@ -64,6 +58,11 @@ function flush(lists: Lists, onFlush: OnFlush): void {
   if (keys.length + changed.length > 0) onFlush(database.number, appliedIndex)
 }
 
+/** Whether a flush has hidden all stored keys that the caller may see. */
+const isEmptied = ({ database, grants, overlay }: Lists): boolean =>
+  overlay.hasFlushed &&
+  prefixesOf({ access: accessOf({ grants }), database }).every((prefix) => overlay.isFlushed(database.space, prefix))
+
 function countOf(lists: Lists): number {
   const { database, grants, overlay } = lists
   if (overlay.hasFlushed) return pagesOf(lists, ALL_KEYS).reduce((sum, { length }) => sum + length, 0)
@@ -71,6 +70,21 @@ function countOf(lists: Lists): number {
   for (const key of changedKeys(lists, ALL_KEYS))
     count += Number(overlay.exists(database.space, key)) - Number(overlay.wasStored(database.space, key))
   return count
+}
+
+/** Draws from the stored keys and the new ones, and tries again if the batch has deleted the key. */
+function randomKeyOf(lists: Lists, seed: number): Buffer | undefined {
+  const { database, grants, overlay } = lists
+  const { space } = database
+  const added = changedKeys(lists, ALL_KEYS).filter((key) => !overlay.wasStored(space, key))
+  const { count } = overlay.ask({ type: 'count', database, grants })
+  for (let draw = 1; draw <= DRAWS_MAX && count + added.length > 0; draw += 1) {
+    const offset = seededInt(seed, draw, count + added.length)
+    const key = offset < count ? overlay.ask({ type: 'key', database, grants, offset }).key : added[offset - count]
+    if (key && !overlay.isDeleted(space, key)) return key
+  }
+  const left = keysOf(lists, ALL_KEYS)
+  return left[seededInt(seed, 0, left.length || 1)]
 }
 
 function keysOf(lists: Lists, pattern: Buffer): Buffer[] {
@@ -95,7 +109,14 @@ function pageOf(
   wanted: { readonly pattern: Buffer; readonly limit: number; readonly after: Buffer; readonly cursor: number | null },
 ): { readonly keys: readonly Buffer[]; readonly last: Buffer | null; readonly cursor: number } {
   const { database, grants, overlay } = lists
-  const { after, cursor, keys: stored, last } = overlay.ask({ type: 'page', database, grants, ...wanted })
+  const {
+    after,
+    cursor,
+    keys: stored,
+    last,
+  } = isEmptied(lists)
+    ? { after: NO_BYTES, cursor: 0, keys: [], last: null }
+    : overlay.ask({ type: 'page', database, grants, ...wanted })
   const isInPage = (key: Buffer): boolean => key.compare(after) > 0 && (last === null || key.compare(last) <= 0)
   const all = [...stored, ...changedKeys(lists, wanted.pattern).filter(isInPage)]
   const keys = [...new Map(all.map((key) => [latin1Of(key), key])).values()]

@@ -117,6 +117,7 @@ export class BatchRunner {
         jobCountMax,
         pool: poolOf(first),
         room: this.#roomOf(run),
+        canLock: this.#hasLargeCommits,
         time: first.time,
       })
       if (effects.hasNoRoom) {
@@ -182,7 +183,7 @@ export class BatchRunner {
   async #attemptLarge(run: Run, one: Pending, lock: OpenCommit | null): Promise<Buffer | Ending> {
     const [pool, room] = [run.state.size === 'huge' ? 'huge' : 'large', this.#roomOf(run)] as const
     const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
-    const effects = await attempt.run([one], { jobCountMax: 1, pool, room, time: one.time })
+    const effects = await attempt.run([one], { jobCountMax: 1, pool, room, canLock: false, time: one.time })
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = must(effects.outcomes[0]?.[0], 'it has run')
     this.#deps.services.keyReads.add(one.request.entityId, effects.tally)

@@ -1,9 +1,9 @@
 // Runs the scripts and transactions of each entity in order, on the leader. This file decides which requests run next. A request is only in
-// its queue while it can run, so it holds up no others while it rests or waits for its turn.
+// its queue while it can run, so it holds up no others during a cooldown or while it waits for its turn.
 //
-//   request --> receipts.ts: answered before? --> rest or turn --> queue --> batch-runner.ts --> request-state.ts --> answer
-//                                                      ^                                              |
-//                                                      +------------------- again --------------------+
+//   request --> receipts.ts: answered before? --> pause or turn --> queue --> batch-runner.ts --> request-state.ts --> answer
+//                                                       ^                                              |
+//                                                       +------------------- again --------------------+
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -29,7 +29,7 @@ const PAUSE_POLL_MS = 100
 
 interface Queued {
   readonly one: Pending
-  /** With which it has joined the queue. */
+  /** Its turn when it joined the queue. */
   readonly turn: RequestState['turn']
   readonly leave: () => void
 }
@@ -91,7 +91,8 @@ export class Executor {
 
   async #serve(one: Pending): Promise<void> {
     const { entityId, space } = one.request
-    const mustPause = (): boolean => this.#pace.isResting(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
+    const mustPause = (): boolean =>
+      this.#pace.isCoolingDown(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
     while (one.state !== null) {
       if (mustPause()) await this.#pause(one)
       else if (one.state.turn === 'none') await this.#inQueue(one, 'none')
@@ -134,7 +135,7 @@ export class Executor {
       const first: Pending = next.one
       await this.#runBatch(this.#batchOf(first, queue))
       for (const queued of queue.splice(0)) {
-        if (queued.one.state?.turn === queued.turn && !this.#pace.isResting(queued.one)) queue.push(queued)
+        if (queued.one.state?.turn === queued.turn && !this.#pace.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
       }
       // However many tokens are waiting, an API key waits for only one of their batches.

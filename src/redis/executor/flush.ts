@@ -1,8 +1,6 @@
 // Finds the keys that a job's flush removes. A thread only names their prefixes, so there can be any number of them.
 import { placeId } from '../../cache/claims.ts'
 import type { Space } from '../../contract/limits.ts'
-import type { AuditTrail } from '../../services/core/audit-note.ts'
-import type { AuditService } from '../../services/observe/audit.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { CommitParts, workBytesOf } from './commit-parts.ts'
@@ -55,10 +53,16 @@ export class Flush {
     yield* parts.end([], []).parts
   }
 
-  /** Call this right before the commit, so that no crash can leave a flush without its records. */
-  async record(audit: AuditService, origin: AuditTrail['origin']): Promise<void> {
-    for (const [{ key: prefix, space }, removedCount] of this.#counts)
-      await audit.noteFlush(this.#entityId, origin, { space, prefix, removedCount, afterIndex: this.#afterIndex })
+  /** The spaces in which it removes keys. */
+  get spaces(): ReadonlySet<Space> {
+    return new Set(this.#counts.keys().map(({ space }) => space))
+  }
+
+  /** What it removes, for the audit log. Values come first. */
+  get prefixes() {
+    return [...this.#counts]
+      .map(([{ key: prefix, space }, removedCount]) => ({ space, prefix, removedCount, afterIndex: this.#afterIndex }))
+      .toSorted((one, other) => Number(one.space === 'cache') - Number(other.space === 'cache'))
   }
 
   /** Each with the size of the record that it removes. */

@@ -338,6 +338,7 @@ export const questionFormat = payloadOf(
     around: place,
     page: struct({ database, grants, pattern: buffer, limit: uint, after: buffer, cursor: nullable(uint) }),
     count: struct({ database, grants }),
+    key: struct({ database, grants, offset: uint }),
     receivers: struct({ topic: string }),
     /** For the scan of a collection: the cursor for a member, and the other way around. */
     cursor: place,
@@ -354,6 +355,7 @@ export const answerFormat = payloadOf(
     around: struct({ range: buffer }),
     page: struct({ keys: list(buffer), after: buffer, last: nullable(buffer), cursor: uint, appliedIndex: uint }),
     count: struct({ count: uint }),
+    key: struct({ key: nullable(buffer) }),
     receivers: struct({ count: uint }),
     cursor: struct({ cursor: uint }),
     member: struct({ key: buffer }),

@@ -61,7 +61,7 @@ export class JobSender {
     this.#requests = new LeaderRequests(deps.clock, deps.replicator.channel)
   }
 
-  /** Runs the job after those that its API key has passed before. Rejects if it has failed as a whole. */
+  /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
     const { entityId, presentedKeyUuid, tokenId } = submitted.caller
     const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)

@@ -51,7 +51,7 @@ export class Overlay {
   readonly #stored = new Map<string, Found>()
   readonly #reads = new Map<string, Read>()
   readonly #changes = new Map<string, Change>()
-  /** Stored prefixes. Only the keys among the changes have them. */
+  /** Flushed prefixes. Keys under them exist only if the batch has written them since. */
   readonly #flushed: Place[] = []
   readonly #pages: Partial<Record<Space, OverlayPages>> = {}
   readonly #events: Effects['events'][number][] = []
@@ -148,7 +148,7 @@ export class Overlay {
 
   isDeleted(space: Space, key: Buffer): boolean {
     const change = this.#changes.get(placeId(space, key))
-    return change === undefined ? this.#isFlushed(space, key) : change.content === undefined
+    return change === undefined ? this.isFlushed(space, key) : change.content === undefined
   }
 
   /** Hides the stored keys with a stored prefix. See flush.ts. */
@@ -158,7 +158,8 @@ export class Overlay {
       this.#flushed.push({ space, key: prefix })
   }
 
-  #isFlushed(space: Space, key: Buffer): boolean {
+  /** `key` can also be a stored prefix. */
+  isFlushed(space: Space, key: Buffer): boolean {
     return this.hasFlushed && this.#flushed.some((one) => one.space === space && hasStoredPrefix(key, one.key))
   }
 
@@ -241,7 +242,7 @@ export class Overlay {
       },
     )
     const rewritten = [...(this.hasFlushed ? this.#changes.values() : [])].filter(({ key, space }) =>
-      this.#isFlushed(space, key),
+      this.isFlushed(space, key),
     )
     const effects = { addedBytes, changes, flushed: this.#flushed, rewritten, tally: this.tally }
     if (parts === null) {
@@ -262,7 +263,7 @@ export class Overlay {
     const id = placeId(space, key)
     const change = this.#changes.get(id)
     if (change !== undefined) return change.content
-    if (this.#isFlushed(space, key)) return undefined
+    if (this.isFlushed(space, key)) return undefined
     const { content, found } = this.#read(space, key, id)
     return found.isLost ? 'lost' : content
   }

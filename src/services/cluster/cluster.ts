@@ -5,7 +5,7 @@ import type { CLUSTER, MembershipStep } from '../../contract/cluster-routes.ts'
 import type { ClusterStatus, ClusterView, StepOutcome } from '../../contract/cluster-view.ts'
 import { insiError } from '../../contract/errors.ts'
 import { JOIN_TIMEOUT_MS } from '../../contract/limits.ts'
-import { PREVIOUS_RELEASE } from '../../config/previous-release.ts'
+import { releaseWith } from '../../config/previous-release.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import type { AuditChange, AuditTrail } from '../core/audit-note.ts'
 import type { Parts } from '../core/parts.ts'
@@ -68,12 +68,14 @@ export class ClusterService {
     const { areDisksFull, nodeId } = this.#deps.replicator.status()
     const { completedAtMs, lostValueCount, part } = this.#deps.scrubber.status
     const { reader, replicator } = this.#deps
-    const isKept = replicator.channel.commandVersion <= PREVIOUS_RELEASE.commandVersion
+    const { commandVersion } = replicator.channel
+    const { commandVersion: releasedVersion, name } = releaseWith(commandVersion)
+    const isKept = commandVersion <= releasedVersion
     return {
       ...view,
       rollback: {
-        release: PREVIOUS_RELEASE.name,
-        state: reader.hasPreviousFormats ? (isKept ? 'kept' : 'possible') : 'impossible',
+        release: name,
+        state: reader.hasFormatsOf(releasedVersion) ? (isKept ? 'kept' : 'possible') : 'impossible',
       },
       state: stateOf(view, areDisksFull),
       data: {

@@ -174,6 +174,8 @@ export class LargeCommits {
     all: readonly Changes[],
     receipt: CommandOf<'commit.check'>['receipt'],
     isFree: (space: Space) => boolean,
+    /** For the entry with the receipt. */
+    decider = commit.caller,
   ): Promise<boolean> {
     const { cacheGroup, proposer } = this.#deps
     for (const { parts, removalCount, ...changes } of all.toReversed()) {
@@ -187,7 +189,11 @@ export class LargeCommits {
         evict: space === 'cache' && cacheGroup.figures.evicts,
         receipt: space === commit.spaces[0] ? receipt : null,
       } as const
-      const result = await proposer.submitFor(commit.caller, command, commit.isWanted)
+      const result = await proposer.submitFor(
+        command.receipt === null ? commit.caller : decider,
+        command,
+        commit.isWanted,
+      )
       if (!result.ok && result.code === 'KEY_EXISTS') return false
       appliedOf(result)
     }

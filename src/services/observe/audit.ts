@@ -1,5 +1,6 @@
 // The audit log: describes the changes of a request for it, lists its records, and writes them to the log of the node that handled the
 // request.
+import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { LIMIT_CHANGES } from '../../contract/entity-routes.ts'
@@ -47,18 +48,30 @@ export class AuditService implements ChangeListener {
     return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
   }
 
-  /** Records that a request, which another node may have received, removes the keys with a stored prefix. */
-  noteFlush(
-    entityId: EntityId,
-    origin: AuditTrail['origin'],
-    { afterIndex, prefix, removedCount, space }: FlushedPrefix,
-  ): Promise<void> {
-    return requestTrail(this.#deps, entityId, origin).note({
+  /**
+   * For a flush that another node may have received. `trail` makes the deciding command write the record of the first prefix. `noteOthers`
+   * adds the rest afterward, because a command has only one record.
+   */
+  ofFlush(entityId: EntityId, origin: AuditTrail['origin'], all: readonly FlushedPrefix[]) {
+    const changes = all.map(({ afterIndex, prefix, removedCount, space }) => ({
       action: VALUES_DELETED,
       entity: nameOf(entityId, this.#deps.reader),
       target: shownKey(prefix),
       details: { db: databaseOfKey(space, prefix).number, removed: removedCount, after_revision: afterIndex },
-    })
+    }))
+    const trail = requestTrail(this.#deps, entityId, origin)
+    return {
+      trail: {
+        ...trail,
+        audited: (command) => ({
+          ...trail.audited(command),
+          note: encodeAuditNote({ ...must(changes[0], 'it has removed keys'), ...origin }),
+        }),
+      } satisfies AuditTrail,
+      async noteOthers(isFirstWritten: boolean): Promise<void> {
+        for (const change of changes.slice(Number(isFirstWritten))) await trail.note(change)
+      },
+    }
   }
 
   /** Describes the changes that this node makes without a request. */

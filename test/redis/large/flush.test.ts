@@ -1,4 +1,6 @@
 // A flush happens at one moment, whatever its size and its route.
+import { insiError } from '../../../src/contract/errors.ts'
+import type { Command } from '../../../src/state/commands/commands.ts'
 import { ENTRY_ROOM } from '../../../src/redis/executor/room.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -75,8 +77,10 @@ test.each([SMALL, LARGE])(
   async (count) => {
     await fill(count)
     await client.send('RPUSH', 'list', ...Array.from({ length: 3_000 }, (_, at) => `element ${at}`))
-    await run('MULTI; MOVE list 2; FLUSHDB; EXEC')
+    expect((await run('MULTI; MOVE list 2; FLUSHDB; EXEC')).at(-1)).toEqual([1, 'OK'])
 
+    expect((await run('SELECT 2; LRANGE list 0 -1')).at(-1)).toHaveLength(3_000)
+    // Released pages are removed like expired keys.
     expect(node.http.parts.reader.expiredEntities(Date.now() + 1_000)).not.toContain(
       (await node.http.services.authenticator.authenticate(key)).entityId,
     )
@@ -108,6 +112,25 @@ test.each([SMALL, LARGE])(
     ])
   },
 )
+
+test.each([
+  ['FLUSHDB', SMALL],
+  ['FLUSHALL', SMALL],
+  ['FLUSHDB', LARGE],
+])('%s of %d keys has its audit record in the entry that decides it', async (line, count) => {
+  await fill(count)
+  await run('SELECT 1; SET cached 1; SELECT 0')
+  const { proposer } = node.http.services
+  const submit = proposer.submit.bind(proposer)
+  const isAudited = (command: Command): boolean =>
+    command.type === 'audited' || ('command' in command && isAudited(command.command))
+  proposer.submit = (command, isWanted) =>
+    isAudited(command) ? Promise.reject(insiError('DISK_FULL')) : submit(command, isWanted)
+  const reply = await client.line(line).finally(() => (proposer.submit = submit))
+
+  expect([reply, await (await node.connect(key)).line('DBSIZE')]).toEqual([expect.any(Error), count])
+  expect(await auditRecords(1)).toMatchObject([{ action: 'entity.create' }])
+})
 
 test('the room that a flush needs does not grow with its keys', async () => {
   await fill(LARGE)

@@ -12,6 +12,7 @@ import { startSteeredNode } from '../../support/nodes/steered-node.ts'
 import type { Steering } from '../../support/nodes/steered-node.ts'
 
 const LARGE = 'for i = 1, 5000 do redis.call("SET", "k" .. i, "x") end return redis.call("INCR", "n")'
+/** A token's batch with this text takes almost 5 s. */
 const SLOW = 'return redis.call("INCR", "slow")'
 
 let node: RedisNode
@@ -85,8 +86,9 @@ describe('a command that waits for its turn', () => {
 })
 
 describe('a signed token', () => {
-  /** Batches with SLOW take 5 s from now on. */
+  afterEach(() => void (steering.clock.isFrozen = false))
   beforeEach(() => {
+    steering.clock.isFrozen = true
     steering.afterBatch = ({ requests }, time) => {
       if (time !== undefined && requests.some(({ jobs }) => jobs.includes(SLOW))) time.usedMs += 4_900
     }
@@ -96,7 +98,7 @@ describe('a signed token', () => {
     for (let count = 0; count < 5; count += 1) expect(await client.send(...command)).not.toBeInstanceOf(Error)
   }
 
-  test('rests after a slow script, on all of its connections, while the rest of its tenant goes on', async () => {
+  test('has a cooldown after a slow script, on all of its connections, while the rest of its tenant goes on', async () => {
     const token = await signed()
     const [first, second, backend] = [await node.connect(token), await node.connect(token), await node.connect(key)]
     expect(await first.send('EVAL', SLOW, 0)).toBe(1)
@@ -109,7 +111,7 @@ describe('a signed token', () => {
     expect(await again.reply).toBe(2)
   })
 
-  test('cannot avoid its rest by getting new tokens, and does not stop the plain commands of other pages', async () => {
+  test('cannot avoid its cooldown by getting new tokens, and does not stop the plain commands of other pages', async () => {
     const backend = await node.connect(key)
     for (const count of [1, 2]) expect(await (await page()).send('EVAL', SLOW, 0)).toBe(count)
     const third = watched((await page()).send('EVAL', SLOW, 0))
@@ -122,7 +124,18 @@ describe('a signed token', () => {
     expect(await third.reply).toBe(3)
   })
 
-  test('is refused if it expires while it rests', async () => {
+  test('cannot avoid its cooldown with slow plain commands either', async () => {
+    const backend = await node.connect(key)
+    for (const count of [1, 2, 3, 4]) expect(await (await page()).send('LPUSH', 'list', SLOW)).toBe(count)
+    const last = watched((await page()).send('LPUSH', 'list', SLOW))
+
+    await goOn(backend)
+    expect(last.isDone).toBe(false)
+    steering.clock.skip(30_000)
+    expect(await last.reply).toBe(5)
+  })
+
+  test('is refused if it expires during its cooldown', async () => {
     const [client, backend] = [await node.connect(await signed()), await node.connect(key)]
     await client.send('EVAL', SLOW, 0)
     const again = client.send('EVAL', SLOW, 0)

@@ -13,7 +13,7 @@ const SERVED = [...COMMANDS.values()]
 const NAME_COUNT = 2 * BRIEF_KEYS_MAX
 /** Of the strings in replies. All descriptions of COMMAND DOCS have fewer. */
 const STRINGS_PER_TURN_MAX = 8_000
-const TOO_MANY = /^ERR the command has too many (arguments|bytes)/
+const TOO_MANY = /^ERR the command (has too many arguments|is too large)/
 
 const times = <Item>(count: number, itemAt: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => itemAt(at))

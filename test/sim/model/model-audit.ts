@@ -22,7 +22,8 @@ export class ModelAudit {
     const before = facts()
     const result = apply()
     const { type } = command.command
-    const isNew = type === 'limits.set' || facts() !== before
+    const isFlush = type === 'commit.check' || (type === 'guarded' && result.ok && result.succeeded === true)
+    const isNew = type === 'limits.set' || isFlush || facts() !== before
     if (!result.ok || !(type === 'kv.delete-range' ? (result.removedCount ?? 0) > 0 : isNew)) return result
     const first = this.records.get(command.continues)
     const removedCount = (result.removedCount ?? 0) + (first?.removedCount ?? 0)

@@ -11,13 +11,14 @@ class SkippingClock implements Clock {
   readonly every: Clock['every'] = (...args) => systemClock.every(...args)
   readonly #timers = new Set<() => void>()
   #skippedMs = 0
+  #frozenAtMs: number | null = null
 
   nowMs(): number {
     return systemClock.nowMs() + this.#skippedMs
   }
 
   monotonicMs(): number {
-    return systemClock.monotonicMs() + this.#skippedMs
+    return (this.#frozenAtMs ?? systemClock.monotonicMs()) + this.#skippedMs
   }
 
   after(...[delayMs, callback, options]: Parameters<Clock['after']>): ReturnType<Clock['after']> {
@@ -29,6 +30,11 @@ class SkippingClock implements Clock {
     let timer = start()
     this.#timers.add(renew)
     return { cancel }
+  }
+
+  /** While it is frozen, durations only count the time that is skipped. Timers still fire. */
+  set isFrozen(isFrozen: boolean) {
+    this.#frozenAtMs = isFrozen ? systemClock.monotonicMs() : null
   }
 
   skip(durationMs: number): void {
