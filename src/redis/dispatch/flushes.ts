@@ -1,7 +1,11 @@
 // Sends a flush to the executor, and makes sure that the audit log has it.
+import { InsiError, asError } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import { requireAccess } from '../../services/authorization/grants.ts'
 import { VALUES_DELETED } from '../../services/core/audit-note.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { databasesInBits } from '../../state/database-keys.ts'
+import { databasesOf, prefixesOf } from '../cluster/stored-keys.ts'
 import { routeOf } from '../commands/access.ts'
 import { UNWANTED } from '../executor/formats.ts'
 import type { RedisConnection } from '../session/connection.ts'
@@ -14,12 +18,33 @@ export async function runFlush(errand: Errand, request: Request): Promise<void> 
   const isAudited = request.context.space === 'value' || request.command.name === 'FLUSHALL'
   const auditOrigin = isAudited ? JSON.stringify(auditedCallerOf(connection).audit?.origin) : ''
   const job = { ...jobOf(errand, [partOf(request)]), auditOrigin, isWanted: () => !connection.hasQuit }
-  const outcome = await jobs
-    .run(job)
-    .catch((error: unknown) => (error === UNWANTED ? null : Promise.reject(error as Error)))
-  if (outcome === null) return
+  const outcome = await jobs.run(job).catch(asError)
+  if (outcome === UNWANTED) return
+  if (outcome instanceof InsiError && outcome.code === 'UPGRADE_PENDING')
+    return answer(request, await flushInSteps(errand, request))
+  if (outcome instanceof Error) throw outcome
   if (isAudited) report(outcome)
   answer(request, replyOf(outcome))
+}
+
+/** While a cluster keeps the formats of 0.1.0, it has no large commits. The job has already checked the command. */
+async function flushInSteps({ connection }: Errand, { command, context }: Request): Promise<Buffer> {
+  const { services } = connection.deps
+  const audited = connection.auditedCaller(routeOf('deleteRange', context.space))
+  const all = command.name === 'FLUSHALL' ? databasesOf(connection.deps, audited) : [connection.database]
+  let hasDeleted = false
+  try {
+    for (const database of all) {
+      const access = requireAccess(audited, routeOf('deleteRange', database.space))
+      services.settings.requireFlushable(audited, database.space)
+      const store = database.space === 'value' ? services.values : services.cache
+      for (const prefix of prefixesOf({ access, database }))
+        for (let isDone = false; !isDone; hasDeleted = true) isDone = (await store.deleteRange(audited, prefix)).done
+    }
+  } catch (error) {
+    throw hasDeleted ? insiError('OUTCOME_UNKNOWN') : error
+  }
+  return Buffer.from('+OK\r\n')
 }
 
 /** Adds the databases that a job has flushed to the audit log. An older leader gives no `afterIndex`. */
