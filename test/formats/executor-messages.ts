@@ -36,9 +36,8 @@ const WORK = {
   parcelBytes: 0,
   auditOrigin: '',
   canStepAside: false,
-  tokenId: '',
+  isToken: false,
   tokenEndsAtMs: 0,
-  isPlain: false,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

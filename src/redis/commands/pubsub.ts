@@ -16,7 +16,8 @@ import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
 import { applied } from './plan.ts'
 
-const IN_TURNS: More = { argumentsMax: Infinity }
+/** Twice as many as a connection can subscribe to. */
+const IN_TURNS: More = { argumentsMax: 200_000 }
 const ENDING: More = { ...IN_TURNS, flags: ['while-subscribed', 'not-over-http'] }
 const READING: More = { access: 'subscribe' }
 const COUNTING: More = { ...IN_TURNS, ...READING }

@@ -52,7 +52,8 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   const job = { grants: caller.grants, version: out.version, number: database.number, watched: [], commands, ...more }
   const hints: Place[] = [...job.watched]
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
-  return { caller, connectionId: connection.id, hints, job }
+  const isWanted = (): boolean => !connection.isClosed
+  return { caller, connectionId: connection.id, checkClient: connection.closeIfAbandoned, isWanted, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {

@@ -84,8 +84,7 @@ async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNul
   connection.hasWaited = true
   if (!connection.isClosed) await connection.flush()
   await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
-  // A client that has given up sends its commands again.
-  if (connection.isClosed || (connection.hasHungUp && !connection.memory.isForRequest)) connection.destroy()
+  connection.closeIfAbandoned()
   await connection.flush()
   requireValid(connection)
 }

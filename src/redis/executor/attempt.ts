@@ -117,6 +117,7 @@ export class Attempt {
       notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
       jobCountMax,
+      isBrief: time?.isBrief === true,
       room,
       events: config.events,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),

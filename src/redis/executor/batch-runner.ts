@@ -147,7 +147,7 @@ export class BatchRunner {
     const nowMs = this.#deps.services.clock.nowMs()
     return batch.filter((one) => {
       if (endings.has(one)) return false
-      const isExpired = one.tokenId !== '' && one.tokenEndsAtMs <= nowMs
+      const isExpired = one.tokenEndsAtMs !== 0 && one.tokenEndsAtMs <= nowMs
       const ending = this.#receipts.recall(one.request) ?? (isExpired ? refusedWith('AUTHENTICATION_FAILED') : null)
       if (ending !== null) endings.set(one, ending)
       return ending === null

@@ -34,7 +34,10 @@ function ask(question: Buffer): Buffer {
 
 function serve(readValue?: ReadValue): void {
   parentPort?.on('message', (batch: Uint8Array) => {
-    send(runBatch(lua, bufferOf(batch), ask, readValue, onProgress), { isDone: true })
+    const before = process.threadCpuUsage()
+    const effects = runBatch(lua, bufferOf(batch), ask, readValue, onProgress)
+    const { system, user } = process.threadCpuUsage(before)
+    send(effects, { isDone: true, processorMs: (system + user) / 1000 })
     // Its memory never shrinks.
     if (lua.sizeBytes > ENTRY_ROOM.memoryBytesMax) lua = new Lua()
     if (garbage !== null) setImmediate(() => garbage.onIdle())

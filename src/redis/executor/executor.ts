@@ -16,15 +16,13 @@ import { LargeTurns } from './large-turns.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsAnswer, JobsRequest, Pending } from './pending-request.ts'
 import { Receipts } from './receipts.ts'
-import { firstState, nextStep } from './request-state.ts'
+import { firstState, isBrief, nextStep } from './request-state.ts'
 import type { Ending, RequestState } from './request-state.ts'
 import { TokenPace } from './token-pace.ts'
 
 export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
 
-/** Each signed token has its own requests. */
-const REQUESTS_PER_BATCH_MAX = 128
-const WORK_BYTES_PER_BATCH_MAX = 8 * 1024 * 1024
+const REQUESTS_PER_BATCH_MAX = 8
 const PAUSE_POLL_MS = 100
 
 interface Queued {
@@ -81,7 +79,7 @@ export class Executor {
       isLocal,
       address,
       seed: this.#deps.random.int(SEED_COUNT),
-      time: work.tokenId === '' ? undefined : { usedMs: 0 },
+      time: work.isToken ? { isBrief: isBrief(work), usedMs: 0 } : undefined,
       done: Promise.withResolvers(),
       state: firstState(work, isLocal || work.isReader ? [] : [request.space]),
     }
@@ -133,41 +131,26 @@ export class Executor {
     this.#queues.set(id, queue)
     for (let next = queue[0]; next !== undefined;) {
       const first: Pending = next.one
-      await this.#runBatch(this.#batchOf(first, queue))
+      await this.#runBatch(batchOf(first, queue))
       for (const queued of queue.splice(0)) {
         if (queued.one.state?.turn === queued.turn && !this.#pace.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
       }
       // However many tokens are waiting, an API key waits for only one of their batches.
-      next = (first.tokenId === '' ? undefined : queue.find(({ one }) => one.tokenId === '')) ?? queue[0]
+      next = (first.isToken ? queue.find(({ one }) => !one.isToken) : undefined) ?? queue[0]
     }
     this.#queues.delete(id)
   }
 
-  /** A commit is checked against one API key. */
-  #batchOf(first: Pending, queue: readonly Queued[]): Batch {
-    const batch: [Pending, ...Pending[]] = [first]
-    const canShare = (one: Pending): boolean => one.state?.shares === 'batch' && !this.#pace.isSuspect(one)
-    let sizeBytes = first.jobs.length
-    for (const { one } of canShare(first) ? queue : []) {
-      if (batch.length === REQUESTS_PER_BATCH_MAX || sizeBytes >= WORK_BYTES_PER_BATCH_MAX) break
-      if (one === first || !canShare(one) || kindOf(one) !== kindOf(first)) continue
-      batch.push(one)
-      sizeBytes += one.jobs.length
-    }
-    return batch
-  }
-
   /** Signed tokens pay for their time in a thread. A large job also delays its entity while it commits. */
   async #runBatch(batch: Batch): Promise<void> {
-    const [{ state, time }] = batch
+    const [first] = batch
+    const { state, time } = first
     const { clock } = this.#deps
     const [startMs, startUsedMs] = [clock.monotonicMs(), time?.usedMs ?? 0]
     const { delivered, endings } = await this.#runner.run(batch)
-    if (time !== undefined && state?.size === 'ordinary')
-      this.#pace.charge(batch, 'ordinary', time.usedMs - startUsedMs)
-    else if (time !== undefined && state?.turn === 'held')
-      this.#pace.charge(batch, state.size, clock.monotonicMs() - startMs)
+    if (time !== undefined)
+      this.#pace.charge(first, state?.turn === 'held' ? clock.monotonicMs() - startMs : time.usedMs - startUsedMs)
     for (const [one, ending] of endings) advance(one, ending)
     if (delivered !== undefined) await delivered
   }
@@ -184,5 +167,13 @@ function advance(one: Pending, ending: Ending): void {
   else if (one.time !== undefined && ending.type === 'failed' && step.state.size === state.size) one.time.usedMs = 0
 }
 
-const kindOf = ({ isLocal, request, tokenId }: Pending): string =>
-  `${isLocal} ${request.term} ${request.keyUuid} ${tokenId === ''}`
+/** A commit is checked against one API key. The slow jobs of tokens each have their own time. */
+function batchOf(first: Pending, queue: readonly Queued[]): Batch {
+  const canShare = ({ state, time }: Pending): boolean => state?.shares === 'batch' && time?.isBrief !== false
+  const kindOf = ({ isLocal, isToken, request }: Pending): string =>
+    `${isLocal} ${isToken} ${request.term} ${request.keyUuid}`
+  const others = canShare(first)
+    ? queue.filter(({ one }) => one !== first && canShare(one) && kindOf(one) === kindOf(first))
+    : []
+  return [first, ...others.slice(0, REQUESTS_PER_BATCH_MAX - 1).map(({ one }) => one)]
+}

@@ -98,12 +98,14 @@ export interface Submitted {
   readonly isWanted?: () => boolean
   /** Jobs from the same connection keep their order. */
   readonly connectionId: number
+  /** Closes the connection if its client has left. Call this after a long wait. */
+  readonly checkClient?: () => void
   /** See `workFormat`. */
   readonly auditOrigin?: string
 }
 
 /** The job has not run, because it was no longer wanted. */
-export const UNWANTED = new Error('the job is not wanted')
+export const UNWANTED = new RedisError('ERR the connection was closed')
 
 export const workFormat = payloadOf(
   'jobs',
@@ -121,13 +123,12 @@ export const workFormat = payloadOf(
     parcelBytes: added(uint, 0),
     /** For a flush that is the only job: who has sent it, as JSON. The leader then writes its audit records. */
     auditOrigin: added(string, ''),
-    /** If the first job has to wait for its turn, the answer can have no outcomes. The sender then gives it another lane. */
+    /** If the first job has to wait for its turn or is not brief, the answer can have no outcomes. The sender then gives it another lane. */
     canStepAside: added(boolean, false),
-    /** For a signed token: its ID, and when it expires. */
-    tokenId: added(string, ''),
+    /** The jobs come from signed tokens. If they can step aside, they only run as brief ones. See token-pace.ts. */
+    isToken: added(boolean, false),
+    /** When the token expires. 0 if the jobs can come from several. */
     tokenEndsAtMs: added(uint, 0),
-    /** A signed token has sent no script and no transaction. */
-    isPlain: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -269,6 +270,8 @@ export const batchFormat = payloadOf(
     notifyBits: uint,
     isProtected: boolean,
     jobCountMax: uint,
+    /** A job that takes more than a moment has no room. */
+    isBrief: boolean,
     room,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),
     /** The IDs of new collections begin with these random bytes. */
@@ -373,6 +376,8 @@ export type Pool = (typeof POOLS)[number]
 
 /** The time that the job of a signed token has used in all of its attempts. The engine adds to it. */
 export interface TokenTime {
+  /** The engine then rejects with NoRoom after a short time, and only adds processor time. */
+  readonly isBrief: boolean
   usedMs: number
 }
 

@@ -134,6 +134,7 @@ export class JobRun {
     const { batch, job, overlay } = this.#parts
     const { access, list, plan, run } = entry
     overlay.tidy()
+    overlay.onCommand?.()
     if (entry.name === 'SELECT') {
       scope.number = null
       scope.number = databaseNumberOf(args.map(bytesOf)[1])

@@ -1,5 +1,5 @@
-// Takes the jobs of this node's clients to the executor. The jobs of an API key or signed token in one space form a lane, which has one
-// request at a time. Jobs that arrive in the meantime share the next one.
+// Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
+// Jobs that arrive in the meantime share the next one. The key's signed tokens have another lane, and a job that has to wait gets its own.
 import { whenGathered } from '../../services/keys/gathering.ts'
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
@@ -10,6 +10,7 @@ import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
+import { Turns } from '../../services/fairness/turns.ts'
 import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
@@ -34,13 +35,20 @@ const FETCHES_MAX = 5
 /** Receipts are forgotten by the age of their lane's ID, so a lane soon gets a new one. */
 const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
-const SIDE_LANE = 'side '
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
   isAlone: boolean
+}
+
+interface Lane {
+  /** Null for a request that runs on this node. */
+  readonly name: string | null
+  readonly space: Space
+  /** Its jobs step aside instead of waiting. */
+  readonly isShared: boolean
 }
 
 type LeaderAnswer = JobsAnswer & Pick<Attempt, 'address'>
@@ -52,6 +60,7 @@ export class JobSender {
   /** Only contains the lanes that have jobs. */
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
+  readonly #slowTurns = new Turns<string>({ runningMax: 1, waitingMax: Infinity })
   #sequence = 0
   #sideLaneCount = 0
 
@@ -63,58 +72,89 @@ export class JobSender {
 
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
-    const { entityId, presentedKeyUuid, tokenId } = submitted.caller
-    const { space } = this.#deps.reader.databaseOf(entityId, submitted.job.number)
-    const lane = `${space} ${entityId} ${tokenId ?? presentedKeyUuid}`
+    const { caller } = submitted
+    const { space } = this.#deps.reader.databaseOf(caller.entityId, submitted.job.number)
+    // A signed token can have fewer permissions than its key.
+    const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${caller.tokenId !== undefined} ${mayWriteKeys(caller)}`
     const done = Promise.withResolvers<Outcome>()
-    const [queue, waiting] = [this.#lanes.get(lane), { ...submitted, done, isAlone: false }]
-    if (submitted.auditOrigin !== undefined) this.#runAside(space, [waiting])
-    else if (queue === undefined) void this.#runLane(lane, space, [waiting])
+    const [queue, waiting] = [this.#lanes.get(name), { ...submitted, done, isAlone: false }]
+    if (submitted.auditOrigin !== undefined) void this.#runAside(space, [waiting])
+    else if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [waiting])
     else if (queue.length < JOBS_PER_LANE_MAX) queue.push(waiting)
     else done.reject(insiError('OVERLOADED'))
     return done.promise
   }
 
-  /** Gives jobs a lane that no others join. */
-  #runAside(space: Space, jobs: Waiting[]): void {
-    this.#sideLaneCount += 1
-    void this.#runLane(`${SIDE_LANE}${this.#sideLaneCount}`, space, jobs)
-  }
-
   /** Runs a job that changes nothing on this node. */
   async runHere(submitted: Submitted): Promise<Outcome> {
     const { space } = this.#deps.reader.databaseOf(submitted.caller.entityId, submitted.job.number)
-    const { outcomes } = await this.#withRequest('', space, [submitted], (request) => this.#executor.runHere(request))
-    const outcome = outcomeOf(must(outcomes[0], 'the first job has run'))
+    const run = (isShared: boolean) =>
+      this.#withRequest({ name: null, space, isShared }, [submitted], (request) => this.#executor.runHere(request))
+    const [brief] = submitted.caller.tokenId === undefined ? [] : (await run(true)).outcomes
+    const encoded =
+      brief ??
+      (
+        await this.#inSlowTurn(submitted, 'here', () =>
+          submitted.isWanted?.() === false ? Promise.reject(UNWANTED) : run(false),
+        )
+      ).outcomes[0]
+    const outcome = outcomeOf(must(encoded, 'the first job has run'))
     if (outcome instanceof Error) throw outcome
     return outcome
   }
 
-  async #runLane(lane: string, space: Space, queue: Waiting[]): Promise<void> {
-    this.#lanes.set(lane, queue)
+  async #runLane(lane: Lane & { readonly name: string }, queue: Waiting[]): Promise<void> {
+    this.#lanes.set(lane.name, queue)
     while (queue.length > 0) {
       // Other connections may have sent jobs at the same time.
       await new Promise<void>((resolve) => whenGathered(this.#deps.replicator.channel, queue, resolve))
-      const taken = queue.splice(0, countWithRoom(queue)).filter((one) => this.#isWanted(one))
-      if (taken.length === 0) continue
-      const outcomes = await this.#outcomesOf(lane, space, taken).catch((error: unknown) =>
-        taken.map(() => asError(error)),
-      )
-      for (const [at, outcome] of outcomes.entries()) {
-        if (outcome instanceof Error) taken[at]?.done.reject(outcome)
-        else taken[at]?.done.resolve(outcome)
-      }
-      queue.unshift(...taken.slice(outcomes.length))
-      if (outcomes.length > 0) continue
-      // The first job has to wait for its turn, and only the rest of its connection has to wait with it.
-      const [all, id] = [queue.splice(0), taken[0]?.connectionId]
-      for (const one of all) if (one.connectionId !== id) queue.push(one)
-      this.#runAside(
-        space,
-        all.filter((one) => one.connectionId === id),
-      )
+      if (await this.#sendNext(lane, queue)) continue
+      // The first job has to wait, and only the rest of its connection has to wait with it.
+      const all = queue.splice(0)
+      const isOwn = (one: Waiting): boolean => one.connectionId === all[0]?.connectionId
+      for (const one of all) if (!isOwn(one)) queue.push(one)
+      void this.#runAside(lane.space, all.filter(isOwn))
     }
-    this.#lanes.delete(lane)
+    this.#lanes.delete(lane.name)
+  }
+
+  /** Gives the jobs of a connection a lane that no others join. */
+  async #runAside(space: Space, queue: Waiting[]): Promise<void> {
+    this.#sideLaneCount += 1
+    const lane = { name: `side ${this.#sideLaneCount}`, space, isShared: false }
+    for (let [first] = queue; first !== undefined; [first] = queue)
+      await this.#inSlowTurn(first, 'leader', () => this.#sendNext(lane, queue))
+  }
+
+  /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
+  #inSlowTurn<Result>(
+    { caller, checkClient }: Submitted,
+    place: 'here' | 'leader',
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const { entityId, tokenId } = caller
+    if (tokenId === undefined) return work()
+    const [own, shared] = [`${place} ${tokenId}`, `${place} ${entityId} ${mayWriteKeys(caller)}`]
+    const mustWait = !this.#slowTurns.isFree(own) || !this.#slowTurns.isFree(shared)
+    return this.#slowTurns.run(own, () =>
+      this.#slowTurns.run(shared, () => {
+        if (mustWait) checkClient?.()
+        return work()
+      }),
+    )
+  }
+
+  /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
+  async #sendNext(lane: Lane, queue: Waiting[]): Promise<boolean> {
+    const taken = queue.splice(0, countWithRoom(queue)).filter((one) => this.#isWanted(one))
+    if (taken.length === 0) return true
+    const outcomes = await this.#outcomesOf(lane, taken).catch((error: unknown) => taken.map(() => asError(error)))
+    for (const [at, outcome] of outcomes.entries()) {
+      if (outcome instanceof Error) taken[at]?.done.reject(outcome)
+      else taken[at]?.done.resolve(outcome)
+    }
+    queue.unshift(...taken.slice(outcomes.length))
+    return outcomes.length > 0
   }
 
   /** Rejects the job otherwise. */
@@ -127,8 +167,8 @@ export class JobSender {
   }
 
   /** Those of the first jobs. */
-  async #outcomesOf(lane: string, space: Space, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
-    const { isAlone, outcomes } = await this.#withRequest(lane, space, taken, (request) => this.#fetchAnswer(request))
+  async #outcomesOf(lane: Lane, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
+    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) => this.#fetchAnswer(request))
     for (const one of taken) one.isAlone ||= isAlone
     return outcomes
   }
@@ -192,10 +232,8 @@ export class JobSender {
     throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
   }
 
-  /** `lane` is empty for a request that runs on this node. */
   async #withRequest<Result>(
-    lane: string,
-    space: Space,
+    lane: Lane,
     all: readonly Submitted[],
     send: (request: JobsRequest) => Promise<Result>,
   ): Promise<Result> {
@@ -207,25 +245,24 @@ export class JobSender {
     )
     const parcelBytes = pieces.reduce((sum, { length }) => sum + length, 0)
     if (parcelBytes <= this.#deps.thresholds.workBytesMax)
-      return send(this.#requestOf(lane, space, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
+      return send(this.#requestOf(lane, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
     if (
-      lane !== '' &&
+      lane.name !== null &&
       Math.min(channel.commandVersion, channel.leaderCommandVersion ?? Infinity) < LARGE_COMMITS_VERSION
     )
       throw insiError('UPGRADE_PENDING')
     const { id } = parcels.offer(pieces, LARGE_COMMAND_WAIT_MS_MAX)
-    const request = this.#requestOf(lane, space, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
+    const request = this.#requestOf(lane, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
     return services.locks.excusing(request.entityId, send(request)).finally(() => parcels.confirm(null, id))
   }
 
   #requestOf(
-    lane: string,
-    space: Space,
+    lane: Lane,
     all: readonly Submitted[],
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
     const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
-    const { endsAtMs, entityId, kind, presentedKeyUuid, tokenId = '' } = caller
+    const { endsAtMs, entityId, kind, presentedKeyUuid, tokenId } = caller
     const { clock, services } = this.#deps
     const hints = new Map<string, Place>()
     for (const one of all)
@@ -237,15 +274,15 @@ export class JobSender {
       jobCount: all.length,
       isReader: !mayWriteKeys(caller),
       auditOrigin,
-      canStepAside: lane !== '' && !lane.startsWith(SIDE_LANE),
-      tokenId,
-      tokenEndsAtMs: endsAtMs === null ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
-      isPlain: tokenId !== '' && all.every(({ job }) => job.commands.length === 1 && job.commands[0]?.text === null),
+      canStepAside: lane.isShared,
+      isToken: tokenId !== undefined,
+      tokenEndsAtMs:
+        endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       ...content,
     })
     this.#sequence += 1
-    const name = { laneId: this.#idOf(lane), sequence: this.#sequence, term: 0, isRepeated: false }
-    return { ...name, entityId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space, work }
+    const name = { laneId: this.#idOf(lane.name ?? ''), sequence: this.#sequence, term: 0, isRepeated: false }
+    return { ...name, entityId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space: lane.space, work }
   }
 
   #idOf(lane: string): Buffer {

@@ -71,6 +71,8 @@ export class Overlay {
   tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
+  /** Called before each command. */
+  onCommand: (() => void) | undefined
   /** Called with the size of all that has been read and changed so far. */
   onProgress: ((sizeBytes: number) => void) | undefined
 

@@ -1,7 +1,8 @@
 // Decides what becomes of a request after a batch. It either gets its answer, or runs again in a new state. Each state only moves forward,
 // so no request can loop.
 //
-//   size:    ordinary --no room--> large --no room--> huge        without a lock, ordinary --no room--> huge
+//   size:    brief --no room--> answered without outcomes         only for signed tokens, see token-pace.ts
+//            ordinary --no room--> large --no room--> huge        without a lock, ordinary --no room--> huge
 //   shares:  batch --failed--> request --failed--> nothing --failed--> the job's own error
 //   spaces:  its own --needs both--> both
 //
@@ -13,7 +14,7 @@ import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
-import { isUnavailable } from '../protocol/errors.ts'
+import { NoRoom, isUnavailable } from '../protocol/errors.ts'
 import { failedOutcome } from './formats.ts'
 import type { Work } from './formats.ts'
 import { ENTRY_ROOM } from './room.ts'
@@ -56,7 +57,11 @@ export type Step =
   | { readonly type: 'reject'; readonly error: unknown }
   | { readonly type: 'again'; readonly state: RequestState }
 
-type Facts = Pick<Work, 'auditOrigin' | 'canStepAside' | 'jobCount' | 'parcelBytes' | 'parcelId'>
+type Facts = Pick<Work, 'auditOrigin' | 'canStepAside' | 'isToken' | 'jobCount' | 'parcelBytes' | 'parcelId'>
+
+const STEP_ASIDE: Step = { type: 'answer', outcomes: [] }
+
+export const isBrief = ({ canStepAside, isToken }: Facts): boolean => isToken && canStepAside
 
 export function firstState(work: Facts, spaces: readonly Space[]): RequestState {
   // The audit records of a flush must not be written again because of another request.
@@ -82,12 +87,12 @@ export function nextStep(work: Facts, state: RequestState, ending: Ending): Step
     case 'half-applied':
       return { type: 'again', state }
     case 'no-room':
-      return { type: 'again', state: grown(work, state) }
+      return withMoreRoom(work, state)
     case 'needs-both-spaces':
       return { type: 'again', state: { ...state, spaces: BOTH_SPACES } }
     case 'no-turn':
       assert(state.size !== 'ordinary' && state.turn === 'none', 'only a large job without a turn asks for one')
-      if (ending.isTaken && work.canStepAside) return { type: 'answer', outcomes: [] }
+      if (isBrief(work) || (ending.isTaken && work.canStepAside)) return STEP_ASIDE
       return { type: 'again', state: { ...state, turn: 'wanted' } }
     case 'failed':
       return afterFailure(work, state, ending)
@@ -105,9 +110,12 @@ function afterFailure(
   if (isOrdinary && isShared) return { type: 'again', state: { ...state, shares: 'request' } }
   if (isOrdinary && state.shares !== 'nothing' && work.jobCount > 1)
     return { type: 'again', state: { ...state, shares: 'nothing' } }
-  if (isOrdinary && isTooLargeForEntry(error)) return { type: 'again', state: grown(work, state) }
+  if (isOrdinary && needsRoom(error)) return withMoreRoom(work, state)
   return { type: 'answer', outcomes: [failedOutcome(error)] }
 }
+
+const withMoreRoom = (work: Facts, state: RequestState): Step =>
+  isBrief(work) ? STEP_ASIDE : { type: 'again', state: grown(work, state) }
 
 /** Without a lock, a large job would have hardly more room than an ordinary one. */
 function grown({ parcelBytes }: Facts, { shares, size, spaces }: RequestState): RequestState {
@@ -116,5 +124,6 @@ function grown({ parcelBytes }: Facts, { shares, size, spaces }: RequestState): 
   return { size: isLarge ? 'large' : 'huge', shares: shares === 'batch' ? 'request' : shares, spaces, turn: 'none' }
 }
 
-const isTooLargeForEntry = (error: unknown): boolean =>
-  error instanceof InsiError && (error.code === 'BODY_TOO_LARGE' || error.code === 'TOO_MUCH_STORED_DATA')
+const needsRoom = (error: unknown): boolean =>
+  error instanceof NoRoom ||
+  (error instanceof InsiError && (error.code === 'BODY_TOO_LARGE' || error.code === 'TOO_MUCH_STORED_DATA'))

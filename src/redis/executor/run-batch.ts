@@ -23,6 +23,9 @@ import { RecordFinder } from './record-finder.ts'
 const FULL_STEPS = 5_000_000
 /** The same, so that the reply of the next job still fits into the receipts. */
 const FULL_REPLY_BYTES = 256 * 1024
+/** What a brief job may do, which takes about 10 ms. A batch takes no more jobs after as much. */
+const BRIEF_STEPS = 600_000
+const [VISIT_STEPS, COMMAND_STEPS] = [10, 600]
 const EFFECTS_BYTES = 1024
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
@@ -52,6 +55,15 @@ function effectsOf(
     new RecordFinder(batch, (space, key) => overlay.ask({ type: 'around', space, key }).range, readValue),
   )
   overlay.onProgress = onProgress
+  const brief = { stepCount: 0, countMax: 0 }
+  const spend = (stepCount: number): void => {
+    if ((brief.stepCount += stepCount) > brief.countMax) throw new NoRoom()
+  }
+  lua.onSteps = batch.isBrief ? spend : undefined
+  if (batch.isBrief) {
+    overlay.onVisit = (count) => spend(count * VISIT_STEPS)
+    overlay.onCommand = () => spend(COMMAND_STEPS)
+  }
   const outcomes: Buffer[][] = []
   let hasNoRoom = false
   let [jobCount, replyBytes] = [0, 0]
@@ -60,6 +72,7 @@ function effectsOf(
   const isFull = (): boolean =>
     jobCount >= batch.jobCountMax ||
     overlay.isFull ||
+    brief.stepCount > BRIEF_STEPS ||
     replyBytes > FULL_REPLY_BYTES ||
     lua.stepCount - startStepCount > FULL_STEPS
   all: for (const { auditOrigin, jobs, seed, spaces } of batch.requests) {
@@ -67,6 +80,7 @@ function effectsOf(
     outcomes.push(own)
     for (const job of decodeJobs(jobs)) {
       const undo = overlay.mark()
+      brief.countMax = brief.stepCount + BRIEF_STEPS
       let outcome: Buffer
       let isCut = false
       try {
@@ -102,5 +116,7 @@ function effectsOf(
       if (isCut || isFull()) break all
     }
   }
+  brief.countMax = Infinity
+  lua.onSteps = undefined
   return { outcomes, hasNoRoom, ...counts, ...overlay.effects(batch.events) }
 }

@@ -15,6 +15,8 @@ export interface ThreadData {
 /** The effects of a batch, or a question. */
 export interface ThreadMessage {
   readonly isDone: boolean
+  /** The processor time that the batch has taken, once it is done. */
+  readonly processorMs?: number
   readonly data: Uint8Array
 }
 

@@ -5,7 +5,7 @@ import { insiError } from '../../contract/errors.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
-import { RedisError } from '../protocol/errors.ts'
+import { NoRoom, RedisError } from '../protocol/errors.ts'
 import { POOLS } from './formats.ts'
 import type { Engine } from './formats.ts'
 import { bufferOf, movable } from './thread-messages.ts'
@@ -20,6 +20,8 @@ const KIB_PER_TIME = 4 * 1024
 /** The timeout also restarts each time the script reads or changes this much, so that it can finish on a busy node. */
 const PROGRESS_KIB = 16
 const TIMES_MAX = 24
+/** For a brief batch whose script is stuck in a function of the interpreter. */
+const BRIEF_MS_MAX = 500
 const CHECK_MS = 250
 const LARGE_IDLE_MS_MAX = 60_000
 
@@ -81,7 +83,7 @@ export class Threads implements Engine {
 
   /** Rejects with a RedisError if the batch takes too long. */
   run(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
-    if (time !== undefined && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
+    if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
     return this.#turns.run(POOLS.indexOf(pool), () => this.#runNow(batch, answer, pool, time))
   }
 
@@ -114,8 +116,10 @@ export class Threads implements Engine {
       if (kib >= progress.kib + PROGRESS_KIB) progress = { kib, afterMs: Math.floor(nowMs - startMs) }
       const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
       const msMax = time === undefined ? Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs) : this.#msMax
-      if (nowMs >= startMs + msMax - (time?.usedMs ?? 0) + longestWaitMs)
-        reject(takesTooLong(msMax, time !== undefined))
+      const usedMs = nowMs - startMs - longestWaitMs
+      if (time?.isBrief === true) {
+        if (usedMs >= BRIEF_MS_MAX) reject(new NoRoom())
+      } else if (usedMs + (time?.usedMs ?? 0) >= msMax) reject(takesTooLong(msMax, time !== undefined))
     })
     const reply = (data: Buffer): void => {
       longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
@@ -131,9 +135,11 @@ export class Threads implements Engine {
     }
     const onExit = (): void => reject(insiError('OVERLOADED', 'The data of this node is being replaced'))
     worker.on('message', onMessage).once('error', reject).once('exit', onExit)
+    let briefMs: number | undefined
     try {
       worker.postMessage(...movable(batch))
-      const { data } = await promise
+      const { data, processorMs } = await promise
+      if (time?.isBrief === true) briefMs = processorMs
       worker.off('error', reject)
       this.#keep(thread)
       return bufferOf(data)
@@ -144,7 +150,7 @@ export class Threads implements Engine {
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
-      if (time !== undefined) time.usedMs += Math.max(0, this.#clock.monotonicMs() - startMs - longestWaitMs)
+      if (time !== undefined) time.usedMs += briefMs ?? Math.max(0, this.#clock.monotonicMs() - startMs - longestWaitMs)
     }
   }
 

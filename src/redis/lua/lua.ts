@@ -129,6 +129,8 @@ export class Lua {
   readonly #dump: number
   /** Of all scripts so far. */
   stepCount = 0
+  /** Called regularly with the number of further steps. It can end the script by throwing. */
+  onSteps: ((count: number) => void) | undefined
   compileCount = 0
   replyBytesMax = MIB
 
@@ -164,7 +166,10 @@ export class Lua {
       return 1
     })
     for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
-    const hook = this.#tableEntry(2, 0, () => void (this.stepCount += STEPS_PER_COUNT))
+    const hook = this.#tableEntry(2, 0, () => {
+      this.stepCount += STEPS_PER_COUNT
+      this.onSteps?.(STEPS_PER_COUNT)
+    })
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
     if (this.#call('lua_pcall', this.#state, 0, 2, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
     this.#dump = this.#call('luaL_ref', this.#state, REGISTRY)

@@ -281,6 +281,11 @@ export class RedisConnection {
     else if (this.blocked?.space === 'cache' && services.cacheGroup.isBehind) this.blocked.waiter.call()
   }
 
+  /** Call this after a long wait. A client that has given up sends its commands again, so they must not run. */
+  readonly closeIfAbandoned = (): void => {
+    if (this.isClosed || (this.hasHungUp && !this.memory.isForRequest)) this.destroy()
+  }
+
   /** Ignores everything that follows. */
   quit(): void {
     this.#hasQuit = true

@@ -11,25 +11,25 @@ interface Line {
 }
 
 /** How long work may wait. After that, its client may have given up and would not expect it to take effect. */
-interface Patience {
+interface Patience<Key> {
   readonly clock: Clock
   readonly waitMsMax: number
   /** The time up to this one does not count. */
-  readonly excusedUntilMs?: (entityId: EntityId) => number
+  readonly excusedUntilMs?: (entityId: Key) => number
 }
 
-interface TurnLimits {
+interface TurnLimits<Key> {
   readonly runningMax: number
   readonly waitingMax: number
-  readonly patience?: Patience
+  readonly patience?: Patience<Key>
 }
 
-export class Turns {
-  readonly #limits: TurnLimits
+export class Turns<Key = EntityId> {
+  readonly #limits: TurnLimits<Key>
   /** Only contains entities that have work. */
-  readonly #lines = new Map<EntityId, Line>()
+  readonly #lines = new Map<Key, Line>()
 
-  constructor(limits: TurnLimits) {
+  constructor(limits: TurnLimits<Key>) {
     this.#limits = limits
   }
 
@@ -37,7 +37,7 @@ export class Turns {
    * Runs `work` when it is its caller's turn. Work heavier than the limit runs alone. Rejects with OVERLOADED if too many are waiting, or
    * if its turn comes too late. In both cases, `work` does not run.
    */
-  async run<Result>(entityId: EntityId, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
+  async run<Result>(entityId: Key, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
     const { patience, waitingMax } = this.#limits
     const weight = Math.max(1, requestedWeight)
     const sinceMs = patience?.clock.monotonicMs() ?? 0
@@ -59,7 +59,7 @@ export class Turns {
   }
 
   /** Whether work would begin at once. */
-  isFree(entityId: EntityId): boolean {
+  isFree(entityId: Key): boolean {
     const line = this.#lines.get(entityId)
     return line === undefined || (line.waiting.length === 0 && this.#fits(line, 1))
   }
@@ -68,7 +68,7 @@ export class Turns {
     return running === 0 || running + weight <= this.#limits.runningMax
   }
 
-  #beginNext(entityId: EntityId, line: Line): void {
+  #beginNext(entityId: Key, line: Line): void {
     for (
       let next = line.waiting.first;
       next !== undefined && this.#fits(line, next.weight);

@@ -3,6 +3,7 @@ import { SignJWT } from 'jose'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { Executor } from '../../../src/redis/executor/executor.ts'
+import type { Batch } from '../../../src/redis/executor/formats.ts'
 import { Threads } from '../../../src/redis/executor/threads.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import type { RedisClient, Reply } from '../../support/connections/redis-client.ts'
@@ -12,8 +13,8 @@ import { startSteeredNode } from '../../support/nodes/steered-node.ts'
 import type { Steering } from '../../support/nodes/steered-node.ts'
 
 const LARGE = 'for i = 1, 5000 do redis.call("SET", "k" .. i, "x") end return redis.call("INCR", "n")'
-/** A token's batch with this text takes almost 5 s. */
-const SLOW = 'return redis.call("INCR", "slow")'
+/** It is not brief, and the test charges 5 s for it. */
+const SLOW = 'for _ = 1, 1e6 do end return redis.call("INCR", "slow")'
 
 let node: RedisNode
 let steering: Steering
@@ -26,10 +27,10 @@ beforeEach(async () => {
 })
 
 let tokenCount = 0
-const signed = (signingKey = key, hourCount = 1): Promise<string> =>
+const signed = (signingKey = key, hourCount = 1, clock: Clock = steering.clock): Promise<string> =>
   new SignJWT({ permissions: ['read', 'write'], jti: String((tokenCount += 1)) })
     .setProtectedHeader({ alg: 'HS256', kid: signingKey.slice(0, 29) })
-    .setExpirationTime(Math.floor(steering.clock.nowMs() / 1000) + hourCount * 3600)
+    .setExpirationTime(Math.floor(clock.nowMs() / 1000) + hourCount * 3600)
     .sign(new TextEncoder().encode(signingKey))
 const page = async (): Promise<RedisClient> => node.connect(await signed())
 
@@ -86,64 +87,123 @@ describe('a command that waits for its turn', () => {
 })
 
 describe('a signed token', () => {
+  const isSlow = ({ requests }: Batch): boolean => requests.some(({ jobs }) => jobs.includes(SLOW))
   afterEach(() => void (steering.clock.isFrozen = false))
   beforeEach(() => {
     steering.clock.isFrozen = true
-    steering.afterBatch = ({ requests }, time) => {
-      if (time !== undefined && requests.some(({ jobs }) => jobs.includes(SLOW))) time.usedMs += 4_900
+    steering.afterBatch = (batch, time) => {
+      // Its real time depends on the machine.
+      if (time !== undefined) time.usedMs = !time.isBrief && isSlow(batch) ? 5_000 : 0
     }
   })
-  /** Shows that the executor is free for the tenant. */
-  const goOn = async (client: RedisClient, command = ['EVAL', 'return 1', '0']): Promise<void> => {
-    for (let count = 0; count < 5; count += 1) expect(await client.send(...command)).not.toBeInstanceOf(Error)
+  /** Shows that the executor is free for the client. */
+  const goOn = async (client: RedisClient): Promise<void> => {
+    for (const count of [1, 2, 3])
+      expect(
+        await client.sendAll([
+          ['EVAL', 'return 1', 0],
+          ['HSET', 'hash', 'a', count],
+        ]),
+      ).toEqual([1, expect.any(Number)])
   }
+  const afterCooldowns = (reply: ReturnType<typeof watched>) =>
+    eventually('it has run', () => (steering.clock.skip(20_000), reply.isDone ? reply.reply : undefined))
 
-  test('has a cooldown after a slow script, on all of its connections, while the rest of its tenant goes on', async () => {
-    const token = await signed()
-    const [first, second, backend] = [await node.connect(token), await node.connect(token), await node.connect(key)]
-    expect(await first.send('EVAL', SLOW, 0)).toBe(1)
-    const again = watched(second.send('EVAL', SLOW, 0))
+  test.each([
+    ['a script', [['EVAL', SLOW, 0]]],
+    ['a transaction', [['MULTI'], ['EVAL', SLOW, 0], ['EXEC']]],
+    ['a large command', [['SETRANGE', 'long', 5e6, 'x']]],
+    ['a script with many commands', [['EVAL', 'for _ = 1, 2000 do redis.call("GET", "a") end', 0]]],
+  ])('waits with %s after any slow job, even if it is new, while all brief jobs go on', async (_name, commands) => {
+    const [token, backend] = [await signed(), await node.connect(key)]
+    expect(await (await page()).send('EVAL', SLOW, 0)).toBe(1)
+    const next = watched((await node.connect(token)).sendAll(commands))
 
-    await goOn(backend)
+    for (const client of [backend, await page(), await node.connect(token)]) await goOn(client)
+    expect(await (await node.connect(await signed(await node.http.createKey()))).send('EVAL', SLOW, 0)).toBe(1)
+    expect(next.isDone).toBe(false)
+    expect([await afterCooldowns(next)].flat(2).filter((one) => one instanceof Error)).toEqual([])
+  })
+
+  test('keeps the order of its pipeline around a slow job, whose brief attempt leaves no trace', async () => {
+    const text = `redis.call("RPUSH", "list", "slow") ${SLOW}`
+    const commands = [
+      ['RPUSH', 'list', 'first'],
+      ['EVAL', text, 0],
+      ['RPUSH', 'list', 'last'],
+      ['LRANGE', 'list', 0, -1],
+    ]
+
+    expect(await afterCooldowns(watched((await page()).sendAll(commands)))).toEqual([
+      1,
+      1,
+      3,
+      ['first', 'slow', 'last'],
+    ])
+  })
+
+  test('cannot catch the end of its brief attempt', async () => {
+    const text = `pcall(function() for _ = 1, 1e6 do end redis.call("SET", "done", 1) end) return redis.call("GET", "done")`
+    expect(await (await page()).send('EVAL', text, 0)).toBe('1')
+  })
+
+  test('takes turns with other tokens, however many connections it has', async () => {
+    const token = await signed(key, 12)
+    await (await page()).send('EVAL', SLOW, 0)
+    const clients = [await node.connect(token), await node.connect(token), await node.connect(token), await page()]
+    const replies = []
+    for (const client of clients) {
+      replies.push(client.send('EVAL', SLOW, 0))
+      await goOn(await page())
+    }
+
+    expect(await afterCooldowns(watched(Promise.all(replies)))).toEqual([2, 4, 5, 3])
+  })
+
+  test('does not run a slow job after its client has left, or after it has expired', async () => {
+    const [backend, expiring, leaving] = [
+      await node.connect(key),
+      await page(),
+      await node.connect(await signed(key, 12)),
+    ]
+    await (await page()).send('EVAL', SLOW, 0)
+    const refused = expiring.send('EVAL', SLOW, 0)
     await goOn(await page())
-    expect([again.isDone, await backend.line('GET slow')]).toEqual([false, '1'])
-    steering.clock.skip(30_000)
-    expect(await again.reply).toBe(2)
-  })
-
-  test('cannot avoid its cooldown by getting new tokens, and does not stop the plain commands of other pages', async () => {
-    const backend = await node.connect(key)
-    for (const count of [1, 2]) expect(await (await page()).send('EVAL', SLOW, 0)).toBe(count)
-    const third = watched((await page()).send('EVAL', SLOW, 0))
-
-    await goOn(backend)
-    await goOn(await page(), ['LPUSH', 'chat', 'hello'])
-    await goOn(await node.connect(await signed(await node.http.createKey())))
-    expect(third.isDone).toBe(false)
-    steering.clock.skip(30_000)
-    expect(await third.reply).toBe(3)
-  })
-
-  test('cannot avoid its cooldown with slow plain commands either', async () => {
-    const backend = await node.connect(key)
-    for (const count of [1, 2, 3, 4]) expect(await (await page()).send('LPUSH', 'list', SLOW)).toBe(count)
-    const last = watched((await page()).send('LPUSH', 'list', SLOW))
-
-    await goOn(backend)
-    expect(last.isDone).toBe(false)
-    steering.clock.skip(30_000)
-    expect(await last.reply).toBe(5)
-  })
-
-  test('is refused if it expires during its cooldown', async () => {
-    const [client, backend] = [await node.connect(await signed()), await node.connect(key)]
-    await client.send('EVAL', SLOW, 0)
-    const again = client.send('EVAL', SLOW, 0)
+    leaving.send('EVAL', SLOW, 0).catch(() => {})
+    await goOn(await page())
+    leaving.close()
     await goOn(backend)
     steering.clock.skip(2 * 3_600_000)
 
-    expect([await again, await backend.line('GET slow')]).toEqual([expect.any(Error), '1'])
+    expect(await refused).toBeInstanceOf(Error)
+    expect(await afterCooldowns(watched((await node.connect(await signed(key, 12))).send('EVAL', SLOW, 0)))).toBe(2)
   })
+
+  test('causes a cooldown for brief jobs only if a brief batch has taken long', async () => {
+    const [backend, other] = [await node.connect(key), await page()]
+    steering.afterBatch = (_, time) => void (time && (time.usedMs = 2_000))
+    await (await page()).send('EVAL', 'return 1', 0)
+    const next = watched(other.send('EVAL', 'return 1', 0))
+
+    await goOn(backend)
+    expect([next.isDone, await afterCooldowns(next)]).toEqual([false, 1])
+  })
+})
+
+test('a token whose script is stuck in a function gets the error of a slow job, and the others in its batch run', async () => {
+  const hasty = await RedisNode.start({ engineOf: (clock) => new Threads(clock, { msMax: 300 }) })
+  try {
+    const client = await hasty.connect(await signed(await hasty.http.createKey(), 1, systemClock))
+    const stuck = 'return ("a"):rep(100):find(("a*"):rep(30) .. "b")'
+    expect(
+      await client.sendAll([
+        ['RPUSH', 'list', 1],
+        ['EVAL', stuck, 0],
+      ]),
+    ).toEqual([1, tooLong(300)])
+  } finally {
+    await hasty.stop()
+  }
 })
 
 // Each key takes a second. Reading extends the time of an API key only.
@@ -171,8 +231,8 @@ test.each([
   })
   try {
     const own = await slow.http.createKey()
-    const client = await slow.connect(who === 'an API key' ? own : await signed(own))
-    const text = `for at = 1, ${count} do redis.call("GET", ("k"):rep(20000) .. at) end return ${count}`
+    const client = await slow.connect(who === 'an API key' ? own : await signed(own, 1, systemClock))
+    const text = `for _ = 1, 1e6 do end for at = 1, ${count} do redis.call("GET", ("k"):rep(20000) .. at) end return ${count}`
     expect(await client.send('EVAL', text, 0)).toEqual(expected)
   } finally {
     await slow.stop()
@@ -180,8 +240,8 @@ test.each([
 })
 
 test('a signed token has its time once, even if its script has to start again as a large one', async () => {
-  steering.afterBatch = (_, time) => void (time && (time.usedMs += 60_000))
-  const client = await node.connect(await signed(key, 24))
+  steering.afterBatch = (_, time) => void (time?.isBrief === false && (time.usedMs += 60_000))
+  const client = await node.connect(await signed(key, 12))
   const reply = watched(client.send('EVAL', LARGE, 0))
   await eventually('it has ended', () => (steering.clock.skip(1_000), reply.isDone || undefined))
 
