@@ -16,6 +16,7 @@ const REPRESENTATIVE_SEEDS = 200
 const HELP = `npm run sim -- [options]: run clusters in a simulator with random faults. The same seed always gives the same run
   --seeds N      number of seeds (default 200)
   --from N       first seed (default 1)
+  --threads N    how many seeds run at once (default: one per core)
   --trace        print every event
   --keep-going   report all failing seeds, not only one
 Examples:
@@ -26,6 +27,7 @@ const values = parseCommandLine(
   {
     seeds: { type: 'string', default: '200' },
     from: { type: 'string', default: '1' },
+    threads: { type: 'string', default: `${availableParallelism()}` },
     trace: { type: 'boolean', default: false },
     'keep-going': { type: 'boolean', default: false },
   },
@@ -33,6 +35,7 @@ const values = parseCommandLine(
 )
 const count = wholeNumber('seeds', values.seeds, 1, HELP)
 const first = wholeNumber('from', values.from, 0, HELP)
+const threadCount = wholeNumber('threads', values.threads, 1, HELP)
 
 const reached = new Map<string, number>()
 const totals = { done: 0, failed: 0, acknowledged: 0, committed: 0, faults: 0, virtualMs: 0 }
@@ -80,7 +83,7 @@ async function useThread(): Promise<void> {
 }
 
 if (values.trace) await runSeeds((seed) => simulate({ seed, print: (line) => console.log(line) }))
-else await Promise.all(Array.from({ length: Math.min(count, availableParallelism()) }, useThread))
+else await Promise.all(Array.from({ length: Math.min(count, threadCount) }, useThread))
 for (const [place, times] of [...reached].toSorted(([, one], [, other]) => other - one))
   console.log(`${times} × ${place}`)
 const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : RARE_SITUATIONS.filter((place) => !reached.has(place))

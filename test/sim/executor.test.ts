@@ -8,7 +8,6 @@ import type { JobsRequest } from '../../src/redis/executor/pending-request.ts'
 import { OverlayPages } from '../../src/redis/executor/overlay-pages.ts'
 import type { Node } from '../../src/redis/trees/nodes.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
-import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { HAS_ALL_CASES } from '../support/run-count.ts'
 import { BLOCKING_QUEUES, QUEUE_KEYS } from './checks/blocking-queues.ts'
@@ -65,7 +64,7 @@ class Trial {
   constructor(seed: number) {
     const faults = { dropRate: 0, disconnectRate: 0.002, latencyMsMax: 5 }
     // Receipts are forgotten if the cluster's clock jumps by minutes.
-    this.cluster = new PlainCluster(seed, 3, { faults, commandVersion: COMMAND_VERSION, hasSkew: false })
+    this.cluster = new PlainCluster(seed, 3, { faults, hasSkew: false })
     this.#random = new SimRandom(seed)
     this.#blocking = must(BLOCKING_QUEUES[seed % BLOCKING_QUEUES.length], 'it is in the list')
   }

@@ -6,7 +6,6 @@ import { InsiError } from '../../src/base/errors.ts'
 import { BOTH_SPACES } from '../../src/contract/limits.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'
 import type { KeyFeed } from '../../src/services/changes/key-feed.ts'
-import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
@@ -64,7 +63,6 @@ class Trial {
     this.#cluster = new PlainCluster(seed, 3, {
       faults,
       replica,
-      commandVersion: COMMAND_VERSION,
       hasSkew: false,
       thresholds,
     })
@@ -288,7 +286,6 @@ test.each(Array.from({ length: SEED_COUNT }, (_, at) => FIRST_SEED + at))(
 test('a backup on a follower holds back the large commits of the leader, but only while it asks', async () => {
   const cluster = new PlainCluster(1, 3, {
     faults: { dropRate: 0, disconnectRate: 0, latencyMsMax: 5 },
-    commandVersion: COMMAND_VERSION,
   })
   await cluster.formed()
   const commitsOf = (role: string) => must(cluster.pick(role).services, 'it runs').largeCommits

@@ -30,13 +30,7 @@ export class PlainCluster {
   constructor(
     seed: number,
     nodeCount: number,
-    {
-      faults = FAULTS,
-      commandVersion = REPLICA_DEFAULTS.commandVersion,
-      hasSkew = true,
-      replica = {},
-      thresholds = THRESHOLDS,
-    } = {},
+    { faults = FAULTS, hasSkew = true, replica = {}, thresholds = THRESHOLDS } = {},
   ) {
     this.#random = new SimRandom(seed)
     const network = new SimNetwork({ clock: this.clock, random: this.#random.fork() })
@@ -55,7 +49,7 @@ export class PlainCluster {
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
     this.nodes = peers.map(({ nodeId, raftAddress }) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)
-      const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100, commandVersion }
+      const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100 }
       const options = { ...REPLICA_DEFAULTS, ...replica, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
       return new SimNode(world, nodeId, options, {
         diskLatencyMsMax: 10,

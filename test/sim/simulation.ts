@@ -2,7 +2,6 @@
 // seed determines the entire run.
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
-import { CACHE_VERSION } from '../../src/cache/replication/succession.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { CommittedLog } from './checks/committed-log.ts'
 import { FaultSchedule } from './fault-schedule.ts'
@@ -270,9 +269,6 @@ function replicaOptions(nodeId: string, nodeIds: readonly string[], logEntriesMa
   const peers = nodeIds.map((id) => ({ nodeId: id, raftAddress: `${id}:7000` }))
   return {
     ...REPLICA_DEFAULTS,
-    // Keeps the cache in the replicated state. cache.test.ts simulates the cache in memory.
-    commandVersion: CACHE_VERSION - 1,
-    originsVersion: CACHE_VERSION - 1,
     raftAddress: `${nodeId}:7000`,
     peers: peers.filter((peer) => peer.nodeId !== nodeId),
     mayBootstrap: nodeId === nodeIds[0],

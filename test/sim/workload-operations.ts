@@ -53,7 +53,7 @@ export class OperationSource {
   }
 
   space(): Space {
-    return this.#random.chance(0.4) ? 'cache' : 'value'
+    return 'value'
   }
 
   key(): string {

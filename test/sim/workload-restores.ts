@@ -57,13 +57,12 @@ export class RestoreSource {
   }
 
   #record(timeMs: number) {
-    const isCached = this.#random.chance(0.5)
     return {
-      space: isCached ? 'cache' : 'value',
+      space: 'value',
       key: Buffer.from(this.#random.pick(['a', 'b', 'p/1', 'n'])),
       value: Buffer.from(String(this.#random.int(100))),
       expiresAtMs: this.#random.pick([0, 0, timeMs + 50]),
-      evict: isCached && this.#random.chance(0.5),
+      evict: false,
     } as const
   }
 }

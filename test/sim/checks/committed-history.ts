@@ -56,8 +56,8 @@ export class CommittedHistory {
       if (ending.type !== 'discard') this.#begins(entityId, index)
       if (ending.type === 'replace') this.#ends(ending.replacedId, index)
     } else if (result.entityId !== undefined && direct.type !== 'restore.begin') {
-      if (direct.type === 'entity.create') this.#begins(result.entityId, index)
-      else this.#ends(result.entityId, index)
+      if (direct.type === 'entity.delete') this.#ends(result.entityId, index)
+      else this.#begins(result.entityId, index)
     }
     return outcome
   }

@@ -3,8 +3,9 @@
 import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { RELEASED_COMMAND_VERSIONS } from '../../../src/config/previous-release.ts'
 import type { Entry } from '../../../src/raft/types.ts'
-import { FIRST_COMMAND_VERSION, versionOfCommand } from '../../../src/replication/membership/command-versions.ts'
+import { versionOfCommand } from '../../../src/replication/membership/command-versions.ts'
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
 import type { DurableLog } from '../../../src/replication/ports.ts'
 import { Replica } from '../../../src/replication/replica/replica.ts'
@@ -76,7 +77,7 @@ export class SimNode {
   #isDiskFailing = false
   /** The newest commands that the running process supports. */
   #commandVersion: number
-  /** The next process belongs to a release that only supports the oldest commands. Later ones belong to the current release. */
+  /** The next process belongs to the oldest release that can be a peer. Later ones belong to the current release. */
   isOutdated = false
   readonly marker = new SimMarker()
   /** Sometimes crash the process just after it has reached a rare situation. */
@@ -173,7 +174,7 @@ export class SimNode {
       isStopping: false,
     }
     this.#process = process
-    this.#commandVersion = this.isOutdated ? FIRST_COMMAND_VERSION : this.options.commandVersion
+    this.#commandVersion = this.isOutdated ? RELEASED_COMMAND_VERSIONS['0.1.0'] : this.options.commandVersion
     this.isOutdated = false
     this.#world.trace.line(`${this.nodeId} starts with command version ${this.#commandVersion}`)
     this.#boot(process).catch((error: unknown) => this.#onDeath(process, `did not start: ${messageOf(error)}`))

@@ -114,11 +114,10 @@ export class SimStreams {
       })
     }
     const topic = this.#random.pick(['', '', 'p/', 'a'])
-    const space = this.#random.chance(0.7) ? 'value' : 'cache'
     return new SimStream(this.#world, this.#random.fork(), {
       caller,
       topic,
-      interest: { type, entityId, space, prefix: topic },
+      interest: { type, entityId, space: 'value', prefix: topic },
     })
   }
 }
