@@ -156,13 +156,17 @@ export function createServices(given: ServicesDeps) {
   const missingKeys = new MissingKeys()
   const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
   cacheGroup.setListener({
-    onArrived: (changes) => missingKeys.onApplied('cache', changes),
+    onArrived: (changes) => {
+      missingKeys.onApplied('cache', changes)
+      locks.onApplied()
+    },
     onApplied: (changes) => {
       for (const listener of [cacheWatches, waiters]) listener.onApplied(changes)
       for (const feed of [keyNotices, keyWrites]) feed.onApplied('cache', changes)
     },
     onMoved: () => {
       waiters.wakeAll()
+      locks.onApplied()
       for (const feed of [keyNotices, keyWrites]) feed.onMissed('cache')
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
@@ -241,6 +245,7 @@ export function createServices(given: ServicesDeps) {
     changes: {
       onApplied: (changes) => {
         clock.follow()
+        locks.onApplied()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
         for (const listener of [missingKeys, keyNotices, keyWrites]) listener.onApplied('value', changes)
         for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)

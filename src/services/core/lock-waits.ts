@@ -1,5 +1,4 @@
 // Makes the requests of an entity wait while a large commit has locked its keys.
-import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -10,7 +9,8 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 
-export const LOCK_POLL_MS = 10
+/** How often a wait checks whether it has taken too long. */
+const TIMEOUT_CHECK_MS = 100
 const ENTITIES_MAX = 10_000
 
 interface LockWaitsDeps {
@@ -23,6 +23,8 @@ export class LockWaits {
   readonly #deps: LockWaitsDeps
   /** Requests that wait for the same share a timer. */
   readonly #waits = new Map<string, Promise<void>>()
+  /** Each ends its wait if the spaces are unlocked. */
+  readonly #wakers = new Set<() => void>()
   readonly #delayedCounts = new Map<EntityId, number>()
   readonly #delayedUntilMs = new RecentMap<EntityId, number>(ENTITIES_MAX)
 
@@ -44,9 +46,14 @@ export class LockWaits {
     if (!this.isLocked(entityId, spaces)) return
     const id = `${entityId} ${spaces.join()}`
     const wait =
-      this.#waits.get(id) ?? this.excusing(entityId, this.#poll(entityId, spaces)).finally(() => this.#waits.delete(id))
+      this.#waits.get(id) ?? this.excusing(entityId, this.#wait(entityId, spaces)).finally(() => this.#waits.delete(id))
     this.#waits.set(id, wait)
     await wait
+  }
+
+  /** Call this whenever readers see new changes or a new snapshot, in either space. */
+  onApplied(): void {
+    for (const wake of this.#wakers) wake()
   }
 
   /** Requests of the entity that wait for a turn or for memory do not give up during `work`. */
@@ -68,15 +75,25 @@ export class LockWaits {
       ? this.#deps.clock.monotonicMs()
       : (this.#delayedUntilMs.get(entityId) ?? -Infinity)
 
-  async #poll(entityId: EntityId, spaces: readonly Space[]): Promise<void> {
+  #wait(entityId: EntityId, spaces: readonly Space[]): Promise<void> {
     const { clock, replicator } = this.#deps
-    const { channel } = replicator
-    const startMs = clock.monotonicMs()
-    for (let ledMs = startMs; this.isLocked(entityId, spaces); await delay(clock, LOCK_POLL_MS)) {
-      const nowMs = clock.monotonicMs()
-      if (channel.leadsSinceMs !== null || channel.leaderAddress !== null) ledMs = nowMs
-      if (nowMs - ledMs > WAITING_MS_MAX) throw insiError('NO_LEADER')
-      if (nowMs - startMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
+    const { promise, reject, resolve } = Promise.withResolvers<void>()
+    const wake = (): void => {
+      if (!this.isLocked(entityId, spaces)) resolve()
     }
+    const startMs = clock.monotonicMs()
+    let ledMs = startMs
+    const timer = clock.every(TIMEOUT_CHECK_MS, () => {
+      const { leaderAddress, leadsSinceMs } = replicator.channel
+      const nowMs = clock.monotonicMs()
+      if (leadsSinceMs !== null || leaderAddress !== null) ledMs = nowMs
+      if (nowMs - ledMs > WAITING_MS_MAX) reject(insiError('NO_LEADER'))
+      else if (nowMs - startMs > LARGE_COMMAND_WAIT_MS_MAX) reject(new HalfApplied())
+    })
+    this.#wakers.add(wake)
+    return promise.finally(() => {
+      timer.cancel()
+      this.#wakers.delete(wake)
+    })
   }
 }

@@ -18,7 +18,6 @@ import type {
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import type { Caller } from './caller.ts'
 import { once } from './idempotency.ts'
-import { LOCK_POLL_MS } from './lock-waits.ts'
 import type { LockWaits } from './lock-waits.ts'
 import { KEY_DELETED } from './read-gate.ts'
 
@@ -29,6 +28,8 @@ const ATTEMPTS_MAX = 100
 /** A write whose keys are claimed is sent again after a pause, which grows up to this. See cache/claims.ts. */
 export const CLAIM_PAUSE_MS_MAX = 32
 const CLAIM_WAIT_MS_MAX = 10_000
+/** The pause after a write has met a lock that this node may not have applied yet. */
+export const LOCKED_PAUSE_MS = 10
 
 function auditedIn(command: Command): AuditedCommand | undefined {
   if (command.type === 'audited') return command
@@ -86,8 +87,7 @@ export class Proposer {
     const { clock, locks } = this.#deps
     const [direct, { cache, state }] = [directOf(command), placesUsedBy(command)]
     if (!('entityId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
-    // This node may not have the lock yet.
-    await delay(clock, LOCK_POLL_MS)
+    await delay(clock, LOCKED_PAUSE_MS)
     await locks.untilFree(direct.entityId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
   }
 

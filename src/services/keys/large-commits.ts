@@ -15,11 +15,10 @@ import type { Lock } from '../../state/tables/lock-table.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import type { Parts } from '../core/parts.ts'
-import { rejectionError } from '../core/proposer.ts'
+import { LOCKED_PAUSE_MS, rejectionError } from '../core/proposer.ts'
 import type { AppliedResult } from '../core/proposer.ts'
 import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
-import { LOCK_POLL_MS } from '../core/lock-waits.ts'
 
 const POLL_MS = 100
 const ID_COUNT = 2 ** 47
@@ -27,7 +26,7 @@ const REPLY_PIECE_BYTES = 256 * 1024
 /** How long a reply waits for its request to be repeated. */
 const REPLY_KEPT_MS = 30_000
 /** Between two locks of an entity, so that its other requests get through. */
-const FREE_MS = 4 * LOCK_POLL_MS
+const FREE_MS = 4 * LOCKED_PAUSE_MS
 /** No commit begins for this long after a backup has asked for that. */
 const HELD_BACK_MS = 1_000
 const SWEPT_COUNT = 128

@@ -3,7 +3,6 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { Log } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Config } from '../../../src/config/config.ts'
-import { LockWaits } from '../../../src/services/core/lock-waits.ts'
 import { Proposer } from '../../../src/services/core/proposer.ts'
 import { ReadGate } from '../../../src/services/core/read-gate.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
@@ -68,10 +67,9 @@ export async function serviceNode(
 export function sharedDeps({
   clock,
   replicator,
-  services: { cacheGroup },
+  services: { cacheGroup, locks },
   state: { reader },
 }: ServiceNode): CommonParts {
-  const locks = new LockWaits({ clock, reader, replicator })
   const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
   const readGate = new ReadGate({ cacheGroup, clock, locks, reader, replicator })
   return { clock, random: systemRandom, log: silentLog, reader, readGate, replicator, proposer }
