@@ -1,7 +1,7 @@
 // What the replicated state has of the cache: the in-sync set, and entries that earlier releases have stored.
 import { delay } from '../base/clock.ts'
 import { encodeCommand } from '../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import { ROOT_ENTITY_ID, writeBarrierAt } from '../state/commands/commands.ts'
 import type { Command, CommandResult } from '../state/commands/commands.ts'
 import type { CacheState } from './cache-state.ts'
 import type { CacheParts } from './parts.ts'
@@ -35,10 +35,9 @@ export class StoredCache {
     await this.#change({ type: 'kv.delete', timeMs: this.#deps.clock.nowMs(), ...RECORD }, isCurrent)
   }
 
-  /** Resolves when every command that this node has proposed before has been applied or never will be. */
-  async flushLog(isCurrent: () => boolean): Promise<void> {
-    const timeMs = this.#deps.clock.nowMs()
-    await this.#change({ type: 'expiry.sweep', timeMs, entityId: ROOT_ENTITY_ID, countMax: 1 }, isCurrent)
+  /** See writeBarrierAt(). Full disks do not stop it. */
+  async writeBarrier(isCurrent: () => boolean): Promise<void> {
+    await this.#change(writeBarrierAt(this.#deps.clock.nowMs()), isCurrent)
   }
 
   /** Removes the entries that have been moved into memory. */

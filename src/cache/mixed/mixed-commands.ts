@@ -90,7 +90,7 @@ export class MixedCommands {
     return this.#held(primary, command, async (holding) => {
       const rejection = this.#rejections.get(latin1Of(id))
       if (rejection !== undefined) return rejection
-      if (isRepeated) await this.#flushLog(primary).catch(() => Promise.reject(noPrimary()))
+      if (isRepeated) await this.#writeBarrier(primary).catch(() => Promise.reject(noPrimary()))
       const look = async (part: Command) => (await replicator.propose(encodeCommand(part))) as CommandResult
       const earlier = needsReceipt
         ? await earlierResultOf(command, id, { afterIndex, look, primary, reader })
@@ -226,7 +226,7 @@ export class MixedCommands {
     const { clock, machine, reader, replicator } = this.#deps
     while (!primary.isEnded) {
       try {
-        await this.#flushLog(primary)
+        await this.#writeBarrier(primary)
         const hold = id && machine.holds.get(id.toString('latin1'))
         if (!id || !hold) return
         // A member without holds may have led since, and what it has deleted leaves no trace.
@@ -238,8 +238,8 @@ export class MixedCommands {
     }
   }
 
-  #flushLog(primary: CachePrimary): Promise<void> {
-    return new StoredCache(this.#deps).flushLog(() => !primary.isEnded)
+  #writeBarrier(primary: CachePrimary): Promise<void> {
+    return new StoredCache(this.#deps).writeBarrier(() => !primary.isEnded)
   }
 
   /** Reads values and cache entries at a moment when no write is half done. The caller's key is checked elsewhere. */

@@ -75,9 +75,9 @@ export class BatchClaim {
 
   /** Resolves when the writes that have already passed have been applied, or never will be. */
   async settle(space: Space): Promise<void> {
-    const { cacheGroup, clock, proposer } = this.#deps.services
+    const { cacheGroup, proposer } = this.#deps.services
     // Mixed writes change the cache after the log.
-    if (!(await proposer.advanceTime(clock, this.isWanted))) throw insiError('OVERLOADED', 'The disks are full')
+    if (!(await proposer.writeBarrier(this.isWanted))) throw insiError('OVERLOADED', 'The disks are full')
     if (space === 'cache') await cacheGroup.settle(this.#entityId)
   }
 

@@ -65,7 +65,7 @@ export class ApiKeyKeeper {
     const { clock, log, proposer, reader, replicator, secret } = this.#deps
     if (replicator.status().role !== 'leader') return
     // A new leader uses its own clock until it knows the cluster's time, so only the state's time counts.
-    if (reader.expiredKeys(clock.nowMs()).length > 0) await proposer.advanceTime(clock)
+    if (reader.expiredKeys(clock.nowMs()).length > 0) await proposer.writeBarrier()
     const expired = reader.expiredKeys(reader.timeMs).slice(0, KEYS_PER_ROUND_MAX)
     for (const { entityId, keyUuid } of expired) {
       await proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })

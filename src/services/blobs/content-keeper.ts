@@ -224,7 +224,7 @@ export class ContentKeeper {
     if (startedMs < this.#removeAtMs) return
     const due = [...this.#unclaimed].filter(([, untilMs]) => untilMs < nowMs)
     if (due.length === 0) return
-    if (due.some(([, untilMs]) => reader.timeMs <= untilMs)) await proposer.advanceTime(clock)
+    if (due.some(([, untilMs]) => reader.timeMs <= untilMs)) await proposer.writeBarrier()
     // Check all blobs again, because removing a blob's content would be worse than keeping too much.
     for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(contentNameOf(blob.contentId))
     const endedMs = clock.monotonicMs()

@@ -7,7 +7,7 @@ import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
 import { placesUsedBy } from '../../state/commands/command-needs.ts'
-import { ROOT_ENTITY_ID, SEND_AGAIN, directOf } from '../../state/commands/commands.ts'
+import { SEND_AGAIN, directOf, writeBarrierAt } from '../../state/commands/commands.ts'
 import type {
   AuditedCommand,
   Command,
@@ -133,14 +133,9 @@ export class Proposer {
     throw rejectionError(result.code, result.details)
   }
 
-  /** Advances the state's time to the cluster's time. Only commands do that, and this one changes nothing else. Resolves with false if it was refused. */
-  async advanceTime(clock: Clock, isWanted?: () => boolean): Promise<boolean> {
-    return (
-      await this.submit(
-        { type: 'expiry.sweep', timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID, countMax: 1 },
-        isWanted,
-      )
-    ).ok
+  /** See writeBarrierAt(). Resolves with false if it was refused. */
+  async writeBarrier(isWanted?: () => boolean): Promise<boolean> {
+    return (await this.submit(writeBarrierAt(this.#deps.clock.nowMs()), isWanted)).ok
   }
 
   /** Like submit(), but throws rejections as an InsiError with their code and details. */

@@ -264,6 +264,14 @@ export type CommandOf<Type extends Command['type']> = Extract<Command, { readonl
  */
 export const SEND_AGAIN = 'EXPIRED_DATA_LEFT'
 
+/**
+ * A command that only advances the state's time. Once it has been applied, every command that its node proposed before has been applied or
+ * never will be.
+ */
+export function writeBarrierAt(timeMs: number): Command {
+  return { type: 'expiry.sweep', timeMs, entityId: ROOT_ENTITY_ID, countMax: 1 }
+}
+
 /** The result of a command that has to wait for a large commit. */
 export const LOCKED: CommandResult = { ok: false, code: SEND_AGAIN, details: { locked: 1 } }
 
