@@ -4,8 +4,8 @@ import { build } from 'esbuild'
 import { chmodSync } from 'node:fs'
 import { builtinModules } from 'node:module'
 import path from 'node:path'
-import { includeFiles } from './include-files.ts'
-import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from './program-bundle.ts'
+import { includeFiles } from './bundling/include-files.ts'
+import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from './bundling/program-bundle.ts'
 
 const DIST = path.resolve(import.meta.dirname, '../dist')
 

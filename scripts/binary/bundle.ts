@@ -4,7 +4,7 @@ import { build } from 'esbuild'
 import type { BuildOptions, Plugin } from 'esbuild'
 import path from 'node:path'
 import { PROGRAMS } from '../../src/bin/executable/programs.ts'
-import { includeFiles } from '../include-files.ts'
+import { includeFiles } from '../bundling/include-files.ts'
 import { ADDONS } from './packages.ts'
 
 const SOURCES = path.resolve(import.meta.dirname, '../../src')

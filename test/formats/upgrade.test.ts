@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
@@ -41,6 +42,12 @@ async function build(commit: string): Promise<void> {
   await symlink(path.join(ROOT, 'node_modules'), path.join(checkout, 'node_modules'))
   // A generated file that the nodes in this test do not need.
   await writeFile(path.join(checkout, 'src/http/console.html'), '')
+  if (commit === FIRST_NUMBERED) {
+    // Its threads cannot look for a package once they are bundled.
+    const [file, code] = [path.join(checkout, 'src/redis/scripts/lua.ts'), 'wasmoon-lua5.1/dist/liblua5.1.wasm']
+    const url = JSON.stringify(pathToFileURL(path.join(ROOT, 'node_modules', code)))
+    await writeFile(file, (await readFile(file, 'utf8')).replace(`import.meta.resolve('${code}')`, url))
+  }
   await bundle(checkout, path.join(checkout, 'programs'), ['insid'])
 }
 afterEach(() => rm(checkout, { recursive: true, force: true }))

@@ -3,8 +3,8 @@ import { build, stop } from 'esbuild'
 import type { Plugin } from 'esbuild'
 import { mkdir, rename, writeFile } from 'node:fs/promises'
 import path from 'node:path'
-import { includeFiles } from '../../scripts/include-files.ts'
-import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from '../../scripts/program-bundle.ts'
+import { includeFiles } from '../../scripts/bundling/include-files.ts'
+import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from '../../scripts/bundling/program-bundle.ts'
 import { FWIT_T, INSIC, INSID, PROGRAMS, ROOT } from './programs.ts'
 
 /** Leaves this module out of the bundles. Otherwise, every program would load the S3 SDK when it starts. */

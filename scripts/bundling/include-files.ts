@@ -1,15 +1,14 @@
 // A plugin for esbuild. Our modules read some files relative to themselves, which no longer works when they are bundled. This puts the
-// content of such a file in place of readFileSync(), and the whole program of a thread in place of its URL.
+// content of such a file in place of readFileSync(), and the whole program of a thread in place of its URL. It also includes Lua.
 import { build } from 'esbuild'
 import type { Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { interpreterCode } from '../../src/redis/lua/interpreter-code.ts'
 
 const READ = /readFileSync\(new URL\('([^']+)', import\.meta\.url\), 'utf8'\)/g
 
 const THREAD = /new URL\('(\.\/[\w-]+-thread)\.ts', import\.meta\.url\)/
-const PACKAGE_FILE = /readFileSync\(fileURLToPath\(import\.meta\.resolve\('([^']+)'\)\)\)/
 
 interface Options {
   /** The names of the files to include. */
@@ -21,16 +20,14 @@ interface Options {
 export const includeFiles = ({ names, adapt = (text) => text }: Options): Plugin => ({
   name: 'include-files',
   setup({ onLoad }) {
+    onLoad({ filter: /\/redis\/lua\/interpreter-code\.[jt]s$/ }, () => ({
+      contents: `export const interpreterCode = () => Buffer.from('${interpreterCode().toString('base64')}', 'base64')`,
+    }))
     onLoad({ filter: /\/(src|dist)\/.*\.[jt]s$/ }, async ({ path: file }) => {
       if (file.includes('/node_modules/')) return undefined
-      const text = adapt(readFileSync(file, 'utf8'))
-        .replace(READ, (call, name: string) =>
-          names.test(name) ? JSON.stringify(readFileSync(path.join(path.dirname(file), name), 'utf8')) : call,
-        )
-        .replace(PACKAGE_FILE, (_call, name: string) => {
-          const content = readFileSync(fileURLToPath(import.meta.resolve(name)))
-          return `Buffer.from('${content.toString('base64')}', 'base64')`
-        })
+      const text = adapt(readFileSync(file, 'utf8')).replace(READ, (call, name: string) =>
+        names.test(name) ? JSON.stringify(readFileSync(path.join(path.dirname(file), name), 'utf8')) : call,
+      )
       const thread = THREAD.exec(text)?.[1]
       const contents =
         thread === undefined
