@@ -12,7 +12,7 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 # Install scripts are not needed: the native addons are prebuilt, and the image already contains Node.
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY tsconfig.json tsconfig.build.json ./
+COPY LICENSE tsconfig.json tsconfig.build.json ./
 COPY scripts ./scripts
 COPY src ./src
 COPY docs/runbooks ./docs/runbooks
@@ -25,13 +25,14 @@ RUN npm run build \
  && chmod 755 dist/bin/*.js && chown -R 65532:65532 rootfs/data
 ARG TARGETARCH
 # Production dependencies only, with the addons for the image's architecture. What Docker calls amd64, Node calls x64. Source files and
-# prebuilt addons for other systems would only make the image larger.
+# prebuilt addons for other systems would only make the image larger. Licenses stay.
 RUN cpu="${TARGETARCH:-$(node -p process.arch)}" && if [ "$cpu" = amd64 ]; then cpu=x64; fi \
  && npm ci --omit=dev --ignore-scripts --no-audit --no-fund --os=linux --cpu="$cpu" --libc=glibc \
  && find node_modules/classic-level/prebuilds -mindepth 1 -maxdepth 1 ! -name "linux-$cpu" -exec rm -rf {} + \
  && ls node_modules/classic-level/prebuilds/linux-*/*.node \
- && rm -rf node_modules/classic-level/deps node_modules/browser-level \
- && find node_modules -type f \( -name '*.map' -o -name '*.d.ts' -o -name '*.md' \) -delete
+ && rm -rf node_modules/browser-level \
+ && find node_modules/classic-level/deps -type f ! -name LICENSE ! -name COPYING -delete \
+ && find node_modules -type f \( -name '*.map' -o -name '*.d.ts' -o -name '*.md' \) ! -iname 'licen[sc]e*' ! -iname 'notice*' -delete
 
 FROM ${NODE_IMAGE}
 ARG VERSION=0.0.0
@@ -49,7 +50,7 @@ ENV NODE_ENV=production INSI_HOME=/data
 # Otherwise, glibc keeps much of the memory of large commands after they have ended.
 ENV MALLOC_MMAP_THRESHOLD_=262144 MALLOC_TRIM_THRESHOLD_=16777216
 COPY --from=build /build/rootfs/ /
-COPY --from=build /build/package.json /app/package.json
+COPY --from=build /build/LICENSE /build/package.json /app/
 COPY --from=build /build/node_modules /app/node_modules
 COPY --from=build /build/dist /app/dist
 # insid and insic look for the configuration in /etc/insi, then in /data.

@@ -9,7 +9,7 @@ test: node_modules/.package-lock.json
 	npm test
 
 clean:
-	rm -f build/insid build/insic build/fwit-t
+	rm -f build/insid build/insic build/fwit-t build/THIRD-PARTY-LICENSES.txt
 
 node_modules/.package-lock.json: package-lock.json
 	npm ci

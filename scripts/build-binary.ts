@@ -8,6 +8,7 @@ import { PROGRAMS } from '../src/bin/executable/programs.ts'
 import { SCRIPTS, bundleExecutable } from './binary/bundle.ts'
 import { withoutSymbols } from './binary/elf.ts'
 import { PLATFORMS, nativeParts } from './binary/packages.ts'
+import { CONSOLE_LICENSES, LICENSES_FILE, noteRuntime, writeLicenses } from './bundling/licenses.ts'
 import { parseCommandLine, refuseCommandLine } from './command-line.ts'
 
 const HELP = `npm run build:binary -- [options]: build an executable that needs neither Node.js nor npm
@@ -34,6 +35,8 @@ try {
   writeFileSync(path.join(work, 'node'), withoutSymbols(readFileSync(runtime)), { mode: 0o755 })
   await bundleExecutable(work)
   mkdirSync(output, { recursive: true })
+  noteRuntime(runtime)
+  writeLicenses(path.join(output, LICENSES_FILE), CONSOLE_LICENSES)
   const [first = '', ...others] = Object.keys(PROGRAMS).map((name) => path.join(output, name))
   for (const file of [first, ...others]) rmSync(file, { force: true })
   const scripts = Object.keys(SCRIPTS).flatMap((name) => [`${name}.js`, codeCacheOf(name)])

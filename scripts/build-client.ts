@@ -4,6 +4,7 @@ import { build } from 'esbuild'
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const CLIENT = path.join(ROOT, 'src/client')
@@ -19,8 +20,10 @@ await build({
   format: 'esm',
   platform: 'neutral',
   target: 'es2024',
+  plugins: [noteBundled],
   logLevel: 'warning',
 })
+writeLicenses(path.join(TARGET, LICENSES_FILE))
 execFileSync(
   process.execPath,
   ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.client.json', '--outDir', path.join(TARGET, 'types')],

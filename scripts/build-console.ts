@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { CURES } from '../src/services/observe/health.ts'
+import { CONSOLE_LICENSES, noteBundled, writeLicenses } from './bundling/licenses.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const CONSOLE = path.join(ROOT, 'src/console')
@@ -22,6 +23,7 @@ function writePage({ outputFiles = [] }: BuildResult): void {
     .replace('<style></style>', () => `<style>${builtFile('.css')}</style>`)
     .replace('<script></script>', () => `<script>${builtFile('.js').replaceAll('</script', '<\\/script')}</script>`)
   for (const folder of TARGETS) writeFileSync(path.join(folder, 'console.html'), page)
+  writeLicenses(CONSOLE_LICENSES)
   const [size, compressed] = [page, gzipSync(page)].map(({ length }) => `${Math.round(length / 1000)} KB`)
   console.log(`console.html: ${size}, compressed ${compressed}`)
 }
@@ -67,7 +69,7 @@ const build = await context({
   minify: true,
   format: 'iife',
   target: 'es2024',
-  plugins: [page, runbooks, styles],
+  plugins: [noteBundled, page, runbooks, styles],
   logLevel: 'warning',
 })
 if (process.argv.includes('--watch')) {

@@ -2,9 +2,12 @@
 // installed copy of either would be larger than everything else combined. Runs after tsc in `npm run build`.
 import { build } from 'esbuild'
 import path from 'node:path'
+import { LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
+
+const DIST = path.resolve(import.meta.dirname, '../dist')
 
 for (const file of ['reconciler/kubernetes.js', 'archive/s3-sdk.js']) {
-  const module = path.resolve(import.meta.dirname, '../dist', file)
+  const module = path.join(DIST, file)
   await build({
     entryPoints: [module],
     outfile: module,
@@ -16,6 +19,9 @@ for (const file of ['reconciler/kubernetes.js', 'archive/s3-sdk.js']) {
     minifyWhitespace: true,
     // Some of their dependencies are CommonJS and call require() for Node.js modules.
     banner: { js: "import { createRequire } from 'node:module'\nconst require = createRequire(import.meta.url)" },
+    plugins: [noteBundled],
     logLevel: 'warning',
   })
 }
+const licenses = path.join(DIST, LICENSES_FILE)
+writeLicenses(licenses, licenses)

@@ -5,6 +5,7 @@ import { chmodSync } from 'node:fs'
 import { builtinModules } from 'node:module'
 import path from 'node:path'
 import { includeFiles } from './bundling/include-files.ts'
+import { CONSOLE_LICENSES, LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
 import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from './bundling/program-bundle.ts'
 
 const DIST = path.resolve(import.meta.dirname, '../dist')
@@ -24,8 +25,9 @@ for (const { file, late } of PROGRAMS) {
     allowOverwrite: true,
     external: [...PROGRAM_EXTERNALS, 'ws', path.join(DIST, 'archive/s3-sdk.js')],
     // package.json stays a separate file, so that an image can have a different version.
-    plugins: [includeFiles({ names: /\.html$/ }), lateBuiltIns(late)],
+    plugins: [includeFiles({ names: /\.html$/ }), lateBuiltIns(late), noteBundled],
   })
 }
+writeLicenses(path.join(DIST, LICENSES_FILE), CONSOLE_LICENSES)
 for (const program of ['insic', 'insid', 'insi-reconciler', 'fwit-t'])
   chmodSync(path.join(DIST, `bin/${program}.js`), 0o755)

@@ -5,6 +5,7 @@ import type { BuildOptions, Plugin } from 'esbuild'
 import path from 'node:path'
 import { PROGRAMS } from '../../src/bin/executable/programs.ts'
 import { includeFiles } from '../bundling/include-files.ts'
+import { noteBundled } from '../bundling/licenses.ts'
 import { ADDONS } from './packages.ts'
 
 const SOURCES = path.resolve(import.meta.dirname, '../../src')
@@ -47,7 +48,7 @@ async function bundle(options: BuildOptions, plugins: Plugin[] = []): Promise<vo
     // import() does not work with a code cache.
     supported: { 'dynamic-import': false },
     define: { 'import.meta.filename': '"insi"', 'import.meta.dirname': '""' },
-    plugins: [...plugins, addons, includeFiles({ names: /./, adapt })],
+    plugins: [...plugins, addons, includeFiles({ names: /./, adapt }), noteBundled],
     logLevel: 'warning',
   })
   if (warnings.length > 0) throw new Error('The bundle would not work. See the warnings above.')

@@ -5,6 +5,7 @@ import type { Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { interpreterCode } from '../../src/redis/lua/interpreter-code.ts'
+import { noteBundled, noteFile } from './licenses.ts'
 
 const READ = /readFileSync\(new URL\('([^']+)', import\.meta\.url\), 'utf8'\)/g
 
@@ -20,9 +21,11 @@ interface Options {
 export const includeFiles = ({ names, adapt = (text) => text }: Options): Plugin => ({
   name: 'include-files',
   setup({ onLoad }) {
-    onLoad({ filter: /\/redis\/lua\/interpreter-code\.[jt]s$/ }, () => ({
-      contents: `export const interpreterCode = () => Buffer.from('${interpreterCode().toString('base64')}', 'base64')`,
-    }))
+    onLoad({ filter: /\/redis\/lua\/interpreter-code\.[jt]s$/ }, () => {
+      noteFile(path.resolve(import.meta.dirname, '../../node_modules/wasmoon-lua5.1'))
+      const code = interpreterCode().toString('base64')
+      return { contents: `export const interpreterCode = () => Buffer.from('${code}', 'base64')` }
+    })
     onLoad({ filter: /\/(src|dist)\/.*\.[jt]s$/ }, async ({ path: file }) => {
       if (file.includes('/node_modules/')) return undefined
       const text = adapt(readFileSync(file, 'utf8')).replace(READ, (call, name: string) =>
@@ -47,7 +50,7 @@ async function threadUrl(file: string): Promise<string> {
     format: 'esm',
     minify: true,
     write: false,
-    plugins: [includeFiles({ names: /./ })],
+    plugins: [includeFiles({ names: /./ }), noteBundled],
     logLevel: 'warning',
   })
   const program = Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')

@@ -1,6 +1,7 @@
 // Builds the commands that scripts/release.ts runs.
 import path from 'node:path'
 import { PROGRAMS } from '../../src/bin/executable/programs.ts'
+import { LICENSES_FILE } from '../bundling/licenses.ts'
 
 /** Files with cosign keys. */
 interface KeyFiles {
@@ -158,6 +159,7 @@ export const packPrograms = (options: ReleaseOptions, platform: string): Command
   '--numeric-owner',
   `--mtime=${options.committedAt}`,
   ...Object.keys(PROGRAMS),
+  LICENSES_FILE,
   '--directory',
   path.relative(programsOf(platform), '.'),
   'LICENSE',

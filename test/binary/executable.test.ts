@@ -1,5 +1,5 @@
 // The built executable, in an empty directory and without Node.js in the environment.
-import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { runInsid, startInsid } from '../cluster/insid-process.ts'
@@ -33,6 +33,12 @@ function start(words: readonly string[], environment: Record<string, string>): I
   processes.push(started)
   return started
 }
+
+test('the licenses of what it contains are beside it', async () => {
+  const text = await readFile(path.join(BUILD, 'THIRD-PARTY-LICENSES.txt'), 'utf8')
+  for (const name of ['Node.js', 'LevelDB,', 'Lua,', '@aws-sdk/client-s3', 'koa', 'preact'])
+    expect(text).toContain(`=\n${name} `)
+})
 
 test(
   'a single file is enough to start a node and to store a value',

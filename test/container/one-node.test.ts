@@ -62,6 +62,13 @@ test('it adds little to its base image', async () => {
   expect(Number(stdout)).toBeLessThan(COMPRESSED_BYTES_MAX)
 })
 
+test('it has the licenses of what it contains', async () => {
+  const files = ['LICENSE', 'dist/THIRD-PARTY-LICENSES.txt', 'node_modules/classic-level/deps/snappy/snappy/COPYING']
+  expect(await cluster.container('node0').exec(['ls', ...files.map((file) => `/app/${file}`)])).toMatchObject({
+    exitCode: 0,
+  })
+})
+
 test('its labels say what it was built from', async () => {
   const labels = JSON.parse(await inspect('{{json .Config.Labels}}')) as Record<string, string>
   for (const name of ['title', 'description', 'licenses', 'version', 'revision', 'created']) {

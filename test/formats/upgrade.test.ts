@@ -1,6 +1,7 @@
 // A cluster of an earlier release is upgraded to the current code, one node at a time, while clients write.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -42,7 +43,7 @@ async function build(commit: string): Promise<void> {
   await symlink(path.join(ROOT, 'node_modules'), path.join(checkout, 'node_modules'))
   // A generated file that the nodes in this test do not need.
   await writeFile(path.join(checkout, 'src/http/console.html'), '')
-  if (commit === FIRST_NUMBERED) {
+  if (existsSync(path.join(checkout, 'src/redis/scripts/lua.ts'))) {
     // Its threads cannot look for a package once they are bundled.
     const [file, code] = [path.join(checkout, 'src/redis/scripts/lua.ts'), 'wasmoon-lua5.1/dist/liblua5.1.wasm']
     const url = JSON.stringify(pathToFileURL(path.join(ROOT, 'node_modules', code)))

@@ -1,0 +1,29 @@
+// The build ships the licenses of the code that it bundles.
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+import { ROOT } from '../../support/programs.ts'
+
+const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8')
+/** esbuild names each module in a comment, unless it minifies. */
+const packagesIn = (bundle: string): string[] =>
+  [...read(bundle).matchAll(/^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm)].map(([, name = '']) => name)
+
+const licenses = read('dist/THIRD-PARTY-LICENSES.txt')
+const names = [...licenses.matchAll(/Included software =+\n([^\s,]+)/g)].map(([, name]) => name)
+
+test('dist names every package in its programs, and no tool of the build', () => {
+  const bundled = ['dist/bin/insic.js', 'dist/bin/insid/main.js'].flatMap(packagesIn)
+  expect(bundled).toContain('koa')
+  expect(bundled.filter((name) => !names.includes(name))).toEqual([])
+  expect(names).not.toContain('esbuild')
+})
+
+test('dist has the licenses of Lua, of the Kubernetes and S3 clients, and of the libraries in the console', () => {
+  const clients = ['@kubernetes/client-node', '@aws-sdk/client-s3']
+  expect(names).toEqual(expect.arrayContaining(['Lua', 'wasmoon-lua5.1', ...clients, 'preact', '@picocss/pico']))
+  expect(licenses).toMatch(/Lua\.org, PUC-Rio\.\s+Permission is hereby granted/)
+})
+
+test('the client contains only our own code', () => {
+  expect(packagesIn('build/client/index.js')).toEqual([])
+})
