@@ -1,4 +1,4 @@
-// A backup made by a node that has not copied all files from the other nodes yet.
+// Backups that need something from other nodes: their files, or a pause between large commits.
 import { delay } from '../../src/base/clock.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { must } from '../../src/base/assert.ts'
@@ -54,4 +54,17 @@ test('a backup fails instead of leaving out a file that was deleted before the n
   )
   await cluster.until('the backup ends', () => outcome !== '')
   expect(outcome).toContain('A file was deleted before this node had copied it')
+})
+
+test('a backup on a follower holds back the large commits of the leader, but only while it asks', async () => {
+  const cluster = new PlainCluster(1, 3, {
+    faults: { dropRate: 0, disconnectRate: 0, latencyMsMax: 5 },
+  })
+  await cluster.formed()
+  const commitsOf = (role: string) => must(cluster.pick(role).services, 'it runs').largeCommits
+  expect(commitsOf('leader').isHeldBack).toBe(false)
+
+  void commitsOf('follower').makeWayFor(ROOT_CALLER.entityId)
+  await cluster.until('the leader holds them back', () => commitsOf('leader').isHeldBack)
+  await cluster.until('they can begin again', () => !commitsOf('leader').isHeldBack)
 })

@@ -10,7 +10,7 @@ test.each(sampled(PLANTED_BUGS))(
   'the simulation finds the planted bug: $name',
   async (bug) => {
     let { seed } = bug
-    while ((await simulate({ seed, bug })).violation === null) {
+    while (!(bug.symptom ?? /./).test((await simulate({ seed, bug })).violation ?? '')) {
       seed++
       expect(seed).toBeLessThan(bug.seed + SEEDS_MAX)
     }

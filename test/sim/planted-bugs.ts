@@ -7,6 +7,7 @@ import { Fitness } from '../../src/replication/replica/fitness.ts'
 import { Forwarder } from '../../src/replication/replica/forwarding.ts'
 import { ReadBarriers } from '../../src/replication/replica/reads.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
+import { PLANTED_REDIS_BUGS } from './planted-redis-bugs.ts'
 import { PLANTED_SERVICE_BUGS } from './planted-service-bugs.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './world/sim-world.ts'
@@ -169,7 +170,7 @@ const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 29, w
 /** Tells the client that a write was rejected because of full disks, but logs it anyway. */
 const REFUSED_BUT_LOGGED: PlantedBug = {
   name: 'write rejected because of full disks, but logged',
-  seed: 15,
+  seed: 17,
   activate: () => {
     const refused = new Set<string>()
     const nameOf = (command: Uint8Array): string => Buffer.from(command).toString('base64')
@@ -204,4 +205,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   CUT_BEFORE_SYNC,
   KEPT_LEADERSHIP,
   ...PLANTED_SERVICE_BUGS,
+  ...PLANTED_REDIS_BUGS,
 ]

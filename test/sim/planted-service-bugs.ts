@@ -159,7 +159,7 @@ const DELETION_NOT_WAITED_FOR: PlantedBug = {
 /** A node that once had an authorization lease keeps it forever. */
 const LEASE_NEVER_ENDS: PlantedBug = {
   name: 'authorization lease that never expires',
-  seed: 22,
+  seed: 26,
   activate: () =>
     replaceMethod(AuthorizationLease.prototype, 'isHeld', (original) => {
       const sure = new WeakSet<AuthorizationLease>()

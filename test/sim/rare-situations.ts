@@ -1,5 +1,32 @@
 // Rare situations that `npm run sim` must reach when it simulates many clusters. Otherwise, it would not test what it is supposed to.
+import { TYPE_CODES, decodeCommand } from '../../src/state/commands/command-codec.ts'
+import { operationsIn } from '../../src/state/commands/commands.ts'
+import type { Command } from '../../src/state/commands/commands.ts'
+import type { StateMachine } from '../../src/state/state-machine.ts'
+import type { SimTrace } from './world/sim-trace.ts'
+
+/** Notes the types of the commands that a state machine accepts, and of those inside them. */
+export function noteAppliedTypes(machine: StateMachine, trace: SimTrace): void {
+  const note = (command: Command): void => {
+    trace.reach(`${command.type} applied`)
+    for (const part of 'command' in command ? [command.command] : (operationsIn(command) ?? [])) note(part)
+  }
+  const apply = machine.apply.bind(machine)
+  machine.apply = async (entries, ...more) => {
+    const results = await apply(entries, ...more)
+    for (const [at, { data }] of entries.entries()) {
+      const command = results[at]?.ok === true ? decodeCommand(data) : undefined
+      if (command !== undefined) note(command)
+    }
+    return results
+  }
+}
+
 export const RARE_SITUATIONS = [
+  ...Object.keys(TYPE_CODES).map((type) => `${type} applied`),
+  'cache lost',
+  'backup made',
+  'notice heard',
   'election won',
   'log cut',
   'snapshot sent ok',
@@ -10,6 +37,7 @@ export const RARE_SITUATIONS = [
   'write while another disk hangs',
   'proposal applied',
   'operation DISK_FULL',
+  'operation UPGRADE_PENDING',
   'proposal outcome_unknown',
   'proposal no_leader',
   'proposal overloaded',

@@ -3,6 +3,15 @@
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
+import { THRESHOLDS } from '../../src/redis/executor/room.ts'
+import { areCopiesSettled, findCopyMismatch, findNeedlessLoss } from './checks/cache-copies.ts'
+import { blockingPops } from './clients/blocking-pops.ts'
+import { cacheEntries } from './clients/cache-entries.ts'
+import { files } from './clients/files.ts'
+import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
+import { scripts } from './clients/scripts.ts'
+import { Tenant } from './clients/tenant.ts'
+import type { Application } from './clients/tenant.ts'
 import { CommittedLog } from './checks/committed-log.ts'
 import { FaultSchedule } from './fault-schedule.ts'
 import { findAnomaly } from './checks/history-check.ts'
@@ -24,6 +33,11 @@ import { SimTrace, Violation } from './world/sim-trace.ts'
 const START_MS_MAX = 15_000
 const FAULTS_MS = 6_000
 const CONVERGE_MS_MAX = 30_000
+/** Each leader keeps the reply of a large commit for 30 s. */
+const FINISH_MS_MAX = 100_000
+/** Each run has some of them, in addition to the clients of workload.ts. */
+const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, files }
+const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */
 const UPGRADE_RATE = 0.2
 /** How often to compare the logs of all nodes. */
@@ -79,6 +93,7 @@ class Simulation {
   readonly #clients: SimClients
   readonly #streams: SimStreams
   readonly #keys: SimKeys
+  readonly #applications: readonly { name: string; start: Application; tenant: Tenant }[]
   readonly #clientCount: number
   /** Crash nodes while the cluster forms. */
   readonly #stumbles: boolean
@@ -92,12 +107,17 @@ class Simulation {
     this.#committed = new CommittedLog(this.#trace)
     const network = new SimNetwork({ clock: this.#clock, random: random.fork() })
     const nodeCount = random.chance(0.25) ? 5 : 3
+    const applications = Object.entries(APPLICATIONS).filter(([, start]) =>
+      options.bug === undefined ? random.chance(APPLICATION_RATE) : start === options.bug.application,
+    )
+    const hasLargeCommits = applications.some(([, start]) => start === largeCommits)
     const world = {
       clock: this.#clock,
       network,
       trace: this.#trace,
       committed: this.#committed,
       bug: options.bug ?? null,
+      thresholds: random.chance(hasLargeCommits ? 0.8 : 0.2) ? TINY_THRESHOLDS : THRESHOLDS,
     }
     const nodeIds = Array.from({ length: nodeCount }, (_, position) => `n${position}`)
     const logEntriesMax = random.pick([40, 120, 1_000])
@@ -113,6 +133,20 @@ class Simulation {
     this.#faults = new FaultSchedule(world, this.#nodes, random.fork())
     this.#progress = new ProgressCheck(world, this.#nodes, this.#clients)
     this.#keys = new SimKeys(world, this.#nodes, random.fork())
+    this.#applications = applications.map(([name, start]) => ({
+      name,
+      start,
+      tenant: new Tenant(world, this.#nodes, random.fork()),
+    }))
+    const hasSkew = random.chance(0.5)
+    for (const node of this.#nodes) {
+      if (!hasSkew) node.clockSkewMs = 0
+      node.onCacheLost = () => {
+        this.#trace.reach('cache lost')
+        for (const { tenant } of this.#applications) tenant.cacheLossesMs.push(this.#clock.monotonicMs())
+        this.#report(findNeedlessLoss(node, this.#nodes))
+      }
+    }
     // The cluster is upgraded, because each node that restarts has the current release.
     if (random.chance(UPGRADE_RATE)) for (const node of this.#nodes) node.isOutdated = true
   }
@@ -121,6 +155,8 @@ class Simulation {
     for (const node of this.#nodes) node.start()
     if (this.#stumbles) this.#faults.stumble()
     await this.#until('the cluster forms', START_MS_MAX, () => this.#nodes.every((node) => isMember(node)))
+    await this.#finish('the tenants are created', Promise.all(this.#applications.map(({ tenant }) => tenant.create())))
+    const running = this.#applications.map(({ name, start, tenant }) => ({ name, tenant, check: start(tenant) }))
     this.#clients.start(this.#clientCount)
     this.#streams.start()
     this.#keys.start()
@@ -135,11 +171,15 @@ class Simulation {
     this.#clients.stop()
     this.#keys.stop()
     this.#streams.settle()
+    const stopped = Promise.all(running.map(({ tenant }) => tenant.stop()))
     await this.#useEveryNode()
+    await this.#finish('all requests end', stopped)
+    for (const { check, name } of running) await this.#finish(`the last checks of ${name} pass`, check())
     await this.#rest()
-    await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged())
+    await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged() && areCopiesSettled(this.#nodes))
     this.#checkLogs()
     for (const node of this.#nodes) await node.state?.compare()
+    this.#report(await findCopyMismatch(this.#nodes))
     this.#checkHistory()
   }
 
@@ -152,7 +192,10 @@ class Simulation {
       newestLines: this.#trace.newestLines,
       traceChecksum: this.#trace.checksum,
       operationCount: this.#clients.operations.length,
-      acknowledgedCount: this.#clients.acknowledgedCount,
+      acknowledgedCount: this.#applications.reduce(
+        (sum, { tenant }) => sum + tenant.acknowledgedCount,
+        this.#clients.acknowledgedCount,
+      ),
       committedCount: this.#committed.lastIndex,
       faultCount: this.#faults.faultCount,
       reached: Object.fromEntries(this.#trace.reached),
@@ -169,6 +212,16 @@ class Simulation {
       this.#trace.violate(`not within ${timeoutMs} ms: ${what} ${why()}`)
     }
     this.#throwIfViolated()
+  }
+
+  async #finish(what: string, work: Promise<unknown>): Promise<void> {
+    let isDone = false
+    void work.then(() => (isDone = true))
+    await this.#until(what, FINISH_MS_MAX, () => isDone)
+  }
+
+  #report(violation: string | null): void {
+    if (violation !== null) this.#trace.violate(violation)
   }
 
   /** After all repairs, writes and reads must succeed through every node. */
@@ -217,8 +270,7 @@ class Simulation {
 
   #checkLogs(): void {
     this.#throwIfViolated()
-    const mismatch = findLogMismatch(this.#nodes)
-    if (mismatch !== null) this.#trace.violate(mismatch)
+    this.#report(findLogMismatch(this.#nodes))
     this.#throwIfViolated()
   }
 

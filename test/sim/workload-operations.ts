@@ -53,7 +53,7 @@ export class OperationSource {
   }
 
   space(): Space {
-    return 'value'
+    return this.#random.chance(0.15) ? 'cache' : 'value'
   }
 
   key(): string {

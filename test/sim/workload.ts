@@ -2,6 +2,7 @@
 // conflict.
 import { ANY_UPLOAD } from '../../src/contract/grant.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
+import { SESSION_ID_BYTES } from '../../src/state/commands/command-kinds.ts'
 import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
 import type {
   AuditedCommand,
@@ -175,7 +176,7 @@ export class Workload {
   }
 
   #read(entityId: EntityId, ofOneKey: boolean): Work {
-    const on = { space: this.#source.space(), entityId }
+    const on = { space: 'value', entityId } as const
     if (ofOneKey) return named({ type: 'get', ...on, key: this.#source.key() })
     const many = { ...on, key: this.#random.pick(PREFIXES) }
     const limit = this.#random.between(1, 8)
@@ -200,12 +201,25 @@ export class Workload {
       return { type: 'guarded', ...target, compare, commands: this.#source.list(target, 1, 5), isAtomic }
     }
     if (draw < 955) return { type: 'batch', ...target, commands: this.#source.list(target, 1, 5) }
+    if (draw < 960) return this.#upkeep(target)
     if (draw < 970) {
       const prefix = Buffer.from(this.#random.pick(PREFIXES))
       const countMax = this.#random.chance(0.3) ? 2 : 1_000
       return { type: 'kv.delete-range', timeMs, space: this.#source.space(), entityId, prefix, countMax }
     }
     return this.#tenancy(timeMs)
+  }
+
+  /** Commands that change neither data nor who can use it. */
+  #upkeep({ entityId, timeMs }: Target): DirectCommand {
+    const sessionId = Buffer.from(this.#random.bytes(SESSION_ID_BYTES))
+    sessionId.writeUIntBE(timeMs, 0, 6)
+    return this.#random.pick([
+      { type: 'settings.set', timeMs, entityId, cacheBits: this.#random.int(16) },
+      { type: 'settings.change', timeMs, entityId, isProtected: this.#random.chance(0.5), notifyBits: null },
+      { type: 'keys.used', timeMs, keyUuids: [this.#random.uuid(), ...this.#tenants.map(({ keyUuid }) => keyUuid)] },
+      { type: 'session.end', timeMs, entityId: ROOT_ENTITY_ID, sessionId },
+    ])
   }
 
   /** Creates or deletes a tenant or an alias, or changes the limits of a tenant. */
@@ -271,9 +285,15 @@ export class Workload {
     const { limits: defaultLimits, ...created } = this.#createTenant(timeMs)
     const digest = Buffer.from(this.#random.pick(['one', 'two', 'three']))
     const key = { type: 'set', keyUuid: this.#random.uuid(), digest, isGuessable: this.#random.chance(0.2) } as const
+    const cacheBits = this.#random.int(16)
+    const kind = this.#random.pick([
+      { type: 'entity.declare' },
+      { type: 'entity.declare-settings', cacheBits },
+      { type: 'entity.declare-all', cacheBits: this.#random.pick([cacheBits, null]), isProtected: true, overlapMs: 0 },
+    ] as const)
     return {
       ...created,
-      type: 'entity.declare',
+      ...kind,
       name: this.#random.pick(['tenant', 'shop', 'blog']),
       id: this.#random.chance(0.5) ? keyUuid : null,
       limits: this.#random.chance(0.5) ? {} : { diskBytes: this.#random.pick([200, 5_000]) },

@@ -1,8 +1,9 @@
 // Queues whose consumers block. A number is added only after the previous one was taken, so a consumer that misses one stops them all.
 import type { Words } from '../world/sim-redis.ts'
 
-/** The consumer on each node waits for its own key, and competes with the others for the shared one. */
-export const QUEUE_KEYS = ['shared', 'n0', 'n1', 'n2']
+/** Each consumer waits for its own key, and competes with the others for the shared one. */
+export const OWN_KEYS = ['first', 'second']
+export const QUEUE_KEYS = ['shared', ...OWN_KEYS]
 
 function queueOf(take: (keys: string) => string, add: string, isFilled = 'redis.call("EXISTS", key) == 1') {
   const ifEmpty = (script: string, ...args: Words): Words => [
@@ -13,10 +14,9 @@ function queueOf(take: (keys: string) => string, add: string, isFilled = 'redis.
     ...args,
   ]
   return {
-    setup: [] as Words[],
     /** The reply contains `#` and the number. */
-    take: (nodeId: string) => take(`shared ${nodeId}`).split(' '),
-    add: (key: string) => ifEmpty(`return redis.call(${add}, "#" .. redis.call("INCR", "added"))`, key),
+    take: (key: string) => take(`shared ${key}`).split(' '),
+    add: (key: string) => ifEmpty(`redis.call(${add}, "#" .. redis.call("INCR", "added")) return 1`, key),
     /** Returns how many numbers were added, or 0 until all have been taken. */
     count: ifEmpty('return tonumber(redis.call("GET", "added"))'),
   }
@@ -25,12 +25,10 @@ function queueOf(take: (keys: string) => string, add: string, isFilled = 'redis.
 export const BLOCKING_QUEUES = [
   queueOf((keys) => `BLPOP ${keys} 0`, '"RPUSH", ARGV[1]'),
   queueOf((keys) => `BZPOPMIN ${keys} 0`, '"ZADD", ARGV[1], 1'),
-  {
-    ...queueOf(
-      (keys) => `XREADGROUP GROUP group consumer BLOCK 0 STREAMS ${keys} > >`,
-      '"XADD", ARGV[1], "*", "number"',
-      'redis.call("XLEN", key) > redis.call("XPENDING", key, "group")[1]',
-    ),
-    setup: QUEUE_KEYS.map((key) => ['XGROUP', 'CREATE', key, 'group', '0', 'MKSTREAM']),
-  },
+  queueOf(
+    (keys) => `XREADGROUP GROUP group consumer BLOCK 0 STREAMS ${keys} > >`,
+    '"XADD", ARGV[1], "*", "number"',
+    // The group is lost with the cache.
+    'redis.pcall("XGROUP", "CREATE", key, "group", 0, "MKSTREAM") and redis.call("XLEN", key) > redis.call("XPENDING", key, "group")[1]',
+  ),
 ]

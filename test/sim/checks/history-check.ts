@@ -13,7 +13,9 @@ import { stableText } from '../stable-text.ts'
 const SHOWN_CHARS_MAX = 300
 
 /** Returns the first error, or null. */
-export function findAnomaly(operations: readonly Operation[], history: CommittedHistory): string | null {
+export function findAnomaly(all: readonly Operation[], history: CommittedHistory): string | null {
+  // The log does not order the writes to the cache. The clients in test/sim/clients check those.
+  const operations = all.filter(({ bytes, work }) => work.type === 'read' || bytes !== null)
   const places = new Map<Operation, LogIndex>()
   for (const operation of operations) {
     const anomaly =

@@ -1,4 +1,4 @@
-// The latest large commit of an entity. Only root has them in simulations, so there are no quotas.
+// The latest large commit of an entity. Only entities without quotas have them in simulations.
 import { usesKeys } from '../../../src/state/commands/command-needs.ts'
 import { LOCKED } from '../../../src/state/commands/commands.ts'
 import type { Command, CommandResult, DirectCommand } from '../../../src/state/commands/commands.ts'

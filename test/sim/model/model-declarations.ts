@@ -1,4 +1,4 @@
-// Declared entities in the model of the state.
+// Declared entities in the model of the state. A replaced chosen key has no overlap here.
 import { must } from '../../../src/base/assert.ts'
 import type { CommandOf, CommandResult } from '../../../src/state/commands/commands.ts'
 import type { ModelStep } from './model-entity.ts'
@@ -8,7 +8,7 @@ import type { StateModel } from './state-model.ts'
 export function declare(
   model: StateModel,
   step: ModelStep,
-  command: CommandOf<'entity.declare' | 'entity.declare-settings'>,
+  command: CommandOf<'entity.declare' | 'entity.declare-settings' | 'entity.declare-all'>,
 ): CommandResult {
   const { chosen, id, name } = command
   const { keys } = model
@@ -31,7 +31,10 @@ export function declare(
     entity = must(model.entities.get(keys.get(command.keyUuid)?.entityId ?? -1), 'it was created')
   }
   entity.profile = { ...entity.profile, name, limits: { ...entity.profile.limits, ...command.limits } }
-  if ('cacheBits' in command) entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
+  if ('cacheBits' in command)
+    entity.profile = { ...entity.profile, cacheBits: command.cacheBits ?? entity.profile.cacheBits }
+  if ('isProtected' in command)
+    entity.profile = { ...entity.profile, isProtected: command.isProtected ?? entity.profile.isProtected }
   keys.markDeclared(entity)
   const old = keys.chosenOf(entity)
   if (old !== undefined && chosen.type !== 'keep' && holder === undefined) {

@@ -1,6 +1,7 @@
 // The data of one tenant in the model of a sequential store, to which the state machine is compared. It is deliberately simple and slow:
 // plain maps without indexes, batches or caches.
 import type { EntityId, EntityLimits, Space } from '../../../src/state/commands/commands.ts'
+import { ModelCommit } from './model-commit.ts'
 import { ModelResults } from './model-results.ts'
 
 /** Keys and values are strings with one character per byte, so that sorting them gives byte order. */
@@ -74,6 +75,7 @@ export class ModelEntity {
   window: ModelWindow = { quotaStartMs: 0, quotaCount: 0, trimmedThrough: 0, lastEventId: 0 }
   epoch = 0
   readonly results = new ModelResults()
+  readonly commit = new ModelCommit()
   /** Members with at least one slot. */
   slots = new Map<string, number>()
 

@@ -13,7 +13,6 @@ import type {
   Space,
 } from '../../../src/state/commands/commands.ts'
 import { ModelAudit } from './model-audit.ts'
-import { ModelCommit } from './model-commit.ts'
 import { declare } from './model-declarations.ts'
 import { ModelEntity, byText, isOver } from './model-entity.ts'
 import type { ModelProfile, ModelStep } from './model-entity.ts'
@@ -78,7 +77,6 @@ export class StateModel {
   readonly entities = new Map<EntityId, ModelEntity>([[ROOT_ENTITY_ID, new ModelEntity(ROOT_ENTITY_ID, ROOT)]])
   readonly keys = new ModelKeys()
   readonly audit = new ModelAudit()
-  readonly commit = new ModelCommit()
   timeMs = 0
   #nextEntityId = ROOT_ENTITY_ID + 1
   #nextEventId = 1
@@ -174,7 +172,6 @@ export class StateModel {
       case 'entity.create':
         return this.create(step, command)
       case 'entity.declare-all':
-        throw new Error(`the model has no ${command.type}`)
       case 'entity.declare':
       case 'entity.declare-settings':
         return declare(this, step, command)
@@ -191,7 +188,7 @@ export class StateModel {
       case 'expiry.sweep': {
         const entity = this.entities.get(command.entityId)
         if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
-        const [sweptCount, expiredCount] = this.#sweep(step, entity, this.commit.isLocked ? 0 : command.countMax)
+        const [sweptCount, expiredCount] = this.#sweep(step, entity, entity.commit.isLocked ? 0 : command.countMax)
         const [forgottenCount, oldCount] = entity.results.forget(step.timeMs, command.countMax - sweptCount)
         const removedCount = sweptCount + forgottenCount
         return { ok: true, revision: step.index, removedCount, done: removedCount === expiredCount + oldCount }
@@ -208,7 +205,7 @@ export class StateModel {
         if (command.type === 'entity.purge') return this.#purge(step, entity, command.countMax)
         if (entity === undefined)
           return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
-        return this.commit.refusalOf(command) ?? this.#evaluateIn(entity, step, command)
+        return entity.commit.refusalOf(command) ?? this.#evaluateIn(entity, step, command)
       }
     }
   }
@@ -292,7 +289,7 @@ export class StateModel {
         return { ok: true, revision: index, removedCount, epoch: entity.epoch }
       }
       case 'session.end':
-        // The workload does not use the console.
+        // No simulated client has a session.
         return { ok: true, revision: index }
       case 'blob.put': {
         const key = Buffer.from(command.key).toString('latin1')
@@ -306,7 +303,7 @@ export class StateModel {
         if (!entity.blobs.delete(Buffer.from(command.key).toString('latin1'))) return rejection('KEY_NOT_FOUND')
         return { ok: true, revision: index }
       default:
-        return isOperation(command) ? operate(entity, step, command) : this.commit.apply(entity, step, command)
+        return isOperation(command) ? operate(entity, step, command) : entity.commit.apply(entity, step, command)
     }
   }
 

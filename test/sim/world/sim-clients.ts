@@ -1,6 +1,8 @@
 // Clients of a simulated cluster. They send operations to random nodes, and record all calls and responses in order, for the checkers.
+import { must } from '../../../src/base/assert.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { placesUsedBy } from '../../../src/state/commands/command-needs.ts'
 import type { CommandResult } from '../../../src/state/commands/commands.ts'
 import { requestOf } from '../checks/repetition-check.ts'
 import type { CommittedHistory } from '../checks/committed-history.ts'
@@ -42,7 +44,7 @@ export interface Operation {
   readonly client: number
   readonly nodeId: string
   readonly work: Work
-  /** The encoded command of a write. It is unique in the run. */
+  /** The encoded command of a write, which is unique in the run. Null if it uses the cache, and so does not enter the log as it is. */
   readonly bytes: Buffer | null
   /** Positions in the order of all calls and responses. */
   readonly startedAt: number
@@ -101,12 +103,14 @@ export class SimClients {
 
   /** Runs an operation. See #run() for when it resolves. */
   #do(client: number, node: SimNode, work: Work): Promise<Operation> {
-    const { state } = node
+    const { services, state } = node
     const operation = this.#begin(client, node, work)
     return this.#run(operation, node, async (replica) => {
-      if (work.type === 'write') {
+      if (work.type === 'write' && operation.bytes === null) {
+        operation.result = await must(services, 'it runs').proposer.submit(work.command)
+      } else if (work.type === 'write') {
         // Send a copy, because the leader changes the time in the command.
-        const result = (await replica.propose(Buffer.from(operation.bytes ?? []))) as CommandResult
+        const result = (await replica.propose(Buffer.from(must(operation.bytes, 'it is for the log')))) as CommandResult
         if (!result.ok && result.code === 'DISK_FULL') throw new InsiError(result.code, 'the disks are full')
         operation.result = result
         const request = requestOf(work.command)
@@ -160,7 +164,7 @@ export class SimClients {
       client,
       nodeId: node.nodeId,
       work,
-      bytes: work.type === 'write' ? encodeCommand(work.command) : null,
+      bytes: work.type === 'write' && !placesUsedBy(work.command).cache ? encodeCommand(work.command) : null,
       startedAt: this.#nextPlace++,
       endedAt: Number.POSITIVE_INFINITY,
       outcome: 'open',

@@ -3,6 +3,7 @@
 import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import type { Log } from '../../../src/base/log.ts'
 import { RELEASED_COMMAND_VERSIONS } from '../../../src/config/previous-release.ts'
 import type { Entry } from '../../../src/raft/types.ts'
 import { versionOfCommand } from '../../../src/replication/membership/command-versions.ts'
@@ -20,6 +21,8 @@ import { copyDisk, EMPTY_DISK, putDisk } from './disk-copy.ts'
 import type { DiskCopy } from './disk-copy.ts'
 import { gated } from './gated-transport.ts'
 import { ObservedState } from '../observed-state.ts'
+import { noteAppliedTypes } from '../rare-situations.ts'
+import { SimCacheFile } from './sim-cache-file.ts'
 import { ProcessClock } from './sim-clock.ts'
 import { SimDisk } from './sim-disk.ts'
 import { SimHang } from './sim-hang.ts'
@@ -73,6 +76,7 @@ export class SimNode {
   readonly #diskSizeBytes: number
   #disk: SimDisk
   #stores = new ReplaceableMemoryStore()
+  #cacheFile = new SimCacheFile()
   #process: SimProcess | null = null
   #isDiskFailing = false
   /** The newest commands that the running process supports. */
@@ -84,6 +88,8 @@ export class SimNode {
   crashesAtRarePlaces = false
   /** Called when the node quarantines itself because its data is damaged or outdated. If this is null, a quarantine is a bug. */
   onQuarantined: (() => void) | null = null
+  /** Called when the node leads, and continues with an empty cache. */
+  onCacheLost: (() => void) | null = null
   /** How far the wall clock of the next process is ahead. Null: random. */
   clockSkewMs: number | null = null
   /** Additional latency of disk operations. */
@@ -155,6 +161,11 @@ export class SimNode {
     return this.#process?.services?.redis ?? null
   }
 
+  /** This node's copy of the cache. */
+  get cache(): SimServices['cache'] | null {
+    return this.#process?.services?.cache ?? null
+  }
+
   /** Delivers an external event to the process. */
   run(callback: () => void): void {
     this.#process?.clock.run(callback)
@@ -203,6 +214,7 @@ export class SimNode {
     const { replica, services } = process
     void Promise.resolve(services?.stop()).then(async () => {
       await replica.stop()
+      await services?.services.cacheGroup.save(this.#cacheFile)
       if (this.#process !== process) return
       this.kill()
       onStopped()
@@ -225,6 +237,7 @@ export class SimNode {
 
   putDisk(copy: DiskCopy): void {
     this.#disk = this.#makeDisk()
+    this.#cacheFile = new SimCacheFile()
     this.#stores = putDisk(copy, this.#disk.files)
   }
 
@@ -287,7 +300,8 @@ export class SimNode {
     }
     const pause = (): Promise<void> | undefined => (random.int(16) === 0 ? work() : undefined)
     const stores = new SlowStores(this.#stores, { work, isVisibleEarly: () => random.int(2) === 0 })
-    const state = new ObservedState(await StateMachine.open(stores, { pause }), this.#stores, {
+    const machine = await StateMachine.open(stores, { pause })
+    const state = new ObservedState(machine, this.#stores, {
       nodeId: this.nodeId,
       committed,
       work,
@@ -308,16 +322,27 @@ export class SimNode {
     }
     if ((state.installedSnapshot?.index ?? 0) > log.base.index) trace.reach('log behind the state')
     const services = await createSimServices(
-      { clock, random, disk: this.#disk, thresholds: this.#world.thresholds },
+      { clock, random, disk: this.#disk, log: this.#logOfServices(), thresholds: this.#world.thresholds },
       state.inner,
       replica,
     )
+    for (const one of [machine, services.cache.machine]) noteAppliedTypes(one, trace)
     await replica.start()
+    await services.services.cacheGroup.load(this.#cacheFile)
     services.start()
     process.services = services
     process.replica = replica
     // It was quarantined before it crashed.
     if (identity.quarantined !== null) this.onQuarantined?.()
+  }
+
+  #logOfServices(): Log {
+    const warn = (_fields: unknown, message: string): void => {
+      this.#world.trace.line(`${this.nodeId} logs: ${message}`)
+      if (message.startsWith('the cache is empty')) this.onCacheLost?.()
+    }
+    const log: Log = { ...silentLog, warn, child: () => log }
+    return log
   }
 
   /** A node of an earlier release stops at a command that it does not support. */

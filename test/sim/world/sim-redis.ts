@@ -1,7 +1,6 @@
 // Redis connections to a simulated node, over sockets in memory.
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { RedisConnection } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
 import type { Thresholds } from '../../../src/redis/executor/room.ts'
@@ -13,8 +12,8 @@ const CHECK_MS = 1_000
 
 export type Words = readonly string[]
 
-/** Sends ASCII commands to a database of root on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
-export type SimRedis = (database: number, commands: readonly Words[]) => Promise<string>
+/** Sends ASCII commands to a database on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
+export type SimRedis = (token: string, database: number, commands: readonly Words[]) => Promise<string>
 
 export const arrayOf = (words: Words): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
@@ -24,8 +23,7 @@ export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonl
   const metrics = { onCommand: () => {}, onServerError: () => {} }
   const service = createRedisService(node, simEngine(clock, random))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
-  const login = ['AUTH', rootKeyOf(config.instanceSecret)]
-  return async (database, commands) => {
+  return async (token, database, commands) => {
     let replies = ''
     const socket = new Duplex({
       read: () => {},
@@ -37,9 +35,11 @@ export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonl
     Object.assign(socket, { remoteAddress: '127.0.0.1', setNoDelay: () => {}, setTimeout: () => {} })
     const connection = new RedisConnection(socket as Socket, deps.nextId(), deps)
     const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
-    socket.push([login, ['SELECT', `${database}`], ...commands, ['QUIT']].map(arrayOf).join(''))
+    socket.push([['AUTH', token], ['SELECT', `${database}`], ...commands, ['QUIT']].map(arrayOf).join(''))
     await new Promise((resolve) => socket.on('finish', () => socket.destroy()).on('close', resolve))
     check.cancel()
+    // If AUTH has failed, its error is the reason for the others.
+    if (replies.startsWith('-')) return replies.slice(0, replies.indexOf('\n') + 1)
     return replies.replace(/^(\+OK\r\n){2}|\+OK\r\n$/g, '')
   }
 }

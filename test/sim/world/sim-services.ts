@@ -1,10 +1,11 @@
-// Runs the production services on a simulated node: subscribers, watchers, subscriber slots, the executor, and the removal of deleted entities.
+// Runs the production services on a simulated node: the cache, subscribers, watchers, the executor, and the removal of deleted entities.
 import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
-import { silentLog } from '../../../src/base/log.ts'
+import type { Log } from '../../../src/base/log.ts'
 import type { Random } from '../../../src/base/random.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
+import type { CacheState } from '../../../src/cache/cache-state.ts'
 import { createServices } from '../../../src/services/services.ts'
 import type { Services } from '../../../src/services/services.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
@@ -18,11 +19,13 @@ import { simRedis } from './sim-redis.ts'
 import type { SimRedis } from './sim-redis.ts'
 
 const CONFIG = configOf()
+export const CACHE_SIZE_BYTES = 512 * 1024
 /** How long services may take to stop, like in production. */
 const STOP_MS_MAX = 2_000
 
 export interface SimServices {
   readonly services: Services
+  readonly cache: CacheState
   readonly redis: SimRedis
   start(): void
   /** Resolves after STOP_MS_MAX at the latest. */
@@ -33,28 +36,31 @@ export async function createSimServices(
   {
     clock,
     disk,
+    log,
     random,
     thresholds = THRESHOLDS,
   }: {
     readonly clock: Clock
     readonly random: Random
     readonly disk: SimDisk
+    readonly log: Log
     readonly thresholds: Thresholds | undefined
   },
   state: StateMachine,
   replica: Replica,
 ): Promise<SimServices> {
+  const cache = await openCacheState(state, CACHE_SIZE_BYTES)
   const services = createServices({
     ...unwatched(clock),
     config: CONFIG,
     clock,
     random,
-    log: silentLog,
+    log,
     reader: state.reader,
     replicator: replica,
     clusterAdmin: replica.admin,
     snapshots: state,
-    cacheState: await openCacheState(state, Number.POSITIVE_INFINITY),
+    cacheState: cache,
     blobFiles: mountBlobFiles(disk.blobFiles, clock, random),
     version: '1.2.3',
     liveMembers: () => liveMembersOf(replica),
@@ -63,7 +69,8 @@ export async function createSimServices(
   const redisDeps = { clock, config: CONFIG, random, reader: state.reader, replicator: replica, services }
   return {
     services,
-    redis: simRedis({ ...redisDeps, log: silentLog, thresholds, version: '1.2.3' }),
+    cache,
+    redis: simRedis({ ...redisDeps, log, thresholds, version: '1.2.3' }),
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()

@@ -4,6 +4,7 @@ import type { Entry } from '../../../src/raft/types.ts'
 import type { Thresholds } from '../../../src/redis/executor/room.ts'
 import type { DurableLog } from '../../../src/replication/ports.ts'
 import type { CommittedLog } from '../checks/committed-log.ts'
+import type { Application } from '../clients/tenant.ts'
 import type { SimClock } from './sim-clock.ts'
 import type { SimNetwork } from './sim-network.ts'
 import type { SimTrace } from './sim-trace.ts'
@@ -13,6 +14,10 @@ export interface PlantedBug {
   readonly name: string
   /** A seed with which the simulation finds the bug. */
   readonly seed: number
+  /** The only application that runs, which saves time. By default, there is none. */
+  readonly application?: Application
+  /** What the violation must say. */
+  readonly symptom?: RegExp
   /** Changes the program. Returns a function that reverts the change. */
   readonly activate?: () => () => void
   readonly wrapLog?: (log: DurableLog) => DurableLog

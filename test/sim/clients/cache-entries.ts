@@ -1,0 +1,49 @@
+// Clients write the cache, alone and together with values, and read so often that nodes keep their leases. No read may be outdated.
+import { BOTH_SPACES } from '../../../src/contract/limits.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
+import type { SimNode } from '../world/sim-node.ts'
+import { CACHE_SIZE_BYTES } from '../world/sim-services.ts'
+import { CACHE, VALUES, nullIfRefused, numberIn } from './tenant.ts'
+import type { Application } from './tenant.ts'
+
+const FILLER = Buffer.alloc(CACHE_SIZE_BYTES / 4)
+
+export const cacheEntries: Application = (tenant) => {
+  const { caller, random } = tenant
+  const [plain, mixed] = [tenant.counter('plain', CACHE), tenant.counter('mixed', VALUES)]
+  const increment = (node: SimNode) => plain.add(() => tenant.send(node, CACHE, ['INCR', 'plain']).then(numberIn))
+  const get = (node: SimNode, database: number, key: string) => tenant.send(node, database, ['GET', key]).then(numberIn)
+  tenant.repeat(2, 150, increment)
+
+  // Sets the value and the cache entry to the next number.
+  tenant.repeat(2, 150, async (node, { transactions }) => {
+    const old = await get(node, VALUES, 'mixed')
+    if (old === null) return
+    const [key, value] = [Buffer.from('mixed'), Buffer.from(`${old + 1}`)]
+    const sets = BOTH_SPACES.map((space) => ({ op: 'set', space, key, value, ttlMs: 0 }) as const)
+    const isSame = { type: old === 0 ? 'missing' : 'value', space: 'value', key, value: Buffer.from(`${old}`) } as const
+    await mixed.add(async () => {
+      const outcome = await transactions.run(caller, sets, { compare: [isSame], isAtomic: true }).catch(nullIfRefused)
+      return outcome?.succeeded === true ? old + 1 : null
+    })
+  })
+
+  const read = async (node: SimNode): Promise<void> => {
+    await plain.read(() => get(node, CACHE, 'plain'))
+    await mixed.read(() => get(node, VALUES, 'mixed'))
+    await mixed.read(async () => tenant.unlessLost(await get(node, CACHE, 'mixed')))
+  }
+  tenant.repeat(3, 60, read)
+
+  // Root fills the cache, and only its own entries may be evicted for that.
+  tenant.repeat(Number(random.chance(0.2)), 600, (_node, { transactions }) =>
+    transactions.run(ROOT_CALLER, [
+      { op: 'set', space: 'cache', key: Buffer.from(`filler ${random.int(8)}`), value: FILLER, ttlMs: 0 },
+    ]),
+  )
+  return async () => {
+    await tenant.succeed(increment)
+    await tenant.succeed(read)
+    for (const counter of [plain, mixed]) counter.checkGaps()
+  }
+}

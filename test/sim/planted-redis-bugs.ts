@@ -1,0 +1,90 @@
+// Known bugs in the executor and in large commits that a test can add to the program, to prove that the simulation finds them.
+import { Executor } from '../../src/redis/executor/executor.ts'
+import { OverlayPages } from '../../src/redis/executor/overlay-pages.ts'
+import type { Node } from '../../src/redis/trees/nodes.ts'
+import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
+import { LargeCommits } from '../../src/services/keys/large-commits.ts'
+import { LockTable } from '../../src/state/tables/lock-table.ts'
+import { blockingPops } from './clients/blocking-pops.ts'
+import { largeCommits } from './clients/large-commits.ts'
+import { scripts } from './clients/scripts.ts'
+import { replaceMethod } from './replace-method.ts'
+import type { PlantedBug } from './world/sim-world.ts'
+
+export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'repeated job not recognized',
+    seed: 4,
+    application: scripts,
+    symptom: /ran twice|no client has got/,
+    activate: () =>
+      replaceMethod(Executor.prototype, 'run', (run) => {
+        let sequence = 2 ** 40
+        return function renumber(this: Executor, request) {
+          return run.call(this, { ...request, sequence: (sequence += 1) })
+        }
+      }),
+  },
+  {
+    name: 'page of a collection used after it has changed',
+    seed: 1,
+    application: scripts,
+    symptom: /wrong collections|internal error/,
+    activate: () =>
+      replaceMethod(OverlayPages.prototype, 'read', (read) => {
+        const known = new Map<string, Node>()
+        return function readOnce(this: OverlayPages, id, number, following) {
+          const name = `${id.toString('hex')} ${number}`
+          const current = read.call(this, id, number, following)
+          if (!known.has(name)) known.set(name, current)
+          return known.get(name) ?? current
+        }
+      }),
+  },
+  {
+    name: 'blocked client only woken by its first key',
+    seed: 1,
+    application: blockingPops,
+    symptom: /last checks of blockingPops/,
+    activate: () =>
+      replaceMethod(KeyWaiters.prototype, 'add', (add) => {
+        return function addFirst(this: KeyWaiters, wanted) {
+          return add.call(this, { ...wanted, places: wanted.places.slice(0, 1) })
+        }
+      }),
+  },
+  {
+    name: 'reads ignore the lock of a large commit',
+    seed: 5,
+    application: largeCommits,
+    symptom: /a visible half/,
+    activate: () => replaceMethod(LockTable.prototype, 'phaseOf', () => () => 'free'),
+  },
+  {
+    name: 'large commit of an earlier leader not ended',
+    seed: 3,
+    application: largeCommits,
+    symptom: /not within/,
+    activate: () => replaceMethod(LargeCommits.prototype, 'start', () => () => {}),
+  },
+  {
+    name: 'large flush leaves keys',
+    seed: 3,
+    application: largeCommits,
+    symptom: /half of flushed/,
+    activate: () => replaceMethod(LargeCommits.prototype, 'stageRemovals', () => async () => 0),
+  },
+  {
+    name: 'part of a large commit applied twice',
+    seed: 3,
+    application: largeCommits,
+    symptom: /applied twice|notice is missing or repeated/,
+    activate: () =>
+      replaceMethod(LargeCommits.prototype, 'stage', (stage) => {
+        return function repeatLast(this: LargeCommits, commit, all, reply) {
+          for (const one of all) Object.assign(one, { parts: [...one.parts, ...one.parts.slice(-1)] })
+          return stage.call(this, commit, all, reply)
+        }
+      }),
+  },
+]
