@@ -15,10 +15,10 @@ import { ForwardedWrites } from './forwarded-writes.ts'
 import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
 import { CacheBackup } from './replication/backup.ts'
-import { LEASE_VERSION, ReadLease } from './replication/leases.ts'
+import { ReadLease } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
 import type { CachePrimary } from './replication/primary.ts'
-import { CACHE_VERSION, CacheSuccession } from './replication/succession.ts'
+import { CacheSuccession } from './replication/succession.ts'
 import type { CacheGroupDeps } from './replication/succession.ts'
 import { loadCopy, saveCopy, sendCopy } from './replication/whole-copy.ts'
 import type { SavedCache } from './replication/whole-copy.ts'
@@ -85,7 +85,6 @@ export class CacheGroup {
     this.#writes = new ForwardedWrites(deps, {
       runTracked: (write) => this.#runTracked(write),
       runUntracked: (command) => this.proposeHere(command),
-      addressOfPrimary: () => this.#addressOfPrimary(),
       commonIndex: () => this.#commonIndex,
     })
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
@@ -136,7 +135,7 @@ export class CacheGroup {
     if (!this.#succession.isStarted) return false
     const { clock, replicator } = this.#deps
     const isLate = clock.monotonicMs() - this.#startedAtMs >= READY_MS_MAX
-    return this.isLeading || this.#backup.joinedTerm === replicator.term || !this.#succession.isSupported || isLate
+    return this.isLeading || this.#backup.joinedTerm === replicator.term || this.#succession.isHeldBack || isLate
   }
 
   /** Whether this node leads the cluster, but the cache accepts no writes yet. */
@@ -147,7 +146,7 @@ export class CacheGroup {
   /** Whether this node's copy is missing or not in sync, so that the primary should answer its reads. */
   get isBehind(): boolean {
     const { channel, term } = this.#deps.replicator
-    if (channel.leaderAddress === null || (channel.leaderCommandVersion ?? 0) < LEASE_VERSION) return false
+    if (channel.leaderAddress === null) return false
     const { hasCopy, isReceiving, joinedTerm } = this.#backup
     // This also asks for a lease again.
     return (
@@ -236,11 +235,9 @@ export class CacheGroup {
    * Resolves with false if the cache is in the replicated state.
    */
   async readBarrier(read?: CacheRead): Promise<boolean> {
-    const { clock, machine, replicator } = this.#deps
+    const { clock, machine } = this.#deps
     let isInMemory = await this.#untilLed(() => this.#confirm())
-    // A leader of an earlier release never ends a hold.
-    if (machine.holds.size === 0 || (replicator.channel.leaderCommandVersion ?? LEASE_VERSION) < LEASE_VERSION)
-      return isInMemory
+    if (machine.holds.size === 0) return isInMemory
     const ids = this.#holdsOn(read)
     const endMs = clock.monotonicMs() + LEADER_WAIT_MS
     for (let waitMs = 1; isInMemory && ids.some((id) => machine.holds.has(id)); waitMs *= 2) {
@@ -267,12 +264,9 @@ export class CacheGroup {
     keys: readonly Uint8Array[],
     work: (isOneState: () => boolean) => Promise<Result>,
   ): Promise<Result> {
-    const { machine, place, replicator } = this.#deps
+    const { machine, place } = this.#deps
     return machine.observing(storeKeysOf(entityId, keys), (isChanged) =>
-      work(() => {
-        const hasLeases = place.isInMemory && replicator.channel.commandVersion >= LEASE_VERSION
-        return !hasLeases || (this.isCurrent(entityId, keys) && !isChanged())
-      }),
+      work(() => !place.isInMemory || (this.isCurrent(entityId, keys) && !isChanged())),
     )
   }
 
@@ -302,9 +296,8 @@ export class CacheGroup {
     const { replicator } = this.#deps
     const { channel, term } = replicator
     const scope = this.#leaseScope
-    if (channel.commandVersion < LEASE_VERSION) this.#isLeaseRefused = false
     if (channel.leadsSinceMs !== null) return (await this.#confirmedPrimary()) === null ? null : scope
-    if (channel.leaderAddress === null || channel.commandVersion < LEASE_VERSION) return null
+    if (channel.leaderAddress === null) return null
     const answer = channel.ask(
       channel.leaderAddress,
       { type: 'cache-lease', term, runId: this.#backup.runId },
@@ -317,13 +310,13 @@ export class CacheGroup {
     return isGranted === true ? scope : null
   }
 
-  /** Resolves with the primary of the cache if this node was still leading at the time of the call, and all members support leases. */
+  /** Resolves with the primary of the cache if this node was still leading at the time of the call. */
   async #confirmedPrimary(): Promise<CachePrimary | null> {
     const { replicator } = this.#deps
     if (!this.#succession.isStarted) return null
     this.#succession.poll()
     const { primary } = this.#succession
-    if (primary === null || replicator.channel.commandVersion < LEASE_VERSION) return null
+    if (primary === null) return null
     await replicator.readBarrier()
     this.#succession.poll()
     return primary === this.#succession.primary ? primary : null
@@ -355,7 +348,7 @@ export class CacheGroup {
 
   /** Resolves when the writes that the primary on this node has accepted have been applied, and can no longer be lost. */
   async settle(entityId: EntityId): Promise<void> {
-    if (this.#succession.isSupported && this.#succession.primary === null) throw noPrimary()
+    if (!this.#succession.isHeldBack && this.#succession.primary === null) throw noPrimary()
     await this.#succession.primary?.try({ type: 'txn', timeMs: 0, entityId, compare: [], then: [], else: [] })
     await this.readBarrier({ entityId })
   }
@@ -377,33 +370,22 @@ export class CacheGroup {
   #routeOf(command: Uint8Array): { readonly primary: CachePrimary; readonly mixed: Command | null } | null {
     if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
-    if (!this.#succession.isSupported) return null
+    if (this.#succession.isHeldBack) return null
     const mixed = mixedIn(command)
     // It was applied before the cache moved into memory.
     if (mixed === null && this.#deps.reader.remembers(command)) return null
     const [version = 0] = command
-    if (this.#deps.replicator.channel.commandVersion < Math.max(version, LEASE_VERSION))
-      throw insiError('UPGRADE_PENDING')
+    if (this.#deps.replicator.channel.commandVersion < version) throw insiError('UPGRADE_PENDING')
     if (this.#succession.primary === null || !this.#succession.isWritable) throw noPrimary()
     return { primary: this.#succession.primary, mixed }
-  }
-
-  /** Null if the leader does not support the cache in memory. */
-  async #addressOfPrimary(): Promise<string | null> {
-    const { leaderAddress, leaderCommandVersion } = this.#deps.replicator.channel
-    if (leaderAddress === null || leaderCommandVersion === null) throw noPrimary()
-    if (leaderCommandVersion >= CACHE_VERSION) return leaderAddress
-    await this.#succession.leaveMemory()
-    return null
   }
 
   async #confirm(): Promise<boolean> {
     if (!this.#succession.isStarted) throw noPrimary()
     const { channel } = this.#deps.replicator
     if (channel.leadsSinceMs !== null) return this.#confirmHere()
-    const address = await this.#addressOfPrimary()
-    if (address === null) return false
-    const epoch = channel.leadershipEpoch
+    const { leaderAddress: address, leadershipEpoch: epoch } = channel
+    if (address === null) throw noPrimary()
     const answer = await channel.ask(address, { type: 'cache-read' }, ASK_MS)
     // What an earlier primary says may no longer hold.
     if (channel.leadershipEpoch !== epoch) throw noPrimary()
@@ -421,7 +403,7 @@ export class CacheGroup {
     if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
     const primary = this.#succession.primary
-    if (!this.#succession.isSupported) return false
+    if (this.#succession.isHeldBack) return false
     if (primary === null) throw noPrimary()
     await this.#deps.replicator.readBarrier().catch(() => {
       throw noPrimary()

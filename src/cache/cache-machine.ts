@@ -119,7 +119,7 @@ export class CacheMachine extends StateMachine {
     return this.#loadCount === loadCount ? held : null
   }
 
-  /** Whether an entry was written although it was held. A primary of a release without holds does that. */
+  /** Whether an entry was written although it was held. A stored copy can come from a release without holds. */
   isOverwritten(id: Uint8Array, { keys }: Hold): boolean {
     const revisionOf = (key: Uint8Array): number => this.#recordOf(Buffer.from(key))?.revision ?? 0
     const heldSince = revisionOf(holdKey(id))

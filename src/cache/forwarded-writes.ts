@@ -1,12 +1,10 @@
 // Brings a write to the primary, under a name that lets any primary recognize it if it is sent again. See replication/replies.ts.
-import { insiError } from '../contract/errors.ts'
 import { LeaderRequests, codeOf, errorOf } from '../peers/leader-requests.ts'
 import type { Attempt } from '../peers/leader-requests.ts'
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
 import { stampCommand } from '../state/commands/command-codec.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CacheParts } from './parts.ts'
-import { LEASE_VERSION } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
 import { decodeResult, encodeResult } from './replication/replies.ts'
 
@@ -20,8 +18,6 @@ interface ForwardedWritesHooks {
   /** Both run the write if this node is the primary. */
   readonly runTracked: (write: TrackedWrite) => Promise<WriteOutcome>
   readonly runUntracked: (command: Uint8Array) => Promise<CommandResult | null>
-  /** Null if the leader does not support the cache in memory. */
-  readonly addressOfPrimary: () => Promise<string | null>
   /** All in-sync copies have at least this much. */
   readonly commonIndex: () => number
 }
@@ -51,13 +47,6 @@ export class ForwardedWrites {
         return { ...answer, outcome: 'failed', errorCode: codeOf(error) }
       }
     })
-    // Only sent beside a member without leases.
-    channel.respond('cache-write', () => ({
-      type: 'cache-write',
-      outcome: 'failed',
-      result: null,
-      errorCode: 'UPGRADE_PENDING',
-    }))
   }
 
   /** Resolves with null if the command belongs in the log. */
@@ -67,17 +56,10 @@ export class ForwardedWrites {
     let [sequence, afterIndex, attemptCount] = [0, 0, 0]
     return this.#requests.run<CommandResult | null>({
       totalMs: proposalTimeoutMs,
-      // The leader may be a member that this node has never heard from.
-      canRepeat: () =>
-        channel.memberCount > 1 &&
-        Math.min(channel.commandVersion, channel.leaderCommandVersion ?? LEASE_VERSION) >= LEASE_VERSION,
+      canRepeat: () => channel.memberCount > 1,
       attempt: async (attempt) => {
         const { address, canRepeat, isRepeated } = attempt
-        if (!canRepeat) {
-          if (address === null) return this.#hooks.runUntracked(command)
-          if ((await this.#hooks.addressOfPrimary()) === null) return null
-          if ((channel.leaderCommandVersion ?? LEASE_VERSION) < LEASE_VERSION) throw insiError('UPGRADE_PENDING')
-        }
+        if (!canRepeat && address === null) return this.#hooks.runUntracked(command)
         if (!isRepeated) {
           sequence = this.#sequence += 1
           afterIndex = Math.max(this.#commonIndex, this.#hooks.commonIndex())

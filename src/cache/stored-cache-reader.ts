@@ -1,4 +1,4 @@
-// Reads the cache entries in the replicated state while the cache moves into memory or back, and the in-sync set.
+// Reads the cache entries in the replicated state while the cache moves into memory, and the in-sync set.
 import { isExpired } from '../base/expiry.ts'
 import { KeptPages, pagesKeyOf } from '../state/collection-records.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'

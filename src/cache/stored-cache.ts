@@ -31,10 +31,6 @@ export class StoredCache {
     return this.#change({ type: 'kv.set', timeMs, ...RECORD, value, ttlMs: 0, evict: true }, isCurrent)
   }
 
-  async removeRecord(isCurrent: () => boolean): Promise<void> {
-    await this.#change({ type: 'kv.delete', timeMs: this.#deps.clock.nowMs(), ...RECORD }, isCurrent)
-  }
-
   /** See writeBarrierAt(). Full disks do not stop it. */
   async writeBarrier(isCurrent: () => boolean): Promise<void> {
     await this.#change(writeBarrierAt(this.#deps.clock.nowMs()), isCurrent)

@@ -78,7 +78,7 @@ export const SERVICE_REQUESTS = {
   redis: struct({ json: string }),
   /** Asks a member for the unfinished uploads of an entity. */
   uploads: struct({ entityId: uint }),
-  /** Asks the leader to apply a command to the cache. */
+  /** No longer used. It stays, because a message's position is its code. */
   'cache-write': struct({ command: bytes }),
   /** Asks the leader how far the cache's copy on this node must be to contain every acknowledged write. */
   'cache-read': struct({}),
@@ -121,7 +121,7 @@ export const SERVICE_REQUESTS = {
     groupsBytesMax: uint,
   }),
   /**
-   * Like `cache-write`, but only for the leader of `term`, and it can be sent again with `isRepeated`. No attempt was applied up to
+   * Asks the leader of `term` to apply a command to the cache. It can be sent again with `isRepeated`. No attempt was applied up to
    * `afterIndex`.
    */
   'cache-propose': struct({

@@ -99,7 +99,7 @@ export interface PeerIdentity {
   readonly memberId: MemberId
   /** The address at which other nodes can reach the peer. */
   readonly raftAddress: string
-  /** Newest command version that the peer supports. If absent, it only supports the first one. */
+  /** Newest command version that the peer supports. If absent, it is the oldest that a peer can have. */
   readonly commandVersion?: number
   /** Absent until the peer is a member. */
   readonly runs?: MemberRuns

@@ -37,8 +37,6 @@ export interface ReplicaOptions extends CoreOptions {
   readonly proposalTimeoutMs: number
   /** Newest command version that this node supports, as announced by its transport. */
   readonly commandVersion: number
-  /** Leaders with this version of commands note in the log where forwarded commands come from. See proposals/origins.ts. */
-  readonly originsVersion: number
   /** How long a proposal waits for a leader before it fails with NO_LEADER. At most proposalTimeoutMs. */
   readonly leaderWaitMs: number
   readonly readTimeoutMs: number
@@ -60,7 +58,6 @@ export interface ReplicaOptions extends CoreOptions {
 /** Options that are not part of the configuration. */
 export const FIXED_OPTIONS = {
   leaderWaitMs: 5_000,
-  originsVersion: 5,
   pendingProposalsSizeBytesMax: 64 * 1024 * 1024,
 } as const satisfies Partial<ReplicaOptions>
 

@@ -5,7 +5,6 @@ import type { CacheState } from '../cache/cache-state.ts'
 import { isReachable } from '../config/chosen-key.ts'
 import type { Config } from '../config/config.ts'
 import type { ChangeListener } from '../state/changes.ts'
-import { DATABASES_VERSION } from '../state/commands/command-codec.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import { createAdmission } from './admission.ts'
 import { ApiKeyKeeper } from './authorization/api-key-keeper.ts'
@@ -106,7 +105,7 @@ export function createServices(given: ServicesDeps) {
   const commandOf = createCommandOf(clock, {
     standardTtlMs: { value: 0, cache: config.cache.standardTtlMs },
     evict,
-    hasCollections: () => reader.hasCollections && channel.commandVersion >= DATABASES_VERSION,
+    hasCollections: () => reader.hasCollections,
     ...config.events,
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }

@@ -1,7 +1,7 @@
 // Nodes of two releases in one cluster, where the newer one knows commands that the older one cannot apply: the table in docs/KUBERNETES.md
 // refers to these tests by name.
 import { must } from '../../src/base/assert.ts'
-import { FIRST_COMMAND_VERSION as FIRST } from '../../src/replication/membership/command-versions.ts'
+import { PEER_COMMAND_VERSION_MIN as OLDEST } from '../../src/replication/membership/command-versions.ts'
 import { COMMAND_VERSION as CURRENT } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { NEXT_COMMAND_VERSION as NEXT, ReplicaCluster } from '../support/nodes/replica-cluster.ts'
@@ -153,7 +153,7 @@ describe.each(MIXES)('$other among two others', ({ versions }) => {
 test(
   'a newer kind of write is refused until the last node has the newer release, and accepted from then on',
   async () => {
-    await withMix([FIRST, FIRST, FIRST], async (cluster) => {
+    await withMix([OLDEST, OLDEST, OLDEST], async (cluster) => {
       await cluster.set('n0', 'k0', VALUE)
       for (const nodeId of cluster.nodeIds) {
         for (const through of cluster.nodeIds)
@@ -204,7 +204,7 @@ test(
 
 test.each([
   { outcome: 'accepts', version: CURRENT },
-  { outcome: 'refuses', version: FIRST },
+  { outcome: 'refuses', version: OLDEST },
 ])(
   'a leader that joined while a node of version $version was down $outcome newer kinds of writes',
   async ({ version }) => {

@@ -16,7 +16,7 @@ import { expectCollections, storeCollections } from '../support/large-collection
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSID, ROOT } from '../support/programs.ts'
 import { dumpOf } from '../unit/state/state-fixtures.ts'
-import { sampled } from '../support/run-count.ts'
+import { HAS_ALL_CASES, sampled } from '../support/run-count.ts'
 
 const TEST_TIMEOUT_MS = 300_000
 /** So that the test still works while other programs use the processor. */
@@ -24,11 +24,7 @@ const WRITE_PAUSE_MS = 10
 
 const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
 const FIRST_NUMBERED = '8a2dc695743cc2bfea1770a70f94f56e2f079dd0'
-const RELEASES = [
-  { commit: LATEST, hasCollections: true },
-  { commit: FIRST_NUMBERED, hasCollections: true },
-  { commit: 'c5b82d34e2a707134caa5104d75a65f6f1ae4035', hasCollections: false },
-]
+const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 
 let checkout: string
 async function build(commit: string): Promise<void> {
@@ -52,16 +48,6 @@ async function build(commit: string): Promise<void> {
   await bundle(checkout, path.join(checkout, 'programs'), ['insid'])
 }
 afterEach(() => rm(checkout, { recursive: true, force: true }))
-
-async function expectCollectionsRefused(cluster: ProcessCluster, nodeId: string): Promise<void> {
-  for (const number of [0, 1]) {
-    for (const line of ['RPUSH list a', 'EVAL redis.call("SADD","list","a") 0']) {
-      const client = await cluster.redis(nodeId)
-      await client.send('SELECT', number)
-      expect(await client.line(line)).toHaveProperty('message', expect.stringMatching(/^LOADING TRYAGAIN/))
-    }
-  }
-}
 
 /** Each node sends jobs to the executor of the leader, whichever releases they run. */
 async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void> {
@@ -95,9 +81,9 @@ async function expectNoWayBack(cluster: ProcessCluster, nodeId: string): Promise
   expect(await dataOf(cluster, nodeId)).toEqual(before)
 }
 
-test.each(sampled(RELEASES))(
-  'from $commit, no acknowledged write is lost, and all nodes keep the same state. Collections rule out releases without them',
-  async ({ commit, hasCollections }) => {
+test.each(sampled([LATEST, FIRST_NUMBERED]))(
+  'from %s, no acknowledged write is lost, and all nodes keep the same state',
+  async (commit) => {
     await build(commit)
     const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true })
     try {
@@ -118,8 +104,7 @@ test.each(sampled(RELEASES))(
         if (nodeId !== 'node0')
           await cluster.insic('--root', 'cluster', 'transfer', nodeId === 'node1' ? 'node1' : 'node0')
         await moreWrites()
-        if (hasCollections) await expectJobsRun(cluster, `before ${nodeId}`)
-        else if (nodeId !== 'node0') await expectCollectionsRefused(cluster, 'node0')
+        await expectJobsRun(cluster, `before ${nodeId}`)
         await cluster.end(nodeId, 'SIGTERM')
         cluster.start(nodeId)
         await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
@@ -135,13 +120,48 @@ test.each(sampled(RELEASES))(
       expect(await writer.lost(targets)).toEqual([])
       for (const nodeId of cluster.nodeIds) expect(cluster.output(nodeId)).not.toContain('its state at index')
       await expectCollections(await cluster.redis('node0'))
-      if (!hasCollections) await expectNoWayBack(cluster, 'node0')
     } finally {
       await cluster.destroy()
     }
   },
   TEST_TIMEOUT_MS,
 )
+
+if (HAS_ALL_CASES)
+  test(
+    'a release before 0.1.0 is rejected as a peer, but keeps everything if all nodes are stopped for the upgrade',
+    async () => {
+      await build(BEFORE_NUMBERS)
+      const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true })
+      const inBothSpaces = async (nodeId: string, ...words: string[]): Promise<unknown[]> => {
+        const client = await cluster.redis(nodeId)
+        const replies = await client.sendAll([words, ['SELECT', 1], words])
+        return [replies[0], replies[2]]
+      }
+      try {
+        cluster.nodeProgram = path.join(checkout, 'programs/insid.js')
+        cluster.startAll()
+        await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
+        await cluster.end('node2', 'SIGTERM')
+        cluster.nodeProgram = INSID
+        cluster.start('node2')
+        await eventually('it says what to do', () => cluster.output('node2').includes('or stop all nodes') || undefined)
+        expect(await inBothSpaces('node0', 'SET', 'k', 'old')).toEqual(['OK', 'OK'])
+
+        for (const nodeId of cluster.nodeIds) await cluster.end(nodeId, 'SIGTERM')
+        // They still remember the old version of node1, which stays down.
+        const upgraded = ['node0', 'node2']
+        for (const nodeId of upgraded) cluster.start(nodeId)
+        await cluster.ready(upgraded, TEST_TIMEOUT_MS)
+        expect(await inBothSpaces('node2', 'GET', 'k')).toEqual(['old', 'old'])
+        expect(await inBothSpaces('node2', 'SADD', 'set', 'a')).toEqual([1, 1])
+        await expectNoWayBack(cluster, 'node0')
+      } finally {
+        await cluster.destroy()
+      }
+    },
+    TEST_TIMEOUT_MS,
+  )
 
 describe('keepFormatsOf', () => {
   const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]

@@ -16,7 +16,6 @@ import type { BatchCommand, Command, CommandResult, EntityId, OnceCommand } from
 import type { CacheState } from '../cache-state.ts'
 import type { TrackedWrite } from '../forwarded-writes.ts'
 import type { CacheParts } from '../parts.ts'
-import { LEASE_VERSION } from '../replication/leases.ts'
 import { noPrimary, unconfirmedWrite } from '../replication/primary.ts'
 import type { CachePrimary } from '../replication/primary.ts'
 import { StoredCache } from '../stored-cache.ts'
@@ -223,15 +222,13 @@ export class MixedCommands {
 
   /** Resolves when the log has decided and the hold has ended, if there is one, or when the primary has ended. Never rejects. */
   async #resume(primary: CachePrimary, id: Buffer | null): Promise<void> {
-    const { clock, machine, reader, replicator } = this.#deps
+    const { clock, machine, reader } = this.#deps
     while (!primary.isEnded) {
       try {
         await this.#writeBarrier(primary)
         const hold = id && machine.holds.get(id.toString('latin1'))
         if (!id || !hold) return
-        // A member without holds may have led since, and what it has deleted leaves no trace.
-        const isOverwritten = replicator.channel.commandVersion < LEASE_VERSION || machine.isOverwritten(id, hold)
-        return await resumeHold(primary, reader, id, hold, isOverwritten)
+        return await resumeHold(primary, reader, id, hold, machine.isOverwritten(id, hold))
       } catch {
         await delay(clock, RETRY_MS)
       }

@@ -8,9 +8,6 @@ import type { Clock } from '../../base/clock.ts'
 import { CACHE_LEASE_MS, CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 
-/** Members with this version of commands wait for leases, and finish the holds of earlier primaries. */
-export const LEASE_VERSION = 5
-
 /** A read renews a lease of this age in the background. Also the pause after a refusal. */
 const RENEW_MS = 80
 

@@ -17,9 +17,7 @@ import { CopySearch, POLL_MS } from './copy-search.ts'
 import { CachePrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
 
-const UPGRADE_POLL_MS = 2_000
-/** Members with this version of commands support the cache in memory. */
-export const CACHE_VERSION = 3
+const HELD_BACK_POLL_MS = 2_000
 /** How often a primary that is not ready says why. */
 const REPORT_MS = 2_000
 const CLEAN_MS = 250
@@ -50,7 +48,7 @@ export class CacheSuccession {
   /** When the primary first saw that each entity was gone. */
   #departedMs = new Map<number, number>()
   #primary: CachePrimary | null = null
-  /** False while the replicated state has old entries, because an earlier release that leads soon would show them. */
+  /** False while the replicated state has old entries, because a rollback to the release that wrote them would show them. */
   #isWritable = false
   /** It becomes the primary when the other copies are ready. */
   #candidate: CachePrimary | null = null
@@ -59,7 +57,6 @@ export class CacheSuccession {
   #newestTerm = 0
   /** Before, this node does not know what it has. */
   #isStarted = false
-  /** The replicated state must keep the cache for now. */
   #isHeldBack = false
   /** What this node is waiting for while it leads the cluster, but not the cache. */
   #awaited = ''
@@ -88,7 +85,7 @@ export class CacheSuccession {
 
   /** Whether this node should lead the cache, but is not ready. */
   get isWaiting(): boolean {
-    const isExpected = this.#deps.replicator.channel.leadsSinceMs !== null && this.isSupported
+    const isExpected = this.#deps.replicator.channel.leadsSinceMs !== null && !this.#isHeldBack
     return isExpected && (this.#primary === null || !this.#isWritable)
   }
 
@@ -114,8 +111,7 @@ export class CacheSuccession {
   /** Follows changes of the cluster's leader. */
   poll(): void {
     const { channel } = this.#deps.replicator
-    const isSupported = this.#primary === null || this.isSupported
-    if (channel.leadershipEpoch === this.#epoch && isSupported) return
+    if (channel.leadershipEpoch === this.#epoch) return
     this.#epoch = channel.leadershipEpoch
     this.#isHeldBack = false
     this.#yield()
@@ -157,9 +153,9 @@ export class CacheSuccession {
         const isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
         const isRefused = clock.monotonicMs() < this.#isRefusedUntilMs
         this.#isHeldBack = (storedCache.hasPassing || isTooLarge || isRefused) && storedCache.inSyncIds === null
-        if (!this.isSupported) {
-          await this.leaveMemory(isCurrent)
-          waitMs = UPGRADE_POLL_MS
+        if (this.#isHeldBack) {
+          await this.leaveMemory()
+          waitMs = HELD_BACK_POLL_MS
           continue
         }
         this.#deps.gate.isClosed = true
@@ -193,26 +189,15 @@ export class CacheSuccession {
     }
   }
 
-  /** Whether the cache can be in memory. Otherwise, it is in the replicated state. */
-  get isSupported(): boolean {
-    return this.#deps.replicator.channel.commandVersion >= CACHE_VERSION && !this.#isHeldBack
+  /** Whether this node leads, and the replicated state must keep the cache for now. Only possible before an in-sync set is recorded. */
+  get isHeldBack(): boolean {
+    return this.#isHeldBack
   }
 
-  /** Uses the replicated state, for example because a member does not support the cache in memory. */
-  async leaveMemory(isCurrent = (): boolean => false): Promise<void> {
-    const { gate, storedCache } = this.#deps
-    if (storedCache.inSyncIds !== null && isCurrent()) {
-      gate.isClosed = true
-      await this.#leasesEnded()
-      // If earlier releases have written entries since the move, the others have long been removed.
-      if (!(await storedCache.hasUnmoved())) await this.#stored.removeMoved(isCurrent)
-      await this.#stored.removeRecord(isCurrent)
-    }
-    gate.isClosed = false
-    if (!this.#backup.hasCopy) return
-    this.#deps.log.warn({}, 'the cache is empty, because a member runs an earlier release')
-    this.emptiedAtMs = this.#deps.clock.nowMs()
-    await this.#backup.drop()
+  /** Uses the replicated state while the cache is held back. This node may have a copy from a move that did not finish. */
+  async leaveMemory(): Promise<void> {
+    this.#deps.gate.isClosed = false
+    if (this.#backup.hasCopy) await this.#backup.drop()
   }
 
   /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */

@@ -8,7 +8,6 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
-import { SINCE } from '../../state/commands/command-codec.ts'
 import { BatchRunner } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
 import { SEED_COUNT, workFormat } from './formats.ts'
@@ -19,8 +18,6 @@ import { Receipts } from './receipts.ts'
 import { firstState, isBrief, nextStep } from './request-state.ts'
 import type { Ending, RequestState } from './request-state.ts'
 import { TokenPace } from './token-pace.ts'
-
-export const EXECUTOR_VERSION = must(SINCE['kv.receipt'], 'receipts are not part of the first version')
 
 const REQUESTS_PER_BATCH_MAX = 8
 const PAUSE_POLL_MS = 100
@@ -61,7 +58,6 @@ export class Executor {
 
   /** Runs a request on the leader, unless an earlier attempt has. `forgotten` if that is no longer known. */
   async run(request: JobsRequest, address: string | null = null): Promise<JobsAnswer | 'forgotten'> {
-    if (this.#deps.replicator.channel.commandVersion < EXECUTOR_VERSION) throw insiError('UPGRADE_PENDING')
     if (request.term !== this.#deps.replicator.term) throw insiError('NO_LEADER')
     return this.#receipts.once(request, () => this.#accept(request, false, address))
   }

@@ -14,7 +14,7 @@ import { Turns } from '../../services/fairness/turns.ts'
 import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
-import { EXECUTOR_VERSION, Executor } from './executor.ts'
+import { Executor } from './executor.ts'
 import type { ExecutorDeps } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
 import type { Outcome, Place, Submitted, Work } from './formats.ts'
@@ -193,12 +193,6 @@ export class JobSender {
     throw insiError('OUTCOME_UNKNOWN')
   }
 
-  /** The leader may be a member that this node has never heard from. */
-  get #isSupported(): boolean {
-    const { commandVersion, leaderCommandVersion } = this.#deps.replicator.channel
-    return Math.min(commandVersion, leaderCommandVersion ?? EXECUTOR_VERSION) >= EXECUTOR_VERSION
-  }
-
   #askLeader(first: JobsRequest): Promise<LeaderAnswer> {
     let attemptCount = 0
     const attempt = async (one: Attempt): Promise<LeaderAnswer | 'forgotten'> => {
@@ -209,17 +203,13 @@ export class JobSender {
     }
     return this.#requests.run<LeaderAnswer>({
       totalMs: LARGE_COMMAND_WAIT_MS_MAX,
-      canRepeat: () => this.#isSupported,
+      canRepeat: () => true,
       attempt,
     })
   }
 
-  async #attempt(
-    first: JobsRequest,
-    { address, canRepeat, isRepeated, timeoutMs }: Attempt,
-  ): Promise<JobsAnswer | 'forgotten'> {
+  async #attempt(first: JobsRequest, { address, isRepeated, timeoutMs }: Attempt): Promise<JobsAnswer | 'forgotten'> {
     const { replicator } = this.#deps
-    if (!canRepeat) throw insiError('UPGRADE_PENDING')
     const request = { ...first, term: replicator.term, isRepeated: isRepeated || first.isRepeated }
     if (address === null) return this.#executor.run(request)
     const answer = await replicator.channel.ask(

@@ -11,6 +11,8 @@ import type { PeerMemory } from './peer-memory.ts'
 
 /** All releases support commands of this version. */
 export const FIRST_COMMAND_VERSION = 1
+/** That of release 0.1.0. The handshake rejects older peers, so every member that takes part supports it. */
+export const PEER_COMMAND_VERSION_MIN = 6
 
 /** The version that a member needs to apply `command`. Infinity if no release writes such commands. */
 export function versionOfCommand(command: Uint8Array): number {
@@ -36,7 +38,7 @@ export class CommandVersions {
   }
 
   /** Call this for every message from a peer. */
-  heard({ commandVersion = FIRST_COMMAND_VERSION, memberId, runs }: PeerIdentity): void {
+  heard({ commandVersion = PEER_COMMAND_VERSION_MIN, memberId, runs }: PeerIdentity): void {
     const runNumber = runs?.number ?? 0
     if (this.#peers.versionOf(memberId) !== commandVersion || this.#peers.versionRunOf(memberId) < runNumber) {
       void this.#peers.rememberVersion(memberId, commandVersion, runNumber, this.#log)
@@ -59,13 +61,19 @@ export class CommandVersions {
     }
   }
 
-  /** The highest version that all `members` support. Unknown members count as the lowest version. */
+  /** The highest version that all `members` support. Unknown members count as the oldest possible peer. */
   lowestOf(members: readonly MemberId[]): number {
-    return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? FIRST_COMMAND_VERSION))
+    return this.#lowest(members, PEER_COMMAND_VERSION_MIN)
   }
 
   /** The same for members whose version is known. */
   lowestKnownOf(members: readonly MemberId[]): number {
-    return Math.min(...members.map((member) => this.#peers.versionOf(member) ?? Number.POSITIVE_INFINITY))
+    return this.#lowest(members, Number.POSITIVE_INFINITY)
+  }
+
+  /** An even older version can be stored, but that member can only come back with a newer release. */
+  #lowest(members: readonly MemberId[], unknown: number): number {
+    const versions = members.map((member) => this.#peers.versionOf(member) ?? unknown)
+    return Math.max(PEER_COMMAND_VERSION_MIN, Math.min(...versions))
   }
 }

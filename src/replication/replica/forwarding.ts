@@ -29,7 +29,7 @@ interface Request {
   readonly batch: readonly Proposal[]
   readonly sentMs: number
   results: ResultReader
-  /** The only term in which its commands can be logged. Null if this node would not recognize them in the log. */
+  /** The only term in which its commands can be logged. Null after a snapshot, which may contain them. */
   term: Term | null
   /** The slots of the commands that have been found in the log. */
   readonly found: Set<number>
@@ -71,11 +71,8 @@ export class Forwarder {
     this.#senderId = deps.random.int(SENDER_IDS)
   }
 
-  /**
-   * Forwards queued proposals to the leader at `raftAddress`. Commands that came from other nodes are returned to them instead. `term` is
-   * null if that leader does not note where commands come from.
-   */
-  forward(raftAddress: string, nowMs: number, term: Term | null = null): void {
+  /** Forwards queued proposals to the leader of `term`. Commands that came from other nodes are returned to them instead. */
+  forward(raftAddress: string, nowMs: number, term: Term): void {
     this.noteLeader(raftAddress, nowMs)
     // Unanswered requests to an earlier leader do not count.
     let unansweredCount = this.#unansweredCount(raftAddress)
@@ -110,12 +107,13 @@ export class Forwarder {
     }
   }
 
-  #send(raftAddress: string, request: Omit<PeerMessageOf<'ProposeRequest'>, 'type'>, term: Term | null): boolean {
-    const message: ProposeRequest =
-      term === null
-        ? { type: 'ProposeRequest', ...request }
-        : { type: 'TrackedProposal', ...request, senderId: this.#senderId, term }
-    return this.#deps.transport.send(raftAddress, message)
+  #send(raftAddress: string, request: Omit<PeerMessageOf<'ProposeRequest'>, 'type'>, term: Term): boolean {
+    return this.#deps.transport.send(raftAddress, {
+      type: 'TrackedProposal',
+      ...request,
+      senderId: this.#senderId,
+      term,
+    })
   }
 
   /** Makes the leader of `term` log a note after everything that it has received, if that decides a request without a response. */

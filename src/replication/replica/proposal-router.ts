@@ -1,6 +1,6 @@
 // Passes proposals to the leader, which is either the Raft core of this node or another node, and accepts proposals forwarded by other
 // nodes.
-import type { Entry, Term } from '../../raft/types.ts'
+import type { Entry } from '../../raft/types.ts'
 import { FIRST_COMMAND_VERSION, upgradePending, versionOfCommand } from '../membership/command-versions.ts'
 import type { ProposeRequest, ProposeResponse } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
@@ -54,16 +54,7 @@ export class ProposalRouter {
     proposals.isHeldBack = false
     const { leader } = raft
     const raftAddress = leader === null ? undefined : addresses.addressOf(leader)
-    if (raftAddress !== undefined) this.#forwarder.forward(raftAddress, nowMs, this.#trackedTerm)
-  }
-
-  /** Null unless the leader notes where commands come from. */
-  get #trackedTerm(): Term | null {
-    const { options, raft, versions } = this.#deps
-    const isSupported =
-      raft.leader !== null &&
-      Math.min(options.commandVersion, versions.lowestOf([raft.leader])) >= options.originsVersion
-    return isSupported ? raft.term : null
+    if (raftAddress !== undefined) this.#forwarder.forward(raftAddress, nowMs, raft.term)
   }
 
   /** Call this before PendingProposals.onApplied(). */
@@ -135,9 +126,10 @@ export class ProposalRouter {
   tick(nowMs: number): void {
     const { addresses, raft } = this.#deps
     const raftAddress = raft.leader === null ? undefined : addresses.addressOf(raft.leader)
-    if (raftAddress !== undefined) this.#forwarder.noteLeader(raftAddress, nowMs)
-    const term = this.#trackedTerm
-    if (raftAddress !== undefined && term !== null) this.#forwarder.askForNote(raftAddress, nowMs, term)
+    if (raftAddress !== undefined) {
+      this.#forwarder.noteLeader(raftAddress, nowMs)
+      this.#forwarder.askForNote(raftAddress, nowMs, raft.term)
+    }
     this.#forwarder.expire(nowMs)
     this.#responses.tick(nowMs)
   }

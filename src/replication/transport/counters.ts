@@ -64,13 +64,13 @@ export class Refusals {
   }
 
   /** `fields` describe the origin of the connection and the problem. */
-  add(reason: RefusalReason, fields: LogFields): void {
+  add(reason: RefusalReason, fields: LogFields, message = 'rejected a peer connection'): void {
     const count = (this.#counters.refused[reason] += 1)
     const nowMs = this.#clock.monotonicMs()
     const last = this.#lastLogged.get(reason)
     if (last !== undefined && nowMs - last.atMs < REFUSAL_LOG_INTERVAL_MS) return
     this.#lastLogged.set(reason, { atMs: nowMs, count })
     const unlogged = count - (last?.count ?? 0) - 1
-    this.#log.warn({ ...fields, reason, unlogged }, 'rejected a peer connection')
+    this.#log.warn({ ...fields, reason, unlogged }, message)
   }
 }

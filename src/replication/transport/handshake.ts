@@ -1,7 +1,7 @@
 // The handshake between peers. Each side first identifies itself, and unsuitable peers are rejected before any of their messages are read.
 import { list, nullable, string, struct, uint } from '../../base/binary-fields.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
-import { FIRST_COMMAND_VERSION } from '../membership/command-versions.ts'
+import { PEER_COMMAND_VERSION_MIN } from '../membership/command-versions.ts'
 import type { PeerIdentity } from '../ports.ts'
 import { decoded, PEER_PROTOCOL_VERSION } from './peer-codec.ts'
 
@@ -51,7 +51,7 @@ const HELLO_SIZE_BYTES_EXPECTED = 512
 /** Encodes the body of a hello frame. */
 export function encodeHello(hello: Hello): Buffer {
   const writer = new ByteWriter(HELLO_SIZE_BYTES_EXPECTED)
-  const { commandVersion = FIRST_COMMAND_VERSION } = hello
+  const { commandVersion = PEER_COMMAND_VERSION_MIN } = hello
   helloFormat.write(writer, { ...hello, commandVersion, runs: hello.runs ?? null })
   return writer.finish()
 }
@@ -65,9 +65,14 @@ export function decodeHello(body: Uint8Array): Hello {
   })
 }
 
+/** Whether the peer runs a release before 0.1.0. */
+export function isTooOld({ commandVersion = PEER_COMMAND_VERSION_MIN }: Hello): boolean {
+  return commandVersion < PEER_COMMAND_VERSION_MIN
+}
+
 /** Why `theirs` is unsuitable for a node with `ours`, or null. */
 export function faultOf(theirs: Hello, ours: Hello): HelloFault | null {
-  if (theirs.versionMin > ours.version || theirs.version < ours.versionMin) return 'version'
+  if (theirs.versionMin > ours.version || theirs.version < ours.versionMin || isTooOld(theirs)) return 'version'
   if (theirs.instanceId === ours.instanceId) return 'self'
   const bothInCluster = theirs.clusterId !== null && ours.clusterId !== null
   return bothInCluster && theirs.clusterId !== ours.clusterId ? 'cluster' : null

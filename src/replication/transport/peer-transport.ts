@@ -16,7 +16,7 @@ import { Refusals, newPeerTransportCounters } from './counters.ts'
 import type { PeerTransportCounters, RefusalReason } from './counters.ts'
 import { PeerTls } from './credentials.ts'
 import { FRAME_HEADER_SIZE_BYTES, writeFrameHeader } from './frames.ts'
-import { faultOf } from './handshake.ts'
+import { faultOf, isTooOld } from './handshake.ts'
 import type { Hello, LocalPeerIdentity } from './handshake.ts'
 import { listenForPeers } from './listener.ts'
 import type { PeerListener } from './listener.ts'
@@ -55,6 +55,9 @@ const FORGIVEN_LATENESS_MS = 5 * SWEEP_INTERVAL_MS
 
 /** How long a rejected node counts as running. Longer than the maximum delay between two connection attempts. */
 const FOREIGN_NODE_MS = 30_000
+
+const TOO_OLD =
+  'rejected a peer that runs a release before 0.1.0. Upgrade all nodes to 0.1.0 first, or stop all nodes and start them with this release'
 
 export class TlsPeerTransport implements PeerTransport {
   readonly counters: PeerTransportCounters = newPeerTransportCounters()
@@ -251,7 +254,7 @@ export class TlsPeerTransport implements PeerTransport {
     const fault = faultOf(hello, this.#ourHello(0))
     if (fault !== null) {
       const { nodeId, raftAddress, clusterId, version } = hello
-      this.#refusals.add(fault, { nodeId, raftAddress, clusterId, version })
+      this.#refusals.add(fault, { nodeId, raftAddress, clusterId, version }, isTooOld(hello) ? TOO_OLD : undefined)
       if (fault === 'cluster')
         this.#foreign.set(nodeId, { clusterId: clusterId ?? '', seenMs: this.#options.clock.monotonicMs() })
       connection.refuse(fault)

@@ -5,7 +5,6 @@ import { InsiError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
 import { planOf } from '../../state/apply/declarations.ts'
-import { SINCE } from '../../state/commands/command-codec.ts'
 import { ROOT_REQUESTER } from '../core/idempotency.ts'
 import type { AuditService } from '../observe/audit.ts'
 import type { Parts } from '../core/parts.ts'
@@ -103,7 +102,6 @@ export class DeclaredEntities {
   /** The fingerprints of each of the other voters. Null if it does not answer. */
   async #askVoters(): Promise<(readonly string[] | null)[]> {
     const { channel } = this.#deps.replicator
-    if (channel.commandVersion < (SINCE['entity.declare'] ?? 0)) throw insiError('UPGRADE_PENDING')
     const ask = async (address: string) =>
       (await channel.ask(address, { type: 'declarations' }, ANSWER_WAIT_MS))?.fingerprints ?? null
     return Promise.all(channel.voters.addresses.map(ask))

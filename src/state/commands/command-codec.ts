@@ -96,7 +96,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
-export const DATABASES_VERSION = 5
+const DATABASES_VERSION = 5
 const GUARDED_COMMANDS_MAX_BEFORE = 16_384
 
 /** The version that added API keys with several rules or with upload limits. */

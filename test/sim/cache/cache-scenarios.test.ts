@@ -1,7 +1,5 @@
 // Situations in which the cache in memory could lose or resurrect entries.
 import { openWholeSnapshot } from '../../../src/cache/cache-state.ts'
-import { MixedCommands } from '../../../src/cache/mixed/mixed-commands.ts'
-import { LEASE_VERSION } from '../../../src/cache/replication/leases.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
 import { directOf } from '../../../src/state/commands/commands.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
@@ -10,11 +8,9 @@ import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { at, scenario, set } from './cache-scenario.ts'
 import type { CacheNode } from './cache-world.ts'
-import { replaceMethod } from '../replace-method.ts'
 
 type Scenario = ReturnType<typeof scenario>
 
-const EARLIER_VERSION = 2
 const remove = (key: string): Command => ({ type: 'kv.delete', ...at(key), space: 'cache' })
 
 let world: Scenario['world'], a: CacheNode, b: CacheNode, c: CacheNode
@@ -74,29 +70,11 @@ test('what was written during a rollback remains', async () => {
   world.elect(a)
   await submit(a, set('x', 'in memory'))
   world.kill(a)
-  a.commandVersion = EARLIER_VERSION
   world.elect(b)
   await world.changeState(set('y', 'during the rollback'))
   await submit(b, set('z', 'at once'))
   await pass(3_000)
   expect([await read(b, 'y'), await read(b, 'z')]).toEqual(['during the rollback', 'at once'])
-})
-
-test('beside a member without leases, writes are refused and all entries are kept', async () => {
-  await startAll()
-  world.elect(a)
-  await submit(a, set('x', 'old'))
-  c.commandVersion = LEASE_VERSION - 1
-  for (const leader of [c, a]) {
-    world.elect(leader)
-    for (const node of [a, b]) {
-      await expect(submit(node, set('x', 'new'))).rejects.toMatchObject({ code: 'UPGRADE_PENDING' })
-      expect(await read(node, 'x')).toBe('old')
-    }
-  }
-  c.commandVersion = a.commandVersion
-  await submit(b, set('y', 'new'))
-  expect([await read(c, 'x'), await read(c, 'y')]).toEqual(['old', 'new'])
 })
 
 test('a stored copy does not count if an earlier release has run since', async () => {
@@ -256,7 +234,6 @@ test('an entry that was deleted after an upgrade does not come back with a rollb
   world.elect(a)
   await submit(a, remove('x'))
   world.kill(b)
-  b.commandVersion = EARLIER_VERSION
   await world.changeState(set('y', 'during the rollback'))
   world.elect(c)
   await pass(10_000)
@@ -303,8 +280,8 @@ test('a txn that needs more memory than its entity may use changes nothing', asy
 
 test('what an earlier leader said during an upgrade does not empty the cache of the next one', async () => {
   await world.changeState(set('x', 'old'))
-  const { commandVersion } = a
-  c.commandVersion = EARLIER_VERSION
+  // The in-sync set does not fit into the quota of root, so the cache stays in the replicated state.
+  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100 } })
   await startAll()
   world.elect(a)
   await pass(3_000)
@@ -317,7 +294,7 @@ test('what an earlier leader said during an upgrade does not empty the cache of 
   })
   const early = world.read(b, 'x')
   await pass(20)
-  c.commandVersion = commandVersion
+  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100_000 } })
   world.elect(b)
   await submit(b, set('y', 'new'))
   expect(await world.run(early)).toBe('old')
@@ -486,24 +463,6 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     expect([await read(c, 'x'), await world.valueOf('v')]).toEqual(['old', undefined])
   })
 
-  test('holds up no reads, and undoes no deletion, if the next leader has no holds', async () => {
-    await startAll()
-    world.elect(a)
-    await submit(a, set('x', 'old'))
-    await pass(1_000)
-    void world.submit(a, request(world.clock.nowMs())).catch(() => null)
-    await untilValue('v')
-    world.kill(a)
-    const restore = replaceMethod(MixedCommands.prototype, 'resumeAll', () => async () => {})
-    world.elect(b)
-    await submit(b, remove('x')).finally(restore)
-    // Only now, because this release would have refused the deletion.
-    b.commandVersion = LEASE_VERSION - 1
-    expect(await read(c, 'x')).toBeUndefined()
-    world.elect(c)
-    expect(await read(c, 'x')).toBeUndefined()
-  })
-
   test('is not in a backup by half', async () => {
     await startAll()
     world.elect(a)
@@ -664,15 +623,5 @@ describe('leases', () => {
     const startMs = world.clock.monotonicMs()
     await submit(a, set('x', 'new'))
     expect(world.clock.monotonicMs() - startMs).toBeLessThanOrEqual(500)
-  })
-
-  test('there are none while a member does not support them', async () => {
-    b.commandVersion = LEASE_VERSION - 1
-    await pass(300)
-    for (let turn = 0; turn < 20; turn += 1) {
-      expect(world.nodes.some((node) => world.isLocal(node, 'x'))).toBe(false)
-      await pass(20)
-    }
-    expect(await read(c, 'x')).toBe('old')
   })
 })

@@ -239,10 +239,12 @@ export class ReplicaCluster {
     return (await this.replica(nodeId).propose(encodeCommand(command))) as CommandResult
   }
 
-  /** Copies a value, which only nodes with command version 2 can do. */
+  /** Copies a value, with a command that needs the current version. */
   async copy(nodeId: string, key: string, to: string): Promise<CommandResult> {
     const flags = { isMove: false, isNew: false }
-    return this.propose(nodeId, { type: 'kv.copy', ...this.#target(key), target: Buffer.from(to), ...flags })
+    const command = encodeCommand({ type: 'kv.copy', ...this.#target(key), target: Buffer.from(to), ...flags })
+    command[0] = COMMAND_VERSION
+    return (await this.replica(nodeId).propose(command)) as CommandResult
   }
 
   /** Proposes a write with a newer command version, like a node of a later release. */

@@ -34,15 +34,14 @@ export async function serviceNode(
     readonly clock?: VirtualClock
     readonly blobFiles?: MemoryBlobFiles
     readonly log?: Log
-    /** What all members support. */
-    readonly commandVersion?: number
+    /** False if the test starts it. */
+    readonly startsCache?: boolean
     readonly cacheBytesMax?: number
     readonly heapBytes?: number
   } = {},
 ): Promise<ServiceNode> {
   const state = options.state ?? (await StateMachine.open(new ReplaceableMemoryStore()))
   const replicator = new SingleNodeReplicator(state)
-  if (options.commandVersion !== undefined) replicator.announce(options.commandVersion)
   const clock = options.clock ?? new VirtualClock()
   const config = options.config ?? configOf()
   const clusterAdmin = new SingleNodeAdmin()
@@ -58,8 +57,7 @@ export async function serviceNode(
     version: '1.2.3',
   })
   state.setChangeListener(services.changes)
-  if (options.commandVersion === undefined) await startCache(services.cacheGroup)
-  else services.cacheGroup.start()
+  if (options.startsCache !== false) await startCache(services.cacheGroup)
   return { services, state, replicator, clock }
 }
 

@@ -4,14 +4,14 @@ import { PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
-test('a member of the first release that has connected counts, others may be unknown', async () => {
+test('a member whose version is unknown, or was stored before 0.1.0, counts as 0.1.0', async () => {
   const fixture = createSimDisk(1)
   const memory = await fixture.run(PeerMemory.open(fixture.disk.mount()))
   const versions = new CommandVersions(memory, silentLog)
-  versions.heard({ nodeId: 'n2', memberId: 'n2/a', raftAddress: 'n2:1', commandVersion: 3 })
-  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([1, 3])
-  versions.heard({ nodeId: 'n1', memberId: 'n1/a', raftAddress: 'n1:1' })
-  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([1, 1])
+  versions.heard({ nodeId: 'n2', memberId: 'n2/a', raftAddress: 'n2:1', commandVersion: 8 })
+  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([6, 8])
+  await fixture.run(memory.rememberVersion('n1/a', 2, 1, silentLog))
+  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([6, 6])
 })
 
 test('reports spread the version of the latest run, also after a rollback', async () => {
@@ -27,10 +27,10 @@ test('reports spread the version of the latest run, also after a rollback', asyn
     })
     return versions
   }
-  const [own, upgraded, rolledBack] = [await witnessOf(1, 5), await witnessOf(2, 6), await witnessOf(3, 5)]
+  const [own, upgraded, rolledBack] = [await witnessOf(1, 6), await witnessOf(2, 8), await witnessOf(3, 6)]
   const learned = [upgraded, rolledBack, upgraded].map((other) => {
     own.onReport(other.reportOn(['n1/a', 'n2/a']))
     return own.lowestOf(['n2/a'])
   })
-  expect(learned).toEqual([6, 5, 5])
+  expect(learned).toEqual([8, 6, 6])
 })

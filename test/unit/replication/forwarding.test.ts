@@ -17,6 +17,7 @@ import { decodePeerMessage, encodePeerMessage } from '../../../src/replication/t
 import { silentObserver } from '../../support/nodes/silent-observer.ts'
 
 const LEADER = 'leader:7000'
+const TERM = 3
 const OPTIONS = { messageSizeBytesMax: 1_000, proposalTimeoutMs: 1_000, heartbeatMs: 50, electionTimeoutMs: 300 }
 
 function createFollower(): {
@@ -75,7 +76,7 @@ describe('a follower', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     expect(sent.map(({ request }) => request.commands)).toEqual([[Uint8Array.of(0), Uint8Array.of(1)]])
     for (const answer of answerOf(sent[0]!.request.requestId, ['a', 'b'])) forwarder.onResponse(answer, 1)
     expect(ends).toEqual(
@@ -89,7 +90,7 @@ describe('a follower', () => {
   test('returns the exact bytes of values in results', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     const value = Buffer.from([0x31, 0x00, 0xff])
     const result = { ok: true, value, results: [{ ok: true, value: Buffer.alloc(0) }, { ok: true }] }
     for (const answer of answerOf(sent[0]!.request.requestId, [result])) forwarder.onResponse(answer, 1)
@@ -99,11 +100,11 @@ describe('a follower', () => {
   test('retries after a delay if the node is not the leader', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     forwarder.onResponse(refusal(sent[0]!.request.requestId, noLeader()), 10)
-    forwarder.forward('other:7000', 10)
+    forwarder.forward('other:7000', 10, TERM)
     expect(sent).toHaveLength(1)
-    forwarder.forward('other:7000', 10 + OPTIONS.heartbeatMs)
+    forwarder.forward('other:7000', 10 + OPTIONS.heartbeatMs, TERM)
     expect(sent[1]?.to).toBe('other:7000')
     expect(ends.size).toBe(0)
   })
@@ -112,26 +113,28 @@ describe('a follower', () => {
     const { forwarder, sent, submit, transport } = createFollower()
     submit()
     transport.isOpen = false
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     transport.isOpen = true
-    forwarder.forward(LEADER, OPTIONS.heartbeatMs)
+    forwarder.forward(LEADER, OPTIONS.heartbeatMs, TERM)
     expect(sent).toHaveLength(1)
   })
 
-  test('reports an unknown outcome if the connection breaks after the request was sent', () => {
+  test('after a snapshot, reports an unknown outcome if the connection breaks after the request was sent', () => {
     const { ends, forwarder, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onInstalled()
     forwarder.onDisconnect('other:7000')
     expect(ends.size).toBe(0)
     forwarder.onDisconnect(LEADER)
     expect(ends.get(0)).toBe('OUTCOME_UNKNOWN')
   })
 
-  test('reports an unknown outcome if the leader does not respond and a new one has been known for a while', () => {
+  test('after a snapshot, reports an unknown outcome if the leader does not respond and a new one has been known for a while', () => {
     const { ends, forwarder, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onInstalled()
     forwarder.expire(OPTIONS.electionTimeoutMs * 2)
     expect(ends.size).toBe(0)
     forwarder.noteLeader('other:7000', 700)
@@ -144,17 +147,19 @@ describe('a follower', () => {
   test('accepts a response from the previous leader shortly after a new one is known', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onInstalled()
     forwarder.noteLeader('other:7000', 100)
     forwarder.expire(200)
     for (const answer of answerOf(sent[0]!.request.requestId, ['a'])) forwarder.onResponse(answer, 201)
     expect(ends.get(0)).toBe('a')
   })
 
-  test('reports an unknown outcome if the leader does', () => {
+  test('after a snapshot, reports an unknown outcome if the leader does', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onInstalled()
     forwarder.onResponse(refusal(sent[0]!.request.requestId, outcomeUnknown('it stepped down')), 1)
     expect(ends.get(0)).toBe('OUTCOME_UNKNOWN')
   })
@@ -162,7 +167,7 @@ describe('a follower', () => {
   test('returns errors that a retry would not fix', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     const error = { code: 'OVERLOADED', message: 'too much', outcomeUnknown: false }
     forwarder.onResponse({ type: 'ProposeResponse', requestId: sent[0]!.request.requestId, error }, 1)
     expect(ends.get(0)).toBe('OVERLOADED')
@@ -172,12 +177,12 @@ describe('a follower', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     const { requestId } = sent[0]!.request
     for (const answer of answerOf(requestId, ['a'])) forwarder.onResponse(answer, 1)
     forwarder.onResponse(refusal(requestId, noLeader()), 1)
     expect(ends).toEqual(new Map([[0, 'a']]))
-    forwarder.forward('other:7000', 1 + OPTIONS.heartbeatMs)
+    forwarder.forward('other:7000', 1 + OPTIONS.heartbeatMs, TERM)
     expect(sent[1]?.request.commands).toEqual([Uint8Array.of(1)])
   })
 
@@ -185,7 +190,7 @@ describe('a follower', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     const large = ['\u0001', 'x', 'ü'].map((character) => character.repeat(PEER_VALUE_SIZE_BYTES_MAX))
     for (const _ of large) submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     const answers = answerOf(sent[0]!.request.requestId, large)
     expect(answers.length).toBeGreaterThan(3)
     for (const answer of answers)
@@ -197,7 +202,8 @@ describe('a follower', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
+    forwarder.onInstalled()
     let isFull = true
     const batch = new ForwardedBatch(sent[0]!.request, (answer) => {
       if (!isFull) forwarder.onResponse(answer, 1)
@@ -206,7 +212,7 @@ describe('a follower', () => {
     batch.applied(0, 'x'.repeat(PEER_BATCH_SIZE_BYTES_MAX))
     isFull = false
     batch.failed(1, noLeader())
-    forwarder.forward('other:7000', 1 + OPTIONS.heartbeatMs)
+    forwarder.forward('other:7000', 1 + OPTIONS.heartbeatMs, TERM)
     expect(sent).toHaveLength(1)
     expect([...ends.values()]).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN'])
   })
@@ -215,7 +221,7 @@ describe('a follower', () => {
     const { ends, forwarder, sent, submit } = createFollower()
     submit('peer')
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     expect(ends.get(0)).toBe('NO_LEADER')
     expect(sent[0]?.request.commands).toEqual([Uint8Array.of(1)])
   })
@@ -224,10 +230,10 @@ describe('a follower', () => {
     const { forwarder, sent, submit } = createFollower()
     for (let count = 0; count < 40; count++) {
       submit()
-      forwarder.forward(LEADER, 0)
+      forwarder.forward(LEADER, 0, TERM)
     }
     expect(sent).toHaveLength(16)
-    forwarder.forward('successor:7000', 0)
+    forwarder.forward('successor:7000', 0, TERM)
     expect(sent).toHaveLength(17)
     expect(sent[16]?.request.commands).toHaveLength(24)
   })
@@ -235,7 +241,7 @@ describe('a follower', () => {
   test('gives up on requests that are never answered', () => {
     const { ends, forwarder, submit } = createFollower()
     submit()
-    forwarder.forward(LEADER, 0)
+    forwarder.forward(LEADER, 0, TERM)
     forwarder.expire(OPTIONS.proposalTimeoutMs - 1)
     expect(ends.size).toBe(0)
     forwarder.expire(OPTIONS.proposalTimeoutMs)
@@ -272,7 +278,6 @@ describe('the response of a leader', () => {
 })
 
 describe('a follower whose connection to the leader breaks', () => {
-  const TERM = 3
   function prepare() {
     const all = createFollower()
     const { forwarder, proposals, sent, submit } = all

@@ -1,16 +1,13 @@
-// The cache moves between the replicated state and the memory of the nodes, depending on what all members support.
+// Cache entries in the replicated state, from a backup or an early release, move into the memory of the nodes.
 import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import type { Services } from '../../../src/services/services.ts'
-import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { storedKeyOf } from '../../../src/state/database-keys.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
-
-/** Does not support the cache in memory. */
-const EARLIER_VERSION = 2
 
 const set = ({ cache }: Services, key: string, value: string): Promise<unknown> =>
   cache.set(ROOT_CALLER, { key: Buffer.from(key), value: Buffer.from(value) })
@@ -21,10 +18,16 @@ const valueOf = async ({ cache }: Services, key: string): Promise<string | undef
     () => undefined,
   )
 
-/** Waits until the cache is where all members support it. */
-async function supportOnly({ clock, replicator, state }: ServiceNode, version: number): Promise<void> {
-  replicator.announce(version)
-  while (state.reader.isCacheInMemory !== version > EARLIER_VERSION) {
+/** Stores an entry in the replicated state. Call this before the cache starts. */
+const store = ({ replicator }: ServiceNode, key: Buffer | string, value: string, entityId = 0): Promise<unknown> => {
+  const entry = { space: 'cache', entityId, key: Buffer.from(key), value: Buffer.from(value), ttlMs: 0 } as const
+  return replicator.propose(encodeCommand({ type: 'kv.set', timeMs: 1, ...entry }))
+}
+
+/** Starts the cache, and waits until it is in memory. */
+async function startMove({ clock, services, state }: ServiceNode): Promise<void> {
+  services.cacheGroup.start()
+  while (!state.reader.isCacheInMemory) {
     clock.advance(100)
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -50,35 +53,23 @@ async function during<Result>({ clock }: ServiceNode, work: Promise<Result>): Pr
   return work
 }
 
-test('an upgrade keeps all entries, and no deleted one comes back after a rollback', async () => {
-  const node = await serviceNode({ commandVersion: EARLIER_VERSION })
+test('the move keeps all entries, and no deleted one comes back', async () => {
+  const node = await serviceNode({ startsCache: false })
   const { services } = node
-  await set(services, 'kept', 'old')
-  await set(services, 'deleted', 'old')
-
-  await supportOnly(node, COMMAND_VERSION)
-  expect([await valueOf(services, 'kept'), await valueOf(services, 'deleted')]).toEqual(['old', 'old'])
+  for (const key of ['kept', 'deleted']) await store(node, key, 'old')
+  await startMove(node)
+  await during(node, services.cache.delete(ROOT_CALLER, { key: Buffer.from('deleted') }))
   await allMoved(node)
-  await services.cache.delete(ROOT_CALLER, { key: Buffer.from('deleted') })
-
-  await supportOnly(node, EARLIER_VERSION)
-  expect([await valueOf(services, 'kept'), await valueOf(services, 'deleted')]).toEqual([undefined, undefined])
-  await set(services, 'kept', 'new')
-
-  await supportOnly(node, COMMAND_VERSION)
-  expect([await valueOf(services, 'kept'), await valueOf(services, 'deleted')]).toEqual(['new', undefined])
+  expect([await valueOf(services, 'kept'), await valueOf(services, 'deleted')]).toEqual(['old', undefined])
 })
 
 test('the entries of other databases move as well', async () => {
-  const node = await serviceNode({ commandVersion: EARLIER_VERSION })
-  const { replicator, services, state } = node
+  const node = await serviceNode({ startsCache: false })
+  const { services, state } = node
   await during(node, services.entities.create('shop'))
   const key = storedKeyOf({ space: 'cache', number: 3 }, Buffer.of(0xff))
-  for (const entityId of [0, 1]) {
-    const entry = { space: 'cache', entityId, key, value: Buffer.from('old'), ttlMs: 0 } as const
-    await replicator.propose(encodeCommand({ type: 'kv.set', timeMs: 1, ...entry }))
-  }
-  await supportOnly(node, COMMAND_VERSION)
+  for (const entityId of [0, 1]) await store(node, key, 'old', entityId)
+  await startMove(node)
   await allMoved(node)
   expect([0, 1].map((entityId) => String(state.reader.get('cache', entityId, key, 0)?.value))).toEqual(['old', 'old'])
   expect(state.loaded.tables.usage.committed(1).memoryBytes).toBe(0)
@@ -86,21 +77,21 @@ test('the entries of other databases move as well', async () => {
 
 test('entries stay in the replicated state if the memory is too small and none may be evicted', async () => {
   const options = { config: configOf('cache: { eviction: refuse }'), cacheBytesMax: 10_000 }
-  const node = await serviceNode({ ...options, commandVersion: EARLIER_VERSION })
-  const { replicator, services, state } = node
+  const node = await serviceNode({ ...options, startsCache: false })
+  const { services, state } = node
   const count = 100
-  for (let at = 0; at < count; at += 1) await set(services, `k${at}`, 'x'.repeat(1_000))
-  replicator.announce(COMMAND_VERSION)
+  for (let at = 0; at < count; at += 1) await store(node, `k${at}`, 'x'.repeat(1_000))
+  services.cacheGroup.start()
   await during(node, set(services, 'new', 'accepted'))
   expect(await services.cache.count(ROOT_CALLER, Buffer.alloc(0), 'linearizable')).toBe(count + 1)
   expect(state.reader.isCacheInMemory).toBe(false)
 })
 
 test('a move that is interrupted loses nothing and ends later', async () => {
-  const node = await serviceNode({ commandVersion: EARLIER_VERSION })
+  const node = await serviceNode({ startsCache: false })
   const { replicator, services } = node
   const count = 2_500
-  for (let at = 0; at < count; at += 1) await set(services, `k${at}`, 'old')
+  for (let at = 0; at < count; at += 1) await store(node, `k${at}`, 'old')
   const propose = replicator.propose.bind(replicator)
   let attempt = 0
   // Every second command of the move is applied, but its answer is lost.
@@ -110,7 +101,7 @@ test('a move that is interrupted loses nothing and ends later', async () => {
     if (attempt % 2 === 0) throw insiError('OUTCOME_UNKNOWN')
     return result
   }
-  await supportOnly(node, COMMAND_VERSION)
+  await startMove(node)
   const counted = services.cache.count(ROOT_CALLER, Buffer.alloc(0), 'linearizable')
   expect(await during(node, counted)).toBe(count)
   await allMoved(node)
