@@ -75,8 +75,10 @@ export class MixedCommands {
   }
 
   /** Runs a write that is never sent again. */
-  run(primary: CachePrimary, command: Command, encoded: Uint8Array): Promise<CommandResult> {
-    return this.#held(primary, command, (holding) => this.#write(primary, command, encoded, holding))
+  async run(primary: CachePrimary, command: Command, encoded: Uint8Array): Promise<CommandResult> {
+    const result = await this.#held(primary, command, (holding) => this.#write(primary, command, encoded, holding))
+    // The cluster's time has jumped since the hold got its ID. The client has no key that could be to blame.
+    return isUntimely(result) && onceKeyOf(encoded) === null ? rejected(SEND_AGAIN) : result
   }
 
   /** Runs a write unless an earlier attempt has. `forgotten` if that is no longer known. Attempts hold the same entries, so they take turns. */
@@ -97,12 +99,11 @@ export class MixedCommands {
       if (needsReceipt) holding.receiptId = id
       const result = earlier ?? (await this.#write(primary, command, write.command, holding))
       if (result === 'forgotten' || result.ok) return result
-      const isUntimely = result.code === 'IDEMPOTENCY_KEY_EXPIRED' || result.code === 'IDEMPOTENCY_KEY_TOO_NEW'
       // These say nothing about earlier attempts.
-      const isVague = isUntimely || result.code === 'ENTITY_NOT_FOUND' || result.code === 'ENTITY_RESTORED'
+      const isVague = isUntimely(result) || result.code === 'ENTITY_NOT_FOUND' || result.code === 'ENTITY_RESTORED'
       if (isVague && (isRepeated || earlier !== undefined)) return 'forgotten'
       // The sender did not know the cluster's time. It starts again with a new name.
-      if (isUntimely && needsReceipt) throw noPrimary()
+      if (isUntimely(result) && needsReceipt) throw noPrimary()
       if (isRepeated) this.#rejections.set(latin1Of(id), result)
       return result
     })
@@ -277,6 +278,9 @@ export class MixedCommands {
     })
   }
 }
+
+const isUntimely = (result: CommandResult): boolean =>
+  !result.ok && (result.code === 'IDEMPOTENCY_KEY_EXPIRED' || result.code === 'IDEMPOTENCY_KEY_TOO_NEW')
 
 /** The log has checked the caller's key. If it is deleted afterward, the write is still finished. */
 function endingOf(command: Command, { timeMs }: Holding): Command {

@@ -1,4 +1,7 @@
 // A write of both the cache and values gets its true result, and takes effect once, when the primary or the connection to it fails.
+import { must } from '../../../src/base/assert.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { SEND_AGAIN } from '../../../src/state/commands/commands.ts'
 import type { Command, OperationCommand, Space } from '../../../src/state/commands/commands.ts'
 import { at, scenario, set } from './cache-scenario.ts'
 
@@ -83,6 +86,19 @@ test('a first attempt that arrives after the second was rejected is not applied'
   await submit(a, set('n', '1'))
   await pass(3_000)
   expect(await world.valueOf('x')).toBe('old')
+})
+
+test('a write of the executor starts again if the clock jumps before it reaches the log', async () => {
+  const { a, read, world } = await prepare()
+  const { group } = must(a.process, 'it runs')
+  const { appliedIndex } = group.reader
+  const result = group.proposeHere(encodeCommand(txn(BOTH)))
+  while (group.reader.appliedIndex === appliedIndex) await world.step()
+  // The hold has its ID by now, which begins with the time.
+  world.clock.stepWallClock(3_600_000)
+  await world.changeState({ ...set('y', 'new', 'value'), timeMs: world.clock.nowMs() })
+  expect(await world.run(result)).toMatchObject({ code: SEND_AGAIN })
+  expect([await read(a, 'x'), await world.valueOf('x')]).toEqual(['old', 'old'])
 })
 
 test('the outcome stays unknown if the cache is lost after the values have changed', async () => {
