@@ -39,7 +39,7 @@ const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
 /** Forwarded writes are sent again after the connection broke, although they may have arrived. */
 const UNKNOWN_TRIED_AGAIN: PlantedBug = {
   name: 'write with an unknown outcome retried',
-  seed: 5,
+  seed: 9,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function retryInstead(this: PendingProposals, proposal, error) {
@@ -66,7 +66,7 @@ const OWN_WRITES_OVERLOOKED: PlantedBug = {
 
 const CUT_BEFORE_SYNC: PlantedBug = {
   name: 'log truncated before the state is synced',
-  seed: 5,
+  seed: 6,
   activate: () =>
     replaceMethod(StateMachine.prototype, 'sync', () => {
       return function pretendToSync(this: StateMachine) {
@@ -78,7 +78,7 @@ const CUT_BEFORE_SYNC: PlantedBug = {
 /** A leader with a hanging disk does not step down. */
 const KEPT_LEADERSHIP: PlantedBug = {
   name: 'leadership kept while the disk hangs',
-  seed: 47,
+  seed: 63,
   activate: () => replaceMethod(Fitness.prototype, 'tick', () => () => undefined),
 }
 

@@ -108,7 +108,7 @@ function attachAndSkip(admission: WatchAdmission, sink: EventSink): ReturnType<W
 
 const GAP_NOT_ANNOUNCED: PlantedBug = {
   name: 'missed events not reported',
-  seed: 42,
+  seed: 53,
   activate: () =>
     replaceMethod(EventHub.prototype, 'attach', (original) => {
       return function attachWithoutGaps(this: EventHub, request, sink) {
@@ -124,7 +124,7 @@ const GAP_NOT_ANNOUNCED: PlantedBug = {
 
 const STREAM_OUTLIVES_KEY: PlantedBug = {
   name: 'subscriber stays connected after its API key is deleted',
-  seed: 110,
+  seed: 132,
   activate: () =>
     replaceMethod(EventHub.prototype, 'onApplied', (original) => {
       return function passOver(this: EventHub, changes) {
@@ -139,7 +139,7 @@ const STREAM_OUTLIVES_KEY: PlantedBug = {
 /** After a restart, the slots of the previous process are not released. */
 const SLOT_COUNTED_TWICE: PlantedBug = {
   name: 'slot counted twice after a restart',
-  seed: 4,
+  seed: 5,
   activate: () => {
     const undo = replaceMethod(SubscriptionSlots.prototype, 'start', () => () => undefined)
     const undoToo = replaceMethod(StateReader.prototype, 'membersWithSubscribers', () => () => [])
