@@ -1,5 +1,5 @@
 // The state machine of a copy of the cache. The primary applies commands to it, and the other members write what the primary has written.
-import { must } from '../base/assert.ts'
+import { assert, must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
 import type { Entry } from '../raft/types.ts'
 import { noticeIn } from '../state/apply/notices.ts'
@@ -67,7 +67,7 @@ export class CacheMachine extends StateMachine {
   override async apply(entries: readonly Entry[], isFull = false): Promise<readonly (CommandResult | undefined)[]> {
     if (entries.length === 0) return []
     const results = await this.exclusively(() => this.applyBatch(entries, isFull))
-    this.#note(this.#memory.lastOps)
+    this.#note(this.#memory.lastOps, true)
     return results
   }
 
@@ -126,9 +126,27 @@ export class CacheMachine extends StateMachine {
     return keys.some((key) => revisionOf(key) > heldSince)
   }
 
+  /** Checks a write of this node, before the holds are updated. What comes from others is not checked, so that it stops only one node. */
+  #assertHolds(op: WriteOp): void {
+    const { locks } = this.loaded.tables
+    if (op.key[0] === PREFIXES.lock) {
+      const entityId = entityIdOfKey(op.key as Buffer)
+      const hasHold = [...this.holds.values()].some(({ receipt }) => receipt.entityId === entityId)
+      assert(!hasHold || !locks.isLocked(entityId), 'an entity is only locked while it has no hold')
+    } else if (op.key[0] === PREFIXES.hold) {
+      const isOpen = this.holds.has(latin1Of(op.key.subarray(1)))
+      assert(isOpen === (op.type === 'del'), 'a hold begins once and ends once')
+      if (op.type === 'del') return
+      const { keys, receipt } = holdIn(op.key, op.value)
+      assert(!locks.isLocked(receipt.entityId), 'no hold begins under a lock')
+      assert(!this.isHeld(keys.map(latin1Of)), 'an entry has at most one hold')
+    }
+  }
+
   /** Keeps the holds and the observers up to date. */
-  #note(ops: readonly WriteOp[]): void {
+  #note(ops: readonly WriteOp[], isOwn = false): void {
     for (const op of ops) {
+      if (isOwn) this.#assertHolds(op)
       if (this.#observers.size > 0) for (const one of this.#observers.get(latin1Of(op.key)) ?? []) one.isChanged = true
       if (op.key[0] !== PREFIXES.hold) continue
       const id = latin1Of(op.key.subarray(1))

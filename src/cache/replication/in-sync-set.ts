@@ -4,7 +4,7 @@
 //   joining ── has the same content ── recorded: in sync ── delays writes ── no new lease ── lease has ended ── removed from the record
 //
 // While the record changes, or if it is unknown whether it has changed, writes wait for the copies of both the old and the new set.
-import { must } from '../../base/assert.ts'
+import { assert, must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
@@ -281,6 +281,8 @@ export class InSyncSet {
     this.#isRecording = true
     this.#proposed = next
     const isDone = await this.#deps.record([...next])
+    const isKept = (runId: number): boolean => next.has(runId) || !this.#deps.leases.isGranted(runId)
+    assert(this.#isEnded || [...this.#recorded].every(isKept), 'a copy with a lease is in the recorded in-sync set')
     this.#hasFailed = !isDone
     this.#certain = isDone ? next : new Set([...this.#certain].filter((runId) => next.has(runId)))
     this.#recorded = isDone ? next : new Set([...this.#recorded, ...next])

@@ -64,6 +64,11 @@ export class GrantedLeases {
     this.#endsMs.set(runId, nowMs + CACHE_LEASE_WAIT_MS)
   }
 
+  /** Whether a lease that this node has granted may still last. */
+  isGranted(runId: number): boolean {
+    return (this.#endsMs.get(runId) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonicMs()
+  }
+
   /** How much longer a copy may have a lease. Zero or less if it has none. */
   leftMs(runId: number): number {
     // Earlier primaries confirmed that they led after each request, so all requests were made before this node was elected.

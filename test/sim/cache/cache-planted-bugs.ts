@@ -15,7 +15,14 @@ export const CACHE_BUGS: Readonly<Record<string, () => () => void>> = {
       }
     })
   },
-  'an acknowledgment before the lease has ended': () => replaceMethod(GrantedLeases.prototype, 'leftMs', () => () => 0),
+  'an acknowledgment before the lease has ended': () => {
+    // Without the record of the grant, the primary's own assertion does not find it first.
+    const removals = [
+      replaceMethod(GrantedLeases.prototype, 'grant', () => () => {}),
+      replaceMethod(GrantedLeases.prototype, 'leftMs', () => () => 0),
+    ]
+    return () => removals.forEach((remove) => remove())
+  },
   'a mixed write that is not finished': () =>
     replaceMethod(MixedCommands.prototype, 'resumeAll', () => async (leader, ids) => {
       for (const id of ids) await dropHold(leader, Buffer.from(id, 'latin1'))
