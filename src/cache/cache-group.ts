@@ -14,7 +14,7 @@ import { PREFIXES, dataKey } from '../storage/keyspace.ts'
 import { ForwardedWrites } from './forwarded-writes.ts'
 import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
-import { CacheBackup } from './replication/backup.ts'
+import { CacheFollower } from './replication/follower.ts'
 import { ReadLease } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
 import type { CachePrimary } from './replication/primary.ts'
@@ -47,7 +47,7 @@ export interface CacheRead {
 
 export class CacheGroup {
   readonly #deps: CacheGroupDeps
-  readonly #backup: CacheBackup
+  readonly #follower: CacheFollower
   readonly #succession: CacheSuccession
   readonly #lease: ReadLease
   readonly #writes: ForwardedWrites
@@ -65,11 +65,11 @@ export class CacheGroup {
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
     const { machine, replicator } = deps
-    const backup: CacheBackup = new CacheBackup(machine, deps, {
+    const follower: CacheFollower = new CacheFollower(machine, deps, {
       // A copy that is in the recorded set stays, because a new primary may need it.
       isInTheWay: () =>
         deps.stores.sizeBytes + deps.stores.replacementBytes > deps.sizeBytesMax &&
-        !backup.isOneOf(deps.storedCache.inSyncIds ?? []),
+        !follower.isOneOf(deps.storedCache.inSyncIds ?? []),
       onCommon: (index) => this.#onCommon(index),
       onMoved: (isInMemory) => {
         deps.place.isInMemory = isInMemory
@@ -78,8 +78,8 @@ export class CacheGroup {
       schedule: (callback) => replicator.channel.schedule(callback),
       termOf: () => replicator.term,
     })
-    this.#backup = backup
-    const succession = new CacheSuccession(deps, backup, (index) => this.#onCommon(index))
+    this.#follower = follower
+    const succession = new CacheSuccession(deps, follower, (index) => this.#onCommon(index))
     this.#succession = succession
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
     this.#writes = new ForwardedWrites(deps, {
@@ -91,23 +91,23 @@ export class CacheGroup {
     const { channel } = replicator
     channel.respond('cache-join', async (request) => {
       const isLoading = !succession.isStarted
-      if (isLoading) return { type: 'cache-join', points: [], runId: backup.runId, isLoading }
+      if (isLoading) return { type: 'cache-join', points: [], runId: follower.runId, isLoading }
       succession.yieldTo(request.term)
-      const answer = await backup.onJoin(request)
+      const answer = await follower.onJoin(request)
       return answer === null ? null : { type: 'cache-join', ...answer }
     })
     channel.respond('cache-changes', async (request) => {
-      return { type: 'cache-changes', isAccepted: await backup.onChanges(request) }
+      return { type: 'cache-changes', isAccepted: await follower.onChanges(request) }
     })
     channel.respond('cache-part', async (request) => {
-      return { type: 'cache-part', isAccepted: await backup.onPart(request) }
+      return { type: 'cache-part', isAccepted: await follower.onPart(request) }
     })
     channel.respond('cache-copy', async (request) => {
-      return { type: 'cache-copy', isAccepted: !succession.isInUse && (await backup.onCopy(request)) }
+      return { type: 'cache-copy', isAccepted: !succession.isInUse && (await follower.onCopy(request)) }
     })
     channel.respond('cache-fetch', async ({ term }, address) => {
-      const release = async (): Promise<true> => (await backup.releaseAll(), true)
-      if ((await backup.exclusivelyIn(term, release)) === null) return null
+      const release = async (): Promise<true> => (await follower.releaseAll(), true)
+      if ((await follower.exclusivelyIn(term, release)) === null) return null
       return { type: 'cache-fetch', isDone: (await sendCopy({ channel, machine, term }, address)) !== null }
     })
     channel.respond('cache-lease', async ({ runId, term }, address) => {
@@ -135,7 +135,7 @@ export class CacheGroup {
     if (!this.#succession.isStarted) return false
     const { clock, replicator } = this.#deps
     const isLate = clock.monotonicMs() - this.#startedAtMs >= READY_MS_MAX
-    return this.isLeading || this.#backup.joinedTerm === replicator.term || this.#succession.isHeldBack || isLate
+    return this.isLeading || this.#follower.joinedTerm === replicator.term || this.#succession.isHeldBack || isLate
   }
 
   /** Whether this node leads the cluster, but the cache accepts no writes yet. */
@@ -147,7 +147,7 @@ export class CacheGroup {
   get isBehind(): boolean {
     const { channel, term } = this.#deps.replicator
     if (channel.leaderAddress === null) return false
-    const { hasCopy, isReceiving, joinedTerm } = this.#backup
+    const { hasCopy, isReceiving, joinedTerm } = this.#follower
     // This also asks for a lease again.
     return (
       !hasCopy || isReceiving || joinedTerm !== term || (this.#isLeaseRefused && !this.#lease.isHeld(this.#leaseScope))
@@ -156,7 +156,7 @@ export class CacheGroup {
 
   /** This node's copy, with the newest change that it has received. Null if it has none. */
   get copy(): { readonly runId: number; readonly index: number } | null {
-    const { hasCopy, receivedIndex, runId } = this.#backup
+    const { hasCopy, receivedIndex, runId } = this.#follower
     return hasCopy ? { runId, index: receivedIndex } : null
   }
 
@@ -194,13 +194,13 @@ export class CacheGroup {
 
   /** Loads what save() has stored. Whether it has everything is recorded in the replicated state. */
   load(saved: SavedCache): Promise<void> {
-    return this.#backup.exclusively(async () => {
+    return this.#follower.exclusively(async () => {
       const { log, machine, replicator } = this.#deps
       try {
         // The primary may have sent a newer copy.
-        if (this.#backup.hasCopy || this.#backup.isReceiving) return await saved.remove()
+        if (this.#follower.hasCopy || this.#follower.isReceiving) return await saved.remove()
         const runId = await loadCopy(machine, saved, replicator.channel.startNumber)
-        if (runId !== null) this.#backup.restore(runId)
+        if (runId !== null) this.#follower.restore(runId)
       } catch (error) {
         log.warn({ reason: messageOf(error) }, 'this node has lost its copy of the cache')
       }
@@ -211,14 +211,14 @@ export class CacheGroup {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel()
     this.#succession.stop()
-    await this.#backup.stop()
+    await this.#follower.stop()
   }
 
   /** Stores the copy of this node, so that the cache outlives a restart of all nodes. Call this after stop(). */
   async save(saved: SavedCache): Promise<void> {
     const { log, machine, replicator } = this.#deps
-    if (!this.#backup.hasCopy) return
-    const { runId } = this.#backup
+    if (!this.#follower.hasCopy) return
+    const { runId } = this.#follower
     const { startNumber } = replicator.channel
     await saveCopy(machine, saved, { runId, startNumber }).catch((error: unknown) => {
       log.warn({ reason: messageOf(error) }, 'could not store the cache for the next start')
@@ -278,18 +278,18 @@ export class CacheGroup {
     const { machine, reader, replicator } = this.#deps
     const { isInUse, primary } = this.#succession
     // Most of the time, the keys do not matter.
-    const isBusy = machine.holds.size > 0 || (primary ?? this.#backup).hasPending
+    const isBusy = machine.holds.size > 0 || (primary ?? this.#follower).hasPending
     const storeKeys = isBusy ? storeKeysOf(entityId, keys) : []
     const isCurrent = isInUse
       ? primary?.isCurrent(storeKeys) === true
-      : this.#backup.isCurrent(replicator.term, storeKeys)
+      : this.#follower.isCurrent(replicator.term, storeKeys)
     // The lease is checked last, because the process can be paused at any time.
-    return this.#backup.hasCopy && !reader.isRestoring && this.#lease.isHeld(this.#leaseScope) && isCurrent
+    return this.#follower.hasCopy && !reader.isRestoring && this.#lease.isHeld(this.#leaseScope) && isCurrent
   }
 
   get #leaseScope(): string {
     const { channel, term } = this.#deps.replicator
-    return `${term} ${channel.leadershipEpoch} ${this.#backup.runId}`
+    return `${term} ${channel.leadershipEpoch} ${this.#follower.runId}`
   }
 
   async #requestLease(): Promise<string | null> {
@@ -300,7 +300,7 @@ export class CacheGroup {
     if (channel.leaderAddress === null) return null
     const answer = channel.ask(
       channel.leaderAddress,
-      { type: 'cache-lease', term, runId: this.#backup.runId },
+      { type: 'cache-lease', term, runId: this.#follower.runId },
       CACHE_LEASE_MS,
     )
     // So this node knows of all restores and deleted entities that are older than its lease.
@@ -339,9 +339,9 @@ export class CacheGroup {
   async #runTracked(write: TrackedWrite): Promise<WriteOutcome> {
     const { command, term } = write
     if (term !== this.#deps.replicator.term) throw noPrimary()
-    const route = this.#routeOf(command)
-    if (route === null) return null
-    const { mixed, primary } = route
+    const target = this.#targetOf(command)
+    if (target === null) return null
+    const { mixed, primary } = target
     if (primary.term !== term) throw noPrimary()
     return mixed === null ? primary.proposeOnce(write) : this.#succession.mixed.runOnce(primary, mixed, write)
   }
@@ -360,14 +360,14 @@ export class CacheGroup {
 
   /** Like propose(), but rejects with NO_LEADER unless this node is the primary. */
   async proposeHere(command: Uint8Array): Promise<CommandResult | null> {
-    const route = this.#routeOf(command)
-    if (route === null) return null
-    const { mixed, primary } = route
+    const target = this.#targetOf(command)
+    if (target === null) return null
+    const { mixed, primary } = target
     return mixed === null ? primary.propose(command) : this.#succession.mixed.run(primary, mixed, command)
   }
 
   /** Null if the command belongs in the log. Throws unless this node is the primary. */
-  #routeOf(command: Uint8Array): { readonly primary: CachePrimary; readonly mixed: Command | null } | null {
+  #targetOf(command: Uint8Array): { readonly primary: CachePrimary; readonly mixed: Command | null } | null {
     if (!this.#succession.isStarted) throw noPrimary()
     this.#succession.poll()
     if (this.#succession.isHeldBack) return null
@@ -394,7 +394,7 @@ export class CacheGroup {
       return false
     }
     if (answer === null || answer.point === null) throw noPrimary()
-    await this.#backup.reach(answer.point)
+    await this.#follower.reach(answer.point)
     return true
   }
 

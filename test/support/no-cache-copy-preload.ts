@@ -1,4 +1,4 @@
 // With TEST_REFUSES_CACHE set, a node that runs from source never gets a copy of the cache.
-import { CacheBackup } from '../../src/cache/replication/backup.ts'
+import { CacheFollower } from '../../src/cache/replication/follower.ts'
 
-if (process.env['TEST_REFUSES_CACHE'] !== undefined) CacheBackup.prototype.onCopy = async () => false
+if (process.env['TEST_REFUSES_CACHE'] !== undefined) CacheFollower.prototype.onCopy = async () => false

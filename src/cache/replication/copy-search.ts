@@ -3,7 +3,7 @@
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
-import type { CacheBackup } from './backup.ts'
+import type { CacheFollower } from './follower.ts'
 import { CHUNK_TIMEOUT_MS } from './whole-copy.ts'
 
 /** The pause between attempts. */
@@ -22,17 +22,17 @@ const NEXT_HOLDER_MS = 3_000
 export class CopySearch {
   readonly #clock: Clock
   readonly #channel: PeerChannel
-  readonly #backup: CacheBackup
+  readonly #follower: CacheFollower
   #waitedMs = 0
   #hasFoundHolder = false
   /** For the log: the Raft addresses that did not answer the last attempt, and when the search ends without progress. */
   status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number } = {}
 
   /** Use one search for each leadership. */
-  constructor(clock: Clock, channel: PeerChannel, backup: CacheBackup) {
+  constructor(clock: Clock, channel: PeerChannel, follower: CacheFollower) {
     this.#clock = clock
     this.#channel = channel
-    this.#backup = backup
+    this.#follower = follower
   }
 
   /** Tries once to get one of the copies `inSyncIds`. Resolves with false if there is no point in another attempt. */
@@ -54,7 +54,7 @@ export class CopySearch {
     }
     const isComing = holders.length > 0 || answers.some((one) => one?.isLoading === true)
     if (!isComing && !answers.includes(null)) return false
-    const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#backup.hasCopy ? 0 : 1)
+    const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#follower.hasCopy ? 0 : 1)
     const hasCrashed = !isComing && emptyCount > channel.memberCount / 2
     this.#waitedMs += POLL_MS
     const leftMs = (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS) - this.#waitedMs
@@ -78,9 +78,9 @@ export class CopySearch {
     const progress = { isOver: false }
     const fetched = this.#channel.ask(address, { type: 'cache-fetch', term }, FETCH_MS_MAX)
     const ended = fetched.then(() => (progress.isOver = true))
-    while (!progress.isOver && clock.monotonicMs() - Math.max(sinceMs, this.#backup.receivingMs) < stallMs) {
+    while (!progress.isOver && clock.monotonicMs() - Math.max(sinceMs, this.#follower.receivingMs) < stallMs) {
       await Promise.race([ended, delay(clock, POLL_MS)])
     }
-    return this.#backup.joinedTerm === term
+    return this.#follower.joinedTerm === term
   }
 }

@@ -1,4 +1,4 @@
-// The primary's view of the backups: sends them the changes, and decides which of them are in the in-sync set. The replicated state records
+// The primary's view of the followers: sends them the changes, and decides which of them are in the in-sync set. The replicated state records
 // that set, and a write is acknowledged only when every copy in it has the write. So a new primary always knows where everything is.
 //
 //   joining ── has the same content ── recorded: in sync ── delays writes ── no new lease ── lease has ended ── removed from the record

@@ -1,4 +1,4 @@
-// Makes this node the primary while it leads the cluster: finds a copy from the in-sync set, waits until the backups have the same, finishes
+// Makes this node the primary while it leads the cluster: finds a copy from the in-sync set, waits until the followers have the same, finishes
 // the holds of earlier primaries, and then removes what is no longer needed.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -12,7 +12,7 @@ import type { CacheState } from '../cache-state.ts'
 import { MixedCommands } from '../mixed/mixed-commands.ts'
 import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
-import type { CacheBackup } from './backup.ts'
+import type { CacheFollower } from './follower.ts'
 import { CopySearch, POLL_MS } from './copy-search.ts'
 import { CachePrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
@@ -37,7 +37,7 @@ export interface CacheGroupDeps
 
 export class CacheSuccession {
   readonly #deps: CacheGroupDeps
-  readonly #backup: CacheBackup
+  readonly #follower: CacheFollower
   readonly #onCommon: (index: number) => void
   readonly #stored: StoredCache
   readonly #leases: GrantedLeases
@@ -63,9 +63,9 @@ export class CacheSuccession {
   #isRefusedUntilMs = Number.NEGATIVE_INFINITY
 
   /** `onCommon`: see InSyncDeps. */
-  constructor(deps: CacheGroupDeps, backup: CacheBackup, onCommon: (index: number) => void) {
+  constructor(deps: CacheGroupDeps, follower: CacheFollower, onCommon: (index: number) => void) {
     this.#deps = deps
-    this.#backup = backup
+    this.#follower = follower
     this.#onCommon = onCommon
     this.#stored = new StoredCache(deps)
     this.#leases = new GrantedLeases(deps.clock, deps.replicator.channel)
@@ -116,7 +116,7 @@ export class CacheSuccession {
     this.#isHeldBack = false
     this.#yield()
     if (channel.leadsSinceMs === null) return
-    const search = new CopySearch(this.#deps.clock, channel, this.#backup)
+    const search = new CopySearch(this.#deps.clock, channel, this.#follower)
     const report = (): void => {
       const details = this.isInUse ? {} : search.status
       if (this.isWaiting) this.#deps.log.warn({ waitingFor: this.#awaited, ...details }, 'the cache has no leader yet')
@@ -138,7 +138,7 @@ export class CacheSuccession {
     this.#candidate = null
     if (primary === null) return
     primary.end()
-    void this.#backup.exclusively(() => this.#backup.startFrom(primary.recent))
+    void this.#follower.exclusively(() => this.#follower.startFrom(primary.recent))
     this.#primary = null
   }
 
@@ -197,12 +197,12 @@ export class CacheSuccession {
   /** Uses the replicated state while the cache is held back. This node may have a copy from a move that did not finish. */
   async leaveMemory(): Promise<void> {
     this.#deps.gate.isClosed = false
-    if (this.#backup.hasCopy) await this.#backup.drop()
+    if (this.#follower.hasCopy) await this.#follower.drop()
   }
 
   /** Copies in memory are only valid if nothing has been written to the replicated state since they were recorded. */
   async #prepare(term: number, search: CopySearch, isCurrent: () => boolean): Promise<CachePrimary | null> {
-    if (!this.#backup.obeys(term)) return null
+    if (!this.#follower.obeys(term)) return null
     if (!(await this.#deps.storedCache.hasUnmoved())) return this.#takeOver(term, search, isCurrent)
     await this.#leasesEnded()
     return this.#import(term, isCurrent)
@@ -216,8 +216,8 @@ export class CacheSuccession {
   /** Copies entries from the replicated state. */
   #import(term: number, isCurrent: () => boolean): Promise<CachePrimary | null> {
     const { evicts, log, machine, storedCache, sizeBytesMax } = this.#deps
-    return this.#backup.exclusivelyIn(term, async () => {
-      this.#backup.disown()
+    return this.#follower.exclusivelyIn(term, async () => {
+      this.#follower.disown()
       const isMoved = await machine.restart(this.#startOf(term), async (state) => {
         const isWhole = await storedCache.copyTo(state, sizeBytesMax)
         if (!isWhole && evicts) log.warn({}, 'the memory is too small for all cache entries. The oldest were removed')
@@ -231,16 +231,16 @@ export class CacheSuccession {
   /** Continues with a copy that has everything. Resolves with null if this has to be tried again. */
   async #takeOver(term: number, search: CopySearch, isCurrent: () => boolean): Promise<CachePrimary | null> {
     const { clock, log, machine, reader, storedCache, replicator } = this.#deps
-    const backup = this.#backup
+    const follower = this.#follower
     const recorded = storedCache.inSyncIds ?? []
     // In this term, only a member of the in-sync set sends a copy here.
-    const isInSync = backup.isOneOf(recorded) || (backup.hasCopy && backup.joinedTerm === term)
+    const isInSync = follower.isOneOf(recorded) || (follower.hasCopy && follower.joinedTerm === term)
     if (!isInSync && recorded.length > 0 && (await search.attempt(term, recorded))) return null
     if (!isInSync) await this.#leasesEnded()
-    return backup.exclusivelyIn(term, async () => {
+    return follower.exclusivelyIn(term, async () => {
       if (!isCurrent()) return null
       if (isInSync) {
-        await backup.releaseAll()
+        await follower.releaseAll()
         await machine.reload()
         if (!isCurrent()) return null
         return this.#createPrimary(term, recorded)
@@ -251,7 +251,7 @@ export class CacheSuccession {
         log[level]({}, 'the cache is empty, because no up-to-date copy is left')
         this.emptiedAtMs = clock.nowMs()
       }
-      backup.disown()
+      follower.disown()
       const timeMs = clock.nowMs()
       await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {
         // The results of requests are lost as well, and a late retry must not bring an old entry back.
@@ -269,18 +269,18 @@ export class CacheSuccession {
     const { replicator } = this.#deps
     const epoch = replicator.channel.leadershipEpoch
     const isCurrent = (): boolean => replicator.channel.leadershipEpoch === epoch
-    this.#backup.startFrom(this.#backup.recent)
+    this.#follower.startFrom(this.#follower.recent)
     return new CachePrimary({
       ...this.#deps,
       channel: replicator.channel,
-      exclusively: this.#backup.exclusively.bind(this.#backup),
+      exclusively: this.#follower.exclusively.bind(this.#follower),
       leases: this.#leases,
       onCommon: this.#onCommon,
       proveLeadership: () => replicator.readBarrier(),
-      recent: this.#backup.recent,
+      recent: this.#follower.recent,
       record: (runIds) => this.#record(runIds, isCurrent),
       recorded,
-      runId: this.#backup.runId,
+      runId: this.#follower.runId,
       term,
     })
   }

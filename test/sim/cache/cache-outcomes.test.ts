@@ -92,7 +92,7 @@ test('a mixed write gets its late result if the primary is only slow', async () 
   })
 })
 
-test('many large results do not hold up the backups', async () => {
+test('many large results do not hold up the followers', async () => {
   const { a, c, submit, world } = await prepare()
   await submit(a, set('large', 'x'.repeat(60_000)))
   const get: Command = {

@@ -14,7 +14,7 @@ const RUN_IDS = 2 ** 47
 const REACH_MS_MAX = 5_000
 const RECENT_BYTES_MAX = 4 * 1024 * 1024
 
-interface BackupHooks {
+interface FollowerHooks {
   /** Whether this copy has to make room for the one that is arriving. */
   readonly isInTheWay: () => boolean
   /** Called when all in-sync copies have everything up to the index, and this one can show it. */
@@ -24,11 +24,11 @@ interface BackupHooks {
   readonly termOf: () => number
 }
 
-export class CacheBackup {
+export class CacheFollower {
   readonly #machine: CacheMachine
   readonly #clock: Clock
   readonly #termOf: () => number
-  readonly #onCommon: BackupHooks['onCommon']
+  readonly #onCommon: FollowerHooks['onCommon']
   readonly #onMoved: (hasCopy: boolean) => void
   readonly #isInTheWay: () => boolean
   readonly #random: Random
@@ -62,7 +62,7 @@ export class CacheBackup {
   constructor(
     machine: CacheMachine,
     { clock, random }: CacheParts<'clock' | 'random'>,
-    { isInTheWay, onCommon, onMoved, schedule, termOf }: BackupHooks,
+    { isInTheWay, onCommon, onMoved, schedule, termOf }: FollowerHooks,
   ) {
     this.#isInTheWay = isInTheWay
     this.#onCommon = onCommon
