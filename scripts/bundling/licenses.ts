@@ -36,7 +36,7 @@ export function noteFile(file: string): void {
   if (directory !== undefined) packages.add(directory)
 }
 
-export function noteLicense(name: string, text: string): void {
+function noteLicense(name: string, text: string): void {
   sections.add(`${name}\n\n${text}\n`)
 }
 
