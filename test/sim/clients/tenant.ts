@@ -26,8 +26,11 @@ export type Application = (tenant: Tenant) => () => Promise<void>
 /** A request to a running node. */
 type Action = (node: SimNode, services: Services) => Promise<unknown>
 
-export const numberIn = (reply: string | null): number | null =>
-  reply === null ? null : Number(/^[:#]?(-?\d+)\r$/m.exec(reply.replace(/^\$-1/, '0'))?.[1])
+/** The first number in a reply. A missing key counts as 0. */
+export function numberIn(reply: string | null): number | null {
+  if (reply === null) return null
+  return reply === '$-1\r\n' ? 0 : Number(must(/^[:#]?(\d+)\r$/m.exec(reply)?.[1], `${reply} has a number`))
+}
 
 const isRefusal = (error: unknown): boolean =>
   error instanceof InsiError && /^(TRYAGAIN|OOM)/.test(errorReplyText(error))

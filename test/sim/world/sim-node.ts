@@ -1,5 +1,6 @@
 // A simulated node. Its disk, database and address survive crashes. At most one process runs on it, with the production code for the
 // identity, log, state machine, Raft and replication.
+import { nextTick } from 'node:process'
 import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
@@ -399,7 +400,8 @@ export class SimNode {
           },
           onProposalOutcome: (outcome) => trace.reach(`proposal ${outcome}`),
         },
-        schedule: (callback) => queueMicrotask(() => clock.run(callback)),
+        // Like setImmediate(), it waits for all promise callbacks that are ready. The cache relies on that to let readers go first.
+        schedule: (callback) => queueMicrotask(() => nextTick(() => clock.run(callback))),
         onFatal: (error) => {
           const isQuarantined = error instanceof InsiError && error.code === 'NODE_QUARANTINED'
           if (isQuarantined && this.onQuarantined !== null) this.onQuarantined()
