@@ -3,7 +3,7 @@ import { CLUSTER } from '../contract/cluster-routes.ts'
 import type { ClusterMember, ClusterStatus, StepOutcome, StepPlan } from '../contract/cluster-view.ts'
 import { ENTITY_RESTORE } from '../contract/entity-routes.ts'
 import type { RestoredEntity } from '../contract/entity-routes.ts'
-import { BACKUP_DURATION_MS_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../contract/limits.ts'
+import { BACKUP_DURATION_MS_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { requireArgument } from './errors.ts'
@@ -79,7 +79,7 @@ export class Cluster extends Resource {
    * BackupReader to check that the backup is complete. BACKUP_UNDER_WAY.
    */
   async backup(options: ReadOptions = {}): Promise<AsyncIterable<Uint8Array>> {
-    return this.http.open(CLUSTER.backup, {}, options, LARGE_COMMAND_WAIT_MS_MAX)
+    return this.http.open(CLUSTER.backup, {}, options)
   }
 
   #step({ action, ...step }: ClusterStep, plan: boolean, options: CallOptions): Promise<StepOutcome> {

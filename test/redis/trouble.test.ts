@@ -2,6 +2,7 @@
 import { Queue } from 'bullmq'
 import { delay } from '../../src/base/clock.ts'
 import { insiError } from '../../src/contract/errors.ts'
+import { TYPE_CODES, directTypeCode } from '../../src/state/commands/command-codec.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
@@ -150,7 +151,12 @@ describe('if the cluster cannot be reached', () => {
 
   test('a FLUSHALL that cannot change the cache leaves the values too', async () => {
     await lines('SET a 1', 'SELECT 1', 'SET a 1')
-    using _ = replace(node.http.services.cacheGroup, { proposeHere: () => Promise.reject(insiError('OVERLOADED')) })
+    const { cacheGroup } = node.http.services
+    const propose = cacheGroup.proposeHere.bind(cacheGroup)
+    using _ = replace(cacheGroup, {
+      proposeHere: (data) =>
+        directTypeCode(data) === TYPE_CODES['commit.check'] ? Promise.reject(insiError('OVERLOADED')) : propose(data),
+    })
     expect(await client.line('FLUSHALL')).toEqual(LOADING)
     expect(await (await node.connect(key)).line('GET a')).toBe('1')
   })

@@ -2,6 +2,7 @@
 // into a ClientError. All resources of the client call `ask`.
 import { delay, systemClock } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { takesIdempotencyKey } from '../../contract/route.ts'
 import type { InputOf, OutputOf, Route } from '../../contract/route.ts'
 import { UnexpectedShape } from '../../contract/shape.ts'
@@ -137,10 +138,11 @@ export class HttpClient {
     route: Of,
     input: InputOf<Of>,
     options: ReadOptions & { readonly accept?: string } = {},
-    firstSilenceMsMax?: number,
   ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
     if (route.stream !== true) checked(options)
     const fields = fieldsOf(route, input)
+    // A backup can wait for a large command.
+    const firstSilenceMsMax = route.name === 'cluster.backup' ? LARGE_COMMAND_WAIT_MS_MAX : undefined
     const silence = new AbortController()
     const signal = options.signal === undefined ? silence.signal : AbortSignal.any([options.signal, silence.signal])
     const send = async (endpoint: ParsedEndpoint) => {
