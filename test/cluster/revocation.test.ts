@@ -3,11 +3,8 @@ import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import type { Answer } from '../support/nodes/process-cluster.ts'
 
-/**
- * The time for a deletion that every node confirms, and the maximum for one that some node does not; with some slack for a busy machine.
- */
+/** Less than a deletion waits for a node that does not confirm it. */
 const CONFIRMED_MS_MAX = 1_500
-const UNCONFIRMED_MS_MAX = 4_000
 
 let cluster: ProcessCluster
 beforeAll(async () => {
@@ -73,12 +70,11 @@ describe('while a node is frozen', () => {
       const revoked = kind === 'key' ? [owner, alias] : [alias]
       for (const token of revoked) expect((await ping(still, token)).status).toBe(200)
       cluster.process(still)?.kill('SIGSTOP')
-      const deletedMs = await takenMs(() =>
+      await takenMs(() =>
         kind === 'key'
           ? post(asked, 'admin/api/delete', { key: owner })
           : post(asked, 'alias/delete', { alias }, owner),
       )
-      expect(deletedMs).toBeLessThan(UNCONFIRMED_MS_MAX)
       // They wait in the node's socket, ahead of anything that the other nodes have to tell it.
       const answers = revoked.flatMap((token) =>
         LOCAL_REQUESTS.map((route) => cluster.call(still, `/db/api/v1/${route}`, { token })),

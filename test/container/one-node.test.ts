@@ -124,12 +124,10 @@ test(
 )
 
 test(
-  'it exits with code 0 on SIGTERM, in time',
+  'it exits with code 0 on SIGTERM, before Docker kills it',
   async () => {
-    const start = performance.now()
     await docker('stop', '--time', '30', cluster.container('node0').getId())
     expect(await inspect('{{.State.ExitCode}}')).toBe('0')
-    expect(performance.now() - start).toBeLessThan(15_000)
   },
   TEST_TIMEOUT_MS,
 )

@@ -80,6 +80,15 @@ describe('the tree stays tidy', () => {
     expect(found).toEqual([])
   })
 
+  test('tests set no upper bound on real time', () => {
+    const bound = /expect\((performance|Date)\.now\(\) - \w+\)\.toBeLess/
+    const instead = 'wait for the event that the bound stands for, or use a virtual clock'
+    const found = tests.flatMap((file) =>
+      file.lines.flatMap((line, at) => (bound.test(line) ? `${file.path}:${at + 1}: ${instead}` : [])),
+    )
+    expect(found).toEqual([])
+  })
+
   test('every file in src starts with a comment that says what it contains', () => {
     const silent = sources.filter((file) => !/^(#![^\n]*\n)?(\/\/|\/\*)/.test(file.text)).map((file) => file.path)
     expect(silent).toEqual([])

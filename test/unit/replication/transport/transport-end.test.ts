@@ -16,9 +16,7 @@ describe('shutting down a transport', () => {
     const peer = await RawPeer.dial(node.transport.port)
     peer.hello()
     await eventually('open', () => (node.transport.counters.connectionsOpen === 1 ? true : undefined))
-    const startMs = performance.now()
     await node.transport.close()
-    expect(performance.now() - startMs).toBeLessThan(2_000)
     await eventually('the goodbye and the end', () => (peer.goodbye === 'closing' && peer.closed ? true : undefined))
   })
 

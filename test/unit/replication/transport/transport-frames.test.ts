@@ -16,6 +16,7 @@ import {
 import { SeededRandom } from '../../../support/seeded-random.ts'
 import { unicodeText } from '../../../support/text-arbitrary.ts'
 import { runCount } from '../../../support/run-count.ts'
+import { replaceMethod } from '../../../sim/replace-method.ts'
 
 const HELLO: Hello = {
   version: 1,
@@ -75,15 +76,28 @@ describe('frames', () => {
     expect(owned).toEqual([false, true])
   })
 
-  test('the time for a large frame in tiny chunks is linear and not quadratic in its size', () => {
-    const sizeBytes = 4_000_000
+  test('a large frame in tiny chunks is copied only once', () => {
+    const sizeBytes = 100_000
     const stream = encodePeerFrame('message', Buffer.alloc(sizeBytes))
-    let bodies = 0
+    let [bodies, allocatedBytes] = [0, 0]
     const parser = new FrameParser(sizeBytes + 1, () => (bodies += 1))
-    const startMs = performance.now()
-    for (let at = 0; at < stream.length; at += 64) parser.push(stream.subarray(at, at + 64))
-    expect(bodies).toBe(1)
-    expect(performance.now() - startMs).toBeLessThan(3_000)
+    const counted = (made: Buffer<ArrayBuffer>) => ((allocatedBytes += made.length), made)
+    const restores = [
+      replaceMethod(
+        Buffer,
+        'concat',
+        (concat) =>
+          (...args) =>
+            counted(concat(...args)),
+      ),
+      replaceMethod(Buffer, 'allocUnsafeSlow', (allocate) => (size) => counted(allocate(size))),
+    ]
+    try {
+      for (let at = 0; at < stream.length; at += 64) parser.push(stream.subarray(at, at + 64))
+    } finally {
+      for (const restore of restores) restore()
+    }
+    expect([bodies, allocatedBytes]).toEqual([1, sizeBytes + 1])
   })
 })
 

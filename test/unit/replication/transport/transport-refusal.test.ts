@@ -319,13 +319,11 @@ describe('misbehavior', () => {
   })
 
   test('close() does not wait for strangers that never finish their handshake', async () => {
-    const node = await nodes.start('a')
+    const node = await nodes.start('a', { deadlines: { handshakeMs: 600_000, closeMs: 600_000 } })
     const socket = connectTcp(node.transport.port, '127.0.0.1')
     socket.on('error', () => {})
     await once(socket, 'connect')
-    const startMs = performance.now()
     await node.transport.close()
-    expect(performance.now() - startMs).toBeLessThan(2_000)
     if (!socket.closed) await once(socket, 'close')
   })
 
