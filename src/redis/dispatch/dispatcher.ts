@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome } from '../executor/formats.ts'
@@ -114,36 +115,27 @@ export class Dispatcher implements Dispatching {
     return this.#run([args], (named.children?.get(word(args[1])) ?? named).access !== null)
   }
 
-  /** Answers all commands, unless the connection ends. */
+  /** Answers all commands, unless the connection ends. Steps that rarely wait return no promise, because every `await` slows down a GET. */
   async #run(all: readonly Args[], needsCaller: boolean): Promise<void> {
     const [connection, meter] = [this.#connection, this.#meter]
-    let refusal: Error | null = null
-    try {
-      const caller = needsCaller && this.#outage === null && connection.authenticated()
-      if (caller instanceof Promise) await caller
-    } catch (error) {
-      refusal = asError(error)
-    }
+    const checked = needsCaller ? this.#checkCaller() : null
+    const refusal = checked instanceof Promise ? await checked : checked
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
     if (connection.tracker !== null) await track(connection.tracker, requests)
-    const isAlone = requests.length === 1
     let admittedCount = 0
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
       const start = this.#answerCount
-      // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
-      const operationsMax = !isAlone && (start > 0 || connection.isInPipeline) ? ratePerSecondOf(connection) : Infinity
-      const group = isAlone ? requests : groupAt(requests, start, operationsMax)
+      const group = this.#groupAt(requests, start)
       const end = start + group.length
       meter.begin()
       connection.lastCommand = group[group.length - 1]?.command.fullName ?? ''
       try {
         const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error
-        if (start < admittedCount || connection.out.sizeBytes > REPLY_BYTES_AT_ONCE)
-          await connection.flush().then(() => connection.nextTurn())
-        const admitted = admit(connection, start < admittedCount ? requests.slice(admittedCount, end) : group)
-        if (admitted !== undefined) await admitted.then(() => meter.onAdmitted())
+        const isResumed = start < admittedCount
+        const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
+        if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
         await this.#route(group)
       } catch (error) {
@@ -152,6 +144,34 @@ export class Dispatcher implements Dispatching {
       meter.end()
     }
     if (this.#owed !== null) await this.#settle()
+  }
+
+  /** Null if the connection may still use its key. */
+  #checkCaller(): Later<Error | null> {
+    try {
+      const caller = this.#outage === null && this.#connection.authenticated()
+      return caller instanceof Promise ? caller.then(() => null, asError) : null
+    } catch (error) {
+      return asError(error)
+    }
+  }
+
+  #groupAt(requests: readonly Request[], start: number): readonly Request[] {
+    if (requests.length === 1) return requests
+    // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
+    const hasBegun = start > 0 || this.#connection.isInPipeline
+    return groupAt(requests, start, hasBegun ? ratePerSecondOf(this.#connection) : Infinity)
+  }
+
+  /** Waits for the rate limits. If a route has stopped halfway, or many replies are waiting, the client first has to read those. */
+  #admit(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
+    const connection = this.#connection
+    const wait = () => admit(connection, requests)?.then(() => this.#meter.onAdmitted())
+    if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
+    return connection
+      .flush()
+      .then(() => connection.nextTurn())
+      .then(wait)
   }
 
   /** Answers the first requests of a group. */

@@ -31,6 +31,10 @@ const ARGUMENTS_PER_TURN = 4 * BRIEF_KEYS_MAX
 const LOGIN_BYTES = 1024
 const NONE = [] as const
 
+/** What a command adds to the job. Null if it only concerns the connection. */
+type Part = JobPart | Error | null
+type RunOwn = (args: readonly Buffer[]) => Promise<void>
+
 const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
 
 /** A command of a long transaction without its plan, which would need much more memory. It is also its own part of the job. */
@@ -97,11 +101,7 @@ async function authorizeLong(connection: RedisConnection, { args, command, conte
 }
 
 /** Writes the reply to EXEC. `runOwn` runs a command that uses no data. */
-export async function runTransaction(
-  errand: Errand,
-  requests: readonly Request[],
-  runOwn: (args: readonly Buffer[]) => Promise<void>,
-): Promise<void> {
+export async function runTransaction(errand: Errand, requests: readonly Request[], runOwn: RunOwn): Promise<void> {
   const { caller, connection } = errand
   const { deps, out, transaction } = connection
   const { watched } = transaction
@@ -123,9 +123,28 @@ export async function runTransaction(
 }
 
 async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
-  const { answer, caller, connection, jobs, report } = errand
-  const { deps, out, subscriptions, transaction } = connection
-  const parts: (JobPart | Error | null)[] = []
+  const { out, transaction } = errand.connection
+  const parts = await partsOf(errand, requests)
+  const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
+  // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
+  const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
+  const version = isUpgrading ? 3 : out.version
+  const job = jobOf(errand, sent, { version, watched: transaction.watched })
+  const isLocal =
+    transaction.watched.length === 0 &&
+    requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
+  const outcome = await (isLocal ? readInThread(errand, job) : errand.jobs.run(job))
+  const { replies } = outcome
+  if (replies === null) return out.nullArray()
+  errand.report(outcome)
+  await writeReplies(errand, requests, runOwn, { parts, replies, version })
+}
+
+/** One for each request. */
+async function partsOf(errand: Errand, requests: readonly Request[]): Promise<Part[]> {
+  const { caller, connection } = errand
+  const { deps } = connection
+  const parts: Part[] = []
   for (const request of requests) {
     if ((parts.length + 1) % BRIEF_KEYS_MAX === 0) await connection.nextTurn()
     if (request instanceof LeanRequest) {
@@ -140,19 +159,22 @@ async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTran
     // The executor and the connection both have to know of a SELECT.
     parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(errand, request) : null)
   }
-  const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
+  return parts
+}
+
+/** Merges the replies of the job, which are in the protocol `version`, with those of the connection's own commands. */
+async function writeReplies(
+  { answer, connection }: Errand,
+  requests: readonly Request[],
+  runOwn: RunOwn,
+  {
+    parts,
+    replies,
+    version,
+  }: { readonly parts: readonly Part[]; readonly replies: readonly Buffer[]; readonly version: number },
+): Promise<void> {
+  const { deps, out, subscriptions } = connection
   const has = (name: string): boolean => requests.some(({ command }) => command.name === name)
-  // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
-  const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
-  const version = isUpgrading ? 3 : out.version
-  const job = jobOf(errand, sent, { version, watched: transaction.watched })
-  const isLocal =
-    transaction.watched.length === 0 &&
-    requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
-  const outcome = await (isLocal ? readInThread(errand, job) : jobs.run(job))
-  const { replies } = outcome
-  if (replies === null) return out.nullArray()
-  report(outcome)
   // Subscriptions begin after the transaction's own events, so the connection writes those messages itself.
   const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
   if (subscribes) await deps.replicator.readBarrier().catch(() => {})
