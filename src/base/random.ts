@@ -18,7 +18,7 @@ export const systemRandom: Random = {
 }
 
 /** The text of a UUID whose 16 bytes come from elsewhere. */
-export function bytesToUuid(bytes: Buffer): string {
-  const hex = bytes.toString('hex')
+export function bytesToUuid(bytes: Uint8Array): string {
+  const hex = Buffer.from(bytes).toString('hex')
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }

@@ -49,11 +49,12 @@ describe('a cluster', () => {
   }, 30_000)
 
   test('continues without an election timeout when its leader shuts down cleanly', async () => {
-    await withCluster(3, { electionTimeoutMs: 600_000 }, async (cluster) => {
+    await withCluster(3, { electionTimeoutMs: 5_000 }, async (cluster) => {
       await cluster.startAll()
       const leader = await cluster.formed(60_000)
       const others = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
       await cluster.stop(leader)
+      expect(others.map((nodeId) => cluster.replica(nodeId).status().role)).toContain('leader')
       for (const nodeId of others) expect(await cluster.set(nodeId, 'k', nodeId)).toMatchObject({ ok: true })
     })
   }, 120_000)
