@@ -141,10 +141,12 @@ class Simulation {
     const hasSkew = random.chance(0.5)
     for (const node of this.#nodes) {
       if (!hasSkew) node.clockSkewMs = 0
-      node.onCacheLost = () => {
-        this.#trace.reach('cache lost')
+      node.onCacheLost = (entries) => {
+        this.#trace.reach(entries === 'all' ? 'cache lost' : 'held entries lost')
         for (const { tenant } of this.#applications) tenant.cacheLossesMs.push(this.#clock.monotonicMs())
-        this.#report(findNeedlessLoss(node, this.#nodes))
+        if (entries === 'all') this.#report(findNeedlessLoss(node, this.#nodes))
+        // Only a jump of the cluster's clock makes it forget a result so soon.
+        else if (!hasSkew) this.#report(`${node.nodeId} has forgotten the result of a mixed write`)
       }
     }
     // The cluster is upgraded, because each node that restarts has the current release.

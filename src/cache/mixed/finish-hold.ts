@@ -6,7 +6,7 @@ import { decodeCommand, encodeCommand } from '../../state/commands/command-codec
 import { isRead } from '../../state/commands/command-needs.ts'
 import { SEND_AGAIN, directOf, operationsIn } from '../../state/commands/commands.ts'
 import type { Command, CommandResult } from '../../state/commands/commands.ts'
-import type { StateReader } from '../../state/state-reader.ts'
+import type { CacheParts } from '../parts.ts'
 import type { CachePrimary } from '../replication/primary.ts'
 import type { WriteName } from '../replication/replies.ts'
 import { nameInHoldId } from './hold-ids.ts'
@@ -67,7 +67,7 @@ export async function finishHold(
 /** Finishes a hold by what the replicated state remembers. Everything that was proposed to the log before must have been applied. */
 export async function resumeHold(
   primary: CachePrimary,
-  reader: StateReader,
+  { log, reader }: CacheParts<'log' | 'reader'>,
   id: Uint8Array,
   hold: Hold,
   isOverwritten: boolean,
@@ -80,6 +80,8 @@ export async function resumeHold(
   if (known === undefined || (known !== 'forgotten' && Buffer.compare(known.fingerprint, fingerprint) !== 0)) {
     return dropHold(primary, id)
   }
+  if (known === 'forgotten' && hold.keys.length > 0)
+    log.warn({ entityId }, 'cache entries are deleted, because the result of a write to them is no longer remembered')
   // The state does not remember large results.
   if (isOverwritten || known === 'forgotten' || (!known.result.ok && known.result.code === 'IDEMPOTENCY_KEY_EXPIRED')) {
     await deleteEntries(primary, id, [ifTrue, ifFalse])

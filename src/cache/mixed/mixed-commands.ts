@@ -29,7 +29,7 @@ import type { Endings, TxnSteps } from './mixed-txn.ts'
 const RETRY_MS = 50
 const REJECTIONS_MAX = 10_000
 
-type MixedDeps = CacheParts<'clock' | 'random' | 'reader' | 'replicator'> &
+type MixedDeps = CacheParts<'clock' | 'log' | 'random' | 'reader' | 'replicator'> &
   Pick<CacheState, 'gate' | 'machine' | 'storedCache'>
 
 /** The hold of one command. */
@@ -223,13 +223,13 @@ export class MixedCommands {
 
   /** Resolves when the log has decided and the hold has ended, if there is one, or when the primary has ended. Never rejects. */
   async #resume(primary: CachePrimary, id: Buffer | null): Promise<void> {
-    const { clock, machine, reader } = this.#deps
+    const { clock, machine } = this.#deps
     while (!primary.isEnded) {
       try {
         await this.#writeBarrier(primary)
         const hold = id && machine.holds.get(id.toString('latin1'))
         if (!id || !hold) return
-        return await resumeHold(primary, reader, id, hold, machine.isOverwritten(id, hold))
+        return await resumeHold(primary, this.#deps, id, hold, machine.isOverwritten(id, hold))
       } catch {
         await delay(clock, RETRY_MS)
       }

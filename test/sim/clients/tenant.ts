@@ -45,7 +45,7 @@ export class Tenant {
   readonly world: SimWorld
   readonly nodes: readonly SimNode[]
   readonly random: SimRandom
-  /** When a leader has continued with an empty cache. */
+  /** When a leader has continued without some or all cache entries. */
   readonly cacheLossesMs: number[] = []
   acknowledgedCount = 0
   #login: { readonly token: string; readonly caller: Caller } | undefined
