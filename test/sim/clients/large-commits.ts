@@ -1,6 +1,7 @@
 // Scripts change more keys than fit into a log entry, if the thresholds are tiny. Reads, lists, notices and backups must never show half
 // of a script or flush, and each script must take effect once and keep its reply.
 import { BOTH_SPACES } from '../../../src/contract/limits.ts'
+import { SourceFailed } from '../../../src/services/blobs/content-exchange.ts'
 import type { KeyFeed } from '../../../src/services/changes/key-feed.ts'
 import type { Services } from '../../../src/services/services.ts'
 import { LARGE_COMMITS_VERSION } from '../../../src/state/commands/command-codec.ts'
@@ -98,6 +99,10 @@ export const largeCommits: Application = (tenant) => {
     let text = ''
     try {
       for await (const chunk of backup.chunks()) text += Buffer.from(chunk).toString('latin1')
+    } catch (error) {
+      // A backup breaks off if the nodes that may have a file do not respond.
+      if (error instanceof SourceFailed && error.isUnsure) return
+      throw error
     } finally {
       await backup.end()
     }
