@@ -31,7 +31,8 @@ async function send({ channel, machine, term }: Source, address: string): Promis
   const snapshot = await machine.openSnapshot()
   let part = 0
   const ask = async (data: Uint8Array): Promise<boolean> => {
-    const timeoutMs = data.length > 0 ? CHUNK_TIMEOUT_MS : END_TIMEOUT_MS
+    // The member gets no changes during this wait, so a lost response must not cost more time than the size of the copy justifies.
+    const timeoutMs = data.length > 0 ? CHUNK_TIMEOUT_MS : Math.min(END_TIMEOUT_MS, part * CHUNK_TIMEOUT_MS)
     const answer = await channel.ask(address, { type: 'cache-copy', term, part, data }, timeoutMs)
     part += 1
     return answer?.isAccepted === true

@@ -1,4 +1,4 @@
-// A new primary that has to get the cache from another member.
+// A new primary, or a restarted node, that has to get the cache from another member.
 import { scenario, set } from './cache-scenario.ts'
 
 describe('a new primary without a copy from the in-sync set', () => {
@@ -103,4 +103,18 @@ test('a node that hears of the next primary while it takes over passes on no cop
   world.elect(a)
   await pass(2_000)
   expect([await read(c, 'x'), await read(c, 'y'), await read(c, 'z')]).toEqual(['first', 'second', 'third'])
+})
+
+test('a small copy is soon sent again if its last message gets no response', async () => {
+  const { a, c, pass, startAll, submit, world } = scenario()
+  await startAll()
+  world.elect(a)
+  await submit(a, set('x', 'old'))
+  let lostCount = 0
+  world.delayOf = (to, request) =>
+    to === c && request.type === 'cache-copy' && request.data.length === 0 && lostCount++ === 0 ? 3_600_000 : 0
+  world.kill(c)
+  await world.run(world.start(c))
+  await pass(90_000)
+  expect([lostCount, c.process?.group.isBehind]).toEqual([2, false])
 })
