@@ -178,6 +178,11 @@ export class CacheGroup {
     return this.#succession.primary !== null
   }
 
+  /** Whether this node leads, and the cache stays in the replicated state because it is too large. */
+  get doesNotFit(): boolean {
+    return this.#succession.doesNotFit
+  }
+
   setListener(listener: CacheListener): void {
     this.#listener = listener
   }

@@ -58,6 +58,7 @@ export class CacheSuccession {
   /** Before, this node does not know what it has. */
   #isStarted = false
   #isHeldBack = false
+  #isTooLarge = false
   /** What this node is waiting for while it leads the cluster, but not the cache. */
   #awaited = ''
   #isRefusedUntilMs = Number.NEGATIVE_INFINITY
@@ -150,9 +151,9 @@ export class CacheSuccession {
       let waitMs = POLL_MS
       try {
         // Restores and deletions of entities go on where they have begun.
-        const isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
+        this.#isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
         const isRefused = clock.monotonicMs() < this.#isRefusedUntilMs
-        this.#isHeldBack = (storedCache.hasPassing || isTooLarge || isRefused) && storedCache.inSyncIds === null
+        this.#isHeldBack = (storedCache.hasPassing || this.#isTooLarge || isRefused) && storedCache.inSyncIds === null
         if (this.#isHeldBack) {
           await this.leaveMemory()
           waitMs = HELD_BACK_POLL_MS
@@ -192,6 +193,11 @@ export class CacheSuccession {
   /** Whether this node leads, and the replicated state must keep the cache for now. Only possible before an in-sync set is recorded. */
   get isHeldBack(): boolean {
     return this.#isHeldBack
+  }
+
+  /** Whether that is because its entries do not fit into memory, which lasts until some are deleted. */
+  get doesNotFit(): boolean {
+    return this.#isHeldBack && this.#isTooLarge
   }
 
   /** Uses the replicated state while the cache is held back. This node may have a copy from a move that did not finish. */

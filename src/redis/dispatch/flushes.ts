@@ -20,14 +20,14 @@ export async function runFlush(errand: Errand, request: Request): Promise<void> 
   const job = { ...jobOf(errand, [partOf(request)]), auditOrigin, isWanted: () => !connection.hasQuit }
   const outcome = await jobs.run(job).catch(asError)
   if (outcome === UNWANTED) return
-  if (outcome instanceof InsiError && outcome.code === 'UPGRADE_PENDING')
+  if (outcome instanceof InsiError && (outcome.code === 'UPGRADE_PENDING' || outcome.code === 'CACHE_FULL'))
     return answer(request, await flushInSteps(errand, request))
   if (outcome instanceof Error) throw outcome
   if (isAudited) report(outcome)
   answer(request, replyOf(outcome))
 }
 
-/** While a cluster keeps the formats of 0.1.0, it has no large commits. The job has already checked the command. */
+/** There are no large commits with the formats of 0.1.0, or for a restored cache that does not fit into memory. */
 async function flushInSteps({ connection }: Errand, { command, context }: Request): Promise<Buffer> {
   const { services } = connection.deps
   const audited = connection.auditedCaller(routeOf('deleteRange', context.space))

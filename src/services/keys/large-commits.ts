@@ -59,7 +59,7 @@ export interface OpenCommit extends Commit {
 
 type LargeCommitsDeps = Parts<'clock' | 'locks' | 'log' | 'proposer' | 'random' | 'reader' | 'replicator'> & {
   readonly commandBytesMax: number
-  readonly cacheGroup: Pick<CacheGroup, 'figures' | 'isLeading' | 'proposeHere' | 'withoutHolds'>
+  readonly cacheGroup: Pick<CacheGroup, 'doesNotFit' | 'figures' | 'isLeading' | 'proposeHere' | 'withoutHolds'>
 }
 
 export class LargeCommits {
@@ -115,7 +115,8 @@ export class LargeCommits {
     const { cacheGroup, clock, random, reader } = this.#deps
     const { entityId } = given.caller
     const usesCache = given.spaces.includes('cache')
-    if (usesCache && !reader.isCacheInMemory) throw insiError(cacheGroup.isLeading ? 'CACHE_FULL' : 'NO_LEADER')
+    if (usesCache && !reader.isCacheInMemory)
+      throw insiError(cacheGroup.isLeading || cacheGroup.doesNotFit ? 'CACHE_FULL' : 'NO_LEADER')
     // The first one goes through the log in any case, so that earlier releases refuse to join.
     const spaces = usesCache && !reader.hasLargeCommits ? BOTH_SPACES : given.spaces
     const commit = { ...given, entityId, id: 1 + random.int(ID_COUNT), spaces }

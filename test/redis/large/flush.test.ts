@@ -147,6 +147,16 @@ test('with the formats of 0.1.0, a flush that is too large for one log entry wor
   expect([reply, ...(await run('DBSIZE; SELECT 3; DBSIZE'))]).toEqual(['OK', 0, 'OK', 0])
 })
 
+test('a cache that is too large to be locked is flushed in steps', async () => {
+  await run('SET a 1; SELECT 1; SET a 1')
+  const { largeCommits } = node.http.services
+  const locking = largeCommits.locking.bind(largeCommits)
+  largeCommits.locking = () => Promise.reject(insiError('CACHE_FULL'))
+  const reply = await client.line('FLUSHALL').finally(() => (largeCommits.locking = locking))
+
+  expect([reply, ...(await run('DBSIZE; SELECT 0; DBSIZE'))]).toEqual(['OK', 0, 'OK', 0])
+})
+
 test('the room that a flush needs does not grow with its keys', async () => {
   await fill(LARGE)
   const { memoryBytesMax } = ENTRY_ROOM

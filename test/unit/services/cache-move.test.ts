@@ -85,6 +85,10 @@ test('entries stay in the replicated state if the memory is too small and none m
   await during(node, set(services, 'new', 'accepted'))
   expect(await services.cache.count(ROOT_CALLER, Buffer.alloc(0), 'linearizable')).toBe(count + 1)
   expect(state.reader.isCacheInMemory).toBe(false)
+  const commit = { caller: ROOT_CALLER, name: '', spaces: ['cache'], isWanted: () => true } as const
+  expect(() => services.largeCommits.locking(commit, async () => {})).toThrow(
+    expect.objectContaining({ code: 'CACHE_FULL' }) as Error,
+  )
 })
 
 test('a move that is interrupted loses nothing and ends later', async () => {
