@@ -72,22 +72,33 @@ export class JobSender {
 
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
-    const { caller } = submitted
-    const { space } = this.#deps.reader.databaseOf(caller.entityId, submitted.job.number)
-    // A signed token can have fewer permissions than its key.
-    const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${caller.tokenId !== undefined} ${mayWriteKeys(caller)}`
-    const done = Promise.withResolvers<Outcome>()
-    const [queue, waiting] = [this.#lanes.get(name), { ...submitted, done, isAlone: false }]
-    if (submitted.auditOrigin !== undefined) void this.#runAside(space, [waiting])
-    else if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [waiting])
-    else if (queue.length < JOBS_PER_LANE_MAX) queue.push(waiting)
-    else done.reject(insiError('OVERLOADED'))
-    return done.promise
+    const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), isAlone: false }
+    if (submitted.auditOrigin === undefined) this.#join([waiting])
+    else void this.#runAside(this.#spaceOf(submitted), [waiting])
+    return waiting.done.promise
+  }
+
+  /** Adds jobs to the lanes of their callers. */
+  #join(jobs: readonly Waiting[]): void {
+    for (const one of jobs) {
+      const { caller } = one
+      const space = this.#spaceOf(one)
+      // A signed token can have fewer permissions than its key.
+      const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${caller.tokenId !== undefined} ${mayWriteKeys(caller)}`
+      const queue = this.#lanes.get(name)
+      if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
+      else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
+      else one.done.reject(insiError('OVERLOADED'))
+    }
+  }
+
+  #spaceOf({ caller, job }: Submitted): Space {
+    return this.#deps.reader.databaseOf(caller.entityId, job.number).space
   }
 
   /** Runs a job that changes nothing on this node. */
   async runHere(submitted: Submitted): Promise<Outcome> {
-    const { space } = this.#deps.reader.databaseOf(submitted.caller.entityId, submitted.job.number)
+    const space = this.#spaceOf(submitted)
     const run = (isShared: boolean) =>
       this.#withRequest({ name: null, space, isShared }, [submitted], (request) => this.#executor.runHere(request))
     const [brief] = submitted.caller.tokenId === undefined ? [] : (await run(true)).outcomes
@@ -122,8 +133,11 @@ export class JobSender {
   async #runAside(space: Space, queue: Waiting[]): Promise<void> {
     this.#sideLaneCount += 1
     const lane = { name: `side ${this.#sideLaneCount}`, space, isShared: false }
-    for (let [first] = queue; first !== undefined; [first] = queue)
+    for (let [first] = queue; first !== undefined; [first] = queue) {
       await this.#inSlowTurn(first, 'leader', () => this.#sendNext(lane, queue))
+      // The next jobs of a token may be brief again.
+      if (first.caller.tokenId !== undefined) return this.#join(queue)
+    }
   }
 
   /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
@@ -146,7 +160,9 @@ export class JobSender {
 
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
   async #sendNext(lane: Lane, queue: Waiting[]): Promise<boolean> {
-    const taken = queue.splice(0, countWithRoom(queue)).filter((one) => this.#isWanted(one))
+    // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
+    const isSlow = !lane.isShared && queue[0]?.caller.tokenId !== undefined
+    const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
     if (taken.length === 0) return true
     const outcomes = await this.#outcomesOf(lane, taken).catch((error: unknown) => taken.map(() => asError(error)))
     for (const [at, outcome] of outcomes.entries()) {

@@ -1,15 +1,15 @@
-// Decides what becomes of a request after a batch. It either gets its answer, or runs again in a new state. Each state only moves forward,
-// so no request can loop.
+// Decides what becomes of a request after a batch. It either gets its answer, or runs again in a new state. `size`, `shares` and `spaces`
+// only move forward.
 //
-//   size:    brief --no room--> answered without outcomes         only for signed tokens, see token-pace.ts
-//            ordinary --no room--> large --no room--> huge        without a lock, ordinary --no room--> huge
+//   size:    ordinary --no room--> large --no room--> huge        without a lock, ordinary --no room--> huge
 //   shares:  batch --failed--> request --failed--> nothing --failed--> the job's own error
 //   spaces:  its own --needs both--> both
 //
 //   turn:    none --no turn--> wanted --(waits outside of the queue)--> held        no room --> none
 //                     \--the turn is taken, and the sender has another lane--> answered without outcomes
 //
-// After `not-run`, `conflict` and `half-applied`, it runs again as it is.
+// After `not-run`, `conflict` and `half-applied`, it runs again as it is. A brief job of a signed token never grows: without room, it is
+// answered without outcomes too. See token-pace.ts.
 import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'

@@ -3,6 +3,7 @@ import { SignJWT } from 'jose'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { Executor } from '../../../src/redis/executor/executor.ts'
+import { decodeJobs } from '../../../src/redis/executor/formats.ts'
 import type { Batch } from '../../../src/redis/executor/formats.ts'
 import { Threads } from '../../../src/redis/executor/threads.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
@@ -140,6 +141,26 @@ describe('a signed token', () => {
       3,
       ['first', 'slow', 'last'],
     ])
+  })
+
+  test('runs a slow job alone, and the rest of its pipeline without waiting for the cooldown', async () => {
+    const { afterBatch } = steering
+    const slowCounts: number[] = []
+    steering.afterBatch = (batch, time) => {
+      if (time?.isBrief === false) slowCounts.push(batch.requests.flatMap(({ jobs }) => decodeJobs(jobs)).length)
+      return afterBatch(batch, time)
+    }
+
+    expect(
+      await (
+        await page()
+      ).sendAll([
+        ['EVAL', SLOW, 0],
+        ['RPUSH', 'list', 1],
+        ['RPUSH', 'list', 2],
+      ]),
+    ).toEqual([1, 1, 2])
+    expect(slowCounts).toEqual([1])
   })
 
   test('cannot catch the end of its brief attempt', async () => {
