@@ -141,12 +141,14 @@ class Simulation {
     const hasSkew = random.chance(0.5)
     for (const node of this.#nodes) {
       if (!hasSkew) node.clockSkewMs = 0
-      node.onCacheLost = (entries) => {
-        this.#trace.reach(entries === 'all' ? 'cache lost' : 'held entries lost')
-        for (const { tenant } of this.#applications) tenant.cacheLossesMs.push(this.#clock.monotonicMs())
-        if (entries === 'all') this.#report(findNeedlessLoss(node, this.#nodes))
-        // Only a jump of the cluster's clock makes it forget a result so soon.
-        else if (!hasSkew) this.#report(`${node.nodeId} has forgotten the result of a mixed write`)
+      node.onCacheLost = (entityId) => {
+        this.#trace.reach(entityId === 'all' ? 'cache lost' : 'held entries lost')
+        const affected = this.#applications.filter(({ tenant }) => entityId === 'all' || tenant.is(entityId))
+        for (const { tenant } of affected) tenant.cacheLossesMs.push(this.#clock.monotonicMs())
+        if (entityId === 'all') this.#report(findNeedlessLoss(node, this.#nodes))
+        // The workload sends idempotency keys that are about to expire. Those of applications only do so if the cluster's clock jumps.
+        else if (!hasSkew && affected.length > 0)
+          this.#report(`${node.nodeId} has forgotten the result of a mixed write`)
       }
     }
     // The cluster is upgraded, because each node that restarts has the current release.

@@ -62,6 +62,10 @@ export class Tenant {
     return must(this.#login, 'the tenant exists').caller
   }
 
+  is(entityId: number): boolean {
+    return this.#login?.caller.entityId === entityId
+  }
+
   get lossCount(): number {
     return this.cacheLossesMs.length
   }

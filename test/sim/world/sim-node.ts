@@ -89,8 +89,8 @@ export class SimNode {
   crashesAtRarePlaces = false
   /** Called when the node quarantines itself because its data is damaged or outdated. If this is null, a quarantine is a bug. */
   onQuarantined: (() => void) | null = null
-  /** Called when the node leads, and continues with an empty cache, or without the entries of a mixed write. */
-  onCacheLost: ((entries: 'all' | 'held') => void) | null = null
+  /** Called when the node leads, and continues with an empty cache, or without the entries of an entity's mixed write. */
+  onCacheLost: ((entityId: number | 'all') => void) | null = null
   /** How far the wall clock of the next process is ahead. Null: random. */
   clockSkewMs: number | null = null
   /** Additional latency of disk operations. */
@@ -338,10 +338,10 @@ export class SimNode {
   }
 
   #logOfServices(): Log {
-    const warn = (_fields: unknown, message: string): void => {
+    const warn = (fields: object, message: string): void => {
       this.#world.trace.line(`${this.nodeId} logs: ${message}`)
       if (message.startsWith('the cache is empty')) this.onCacheLost?.('all')
-      if (message.startsWith('cache entries are deleted')) this.onCacheLost?.('held')
+      if (message.startsWith('cache entries are deleted')) this.onCacheLost?.((fields as { entityId: number }).entityId)
     }
     const log: Log = { ...silentLog, warn, child: () => log }
     return log
