@@ -64,7 +64,7 @@ export class CacheGroup {
 
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
-    const { machine, replicator } = deps
+    const { clock, machine, replicator } = deps
     const follower: CacheFollower = new CacheFollower(machine, deps, {
       // A copy that is in the recorded set stays, because a new primary may need it.
       isInTheWay: () =>
@@ -108,7 +108,7 @@ export class CacheGroup {
     channel.respond('cache-fetch', async ({ term }, address) => {
       const release = async (): Promise<true> => (await follower.releaseAll(), true)
       if ((await follower.exclusivelyIn(term, release)) === null) return null
-      return { type: 'cache-fetch', isDone: (await sendCopy({ channel, machine, term }, address)) !== null }
+      return { type: 'cache-fetch', isDone: (await sendCopy({ channel, clock, machine, term }, address)) !== null }
     })
     channel.respond('cache-lease', async ({ runId, term }, address) => {
       const primary = await this.#confirmedPrimary().catch(() => null)

@@ -180,8 +180,6 @@ class Simulation {
     await this.#finish('all requests end', stopped)
     for (const { check, name } of running) await this.#finish(`the last checks of ${name} pass`, check())
     await this.#rest()
-    // After a lost response, the primary can take a minute to send a copy again. See the known limits in docs/architecture/failures.md.
-    await this.#until('the copies of the cache converge', FINISH_MS_MAX, () => areCopiesSettled(this.#nodes))
     await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged() && areCopiesSettled(this.#nodes))
     this.#checkLogs()
     for (const node of this.#nodes) await node.state?.compare()

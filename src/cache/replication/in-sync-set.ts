@@ -21,7 +21,7 @@ interface Member {
   runId: number | null
   /** What it has. Null while it does not have the same content as the primary. */
   point: CachePoint | null
-  /** The first changes that it needs after a whole copy, while that is being sent. */
+  /** The first changes that it needs after a whole copy, until it is known whether that has arrived. */
   copiedFromIndex: number | null
   /** How much of the cache all in-sync copies have, as far as it knows. */
   announcedIndex: number
@@ -410,7 +410,9 @@ export class InSyncSet {
     const { channel, clock, term } = this.#deps
     const answer = await channel.ask(member.address, { type: 'cache-join', term }, MESSAGE_TIMEOUT_MS)
     member.isLost = answer === null
-    if (answer === null || answer.isLoading) return false
+    if (answer?.isLoading === true) return false
+    member.copiedFromIndex = null
+    if (answer === null) return false
     member.answeredMs = clock.monotonicMs()
     member.runId = answer.runId
     // What follows was never acknowledged, because this copy does not have it.
@@ -429,8 +431,8 @@ export class InSyncSet {
     const point = await sendCopy(this.#deps, member.address)
     // If changes since then were dropped, the copy is already outdated.
     const isUsable = point !== null && this.#has(point)
-    member.copiedFromIndex = null
     if (!isUsable) return
+    member.copiedFromIndex = null
     member.point = point
     member.answeredMs = this.#deps.clock.monotonicMs()
   }

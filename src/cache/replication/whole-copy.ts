@@ -1,4 +1,5 @@
 // Moves a whole copy of the cache: to another member, or into a file and back while the node restarts.
+import type { Clock } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { CachePoint } from '../../peers/service-messages.ts'
@@ -9,14 +10,16 @@ const CHUNK_BYTES = 1024 * 1024
 export const CHUNK_TIMEOUT_MS = 20_000
 /** At the end, the member reads the whole copy. That takes about 10 s per million entries. */
 const END_TIMEOUT_MS = 600_000
+const END_REPEAT_MS = 1_000
 
 interface Source {
   readonly channel: PeerChannel
+  readonly clock: Clock
   readonly machine: CacheMachine
   readonly term: number
 }
 
-/** Resolves with what the member has then, or with null if it has not accepted everything. */
+/** Resolves with what the member has then, or with null if it has not confirmed everything. */
 export async function sendCopy(source: Source, address: string): Promise<CachePoint | null> {
   try {
     return await send(source, address)
@@ -27,22 +30,37 @@ export async function sendCopy(source: Source, address: string): Promise<CachePo
   }
 }
 
-async function send({ channel, machine, term }: Source, address: string): Promise<CachePoint | null> {
+async function send(source: Source, address: string): Promise<CachePoint | null> {
+  const { channel, machine, term } = source
   const snapshot = await machine.openSnapshot()
-  let part = 0
-  const ask = async (data: Uint8Array): Promise<boolean> => {
-    // The member gets no changes during this wait, so a lost response must not cost more time than the size of the copy justifies.
-    const timeoutMs = data.length > 0 ? CHUNK_TIMEOUT_MS : Math.min(END_TIMEOUT_MS, part * CHUNK_TIMEOUT_MS)
-    const answer = await channel.ask(address, { type: 'cache-copy', term, part, data }, timeoutMs)
-    part += 1
-    return answer?.isAccepted === true
-  }
   try {
-    for await (const chunk of snapshot.chunks(CHUNK_BYTES)) if (!(await ask(chunk))) return null
-    return (await ask(new Uint8Array(0))) ? { index: snapshot.index, term: snapshot.term } : null
+    let part = 0
+    for await (const data of snapshot.chunks(CHUNK_BYTES)) {
+      const answer = await channel.ask(address, { type: 'cache-copy', term, part, data }, CHUNK_TIMEOUT_MS)
+      if (answer?.isAccepted !== true) return null
+      part += 1
+    }
+    return (await sendEnd(source, address, part)) ? { index: snapshot.index, term: snapshot.term } : null
   } finally {
     await snapshot.close()
   }
+}
+
+/**
+ * Repeats the last message until one is answered, because no timeout can tell a lost message from a member that is still reading. The member
+ * refuses repetitions once it has finished, and its next answer to `cache-join` shows that it has the copy.
+ */
+async function sendEnd({ channel, clock, term }: Source, address: string, part: number): Promise<boolean> {
+  const end = { type: 'cache-copy', term, part, data: new Uint8Array(0) } as const
+  const repeated = Promise.withResolvers<{ readonly isAccepted: boolean }>()
+  const repeat = async (): Promise<void> => {
+    const answer = await channel.ask(address, end, CHUNK_TIMEOUT_MS)
+    if (answer !== null) repeated.resolve(answer)
+  }
+  const timer = clock.every(END_REPEAT_MS, () => void repeat(), { unref: true })
+  const answer = await Promise.race([channel.ask(address, end, END_TIMEOUT_MS), repeated.promise])
+  timer.cancel()
+  return answer?.isAccepted === true
 }
 
 /** Where a node keeps its copy while it restarts. The file begins with the ID of the copy and the number of the start. */

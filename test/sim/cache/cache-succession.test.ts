@@ -1,4 +1,6 @@
 // A new primary, or a restarted node, that has to get the cache from another member.
+import { must } from '../../../src/base/assert.ts'
+import { delay } from '../../../src/base/clock.ts'
 import { scenario, set } from './cache-scenario.ts'
 
 describe('a new primary without a copy from the in-sync set', () => {
@@ -105,16 +107,39 @@ test('a node that hears of the next primary while it takes over passes on no cop
   expect([await read(c, 'x'), await read(c, 'y'), await read(c, 'z')]).toEqual(['first', 'second', 'third'])
 })
 
-test('a small copy is soon sent again if its last message gets no response', async () => {
+test.each([
+  { what: 'the last message is lost', isDelivered: false, readMs: 0, isLost: true },
+  { what: 'the last response is lost', isDelivered: true, readMs: 0, isLost: true },
+  { what: 'it takes minutes to read the copy', isDelivered: true, readMs: 180_000, isLost: false },
+  { what: 'it reads for minutes, and the response is lost', isDelivered: true, readMs: 180_000, isLost: true },
+])('a member gets one copy, and changes soon after that, if $what', async ({ isDelivered, isLost, readMs }) => {
   const { a, c, pass, startAll, submit, world } = scenario()
   await startAll()
   world.elect(a)
   await submit(a, set('x', 'old'))
-  let lostCount = 0
-  world.delayOf = (to, request) =>
-    to === c && request.type === 'cache-copy' && request.data.length === 0 && lostCount++ === 0 ? 3_600_000 : 0
   world.kill(c)
   await world.run(world.start(c))
-  await pass(90_000)
-  expect([lostCount, c.process?.group.isBehind]).toEqual([2, false])
+  const { group, machine, responders } = must(c.process, 'it runs')
+  let [copyCount, endCount] = [0, 0]
+  const beginInstall = machine.beginInstall.bind(machine)
+  machine.beginInstall = async () => {
+    copyCount += 1
+    const incoming = await beginInstall()
+    const verify = incoming.verify.bind(incoming)
+    incoming.verify = () => delay(world.clock, readMs).then(verify)
+    return incoming
+  }
+  const respond = must(responders.get('cache-copy'), 'it accepts copies')
+  responders.set('cache-copy', async (request, address) => {
+    if (request.type !== 'cache-copy' || request.data.length > 0 || endCount++ > 0) return respond(request, address)
+    const response = isDelivered ? await respond(request, address) : null
+    return isLost ? null : response
+  })
+  await pass(2_000)
+  expect(endCount).toBeGreaterThan(0)
+  // More than a primary keeps if no member needs it.
+  for (let count = 0; count < 12; count += 1) await submit(a, set('y', 'y'.repeat(512 * 1024)))
+  await submit(a, set('x', 'new'))
+  await pass(readMs + 500)
+  expect([copyCount, group.reader.get('cache', 0, Buffer.from('x'), 0)?.value.toString()]).toEqual([1, 'new'])
 })
