@@ -59,11 +59,27 @@ export const CLUSTER_STATUS = object({
     lostValues: count(),
   }),
   /** Whether the previous release can read the data. `kept`: no write can change that. Earlier releases leave this out. */
-  rollback: optional(object({ release: string('0.2.0'), state: choice('possible', 'kept', 'impossible') })),
+  rollback: optional(
+    object({
+      release: string('0.2.0'),
+      state: choice('possible', 'kept', 'impossible'),
+      /** When `kept` ends by itself. Null until all nodes are upgraded. Absent if no end is planned. */
+      until: optional(nullable(time)),
+    }),
+  ),
 })
 export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
 export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>
+
+/** Says whether an upgrade can be rolled back, and until when. */
+export function rollbackText({ release, state, until }: NonNullable<ClusterStatus['rollback']>): string {
+  const rollback = `a rollback to ${release} is`
+  if (state === 'impossible') return `${rollback} no longer possible`
+  if (state === 'possible') return `${rollback} possible, but the next write can end that`
+  if (until === undefined) return `${rollback} possible, because the cluster writes only that release's formats`
+  return `${rollback} possible until ${until ?? '24 hours after all nodes are upgraded'}`
+}
 
 const STEP_PLAN = object({
   action: choice('remove', 'add', 'promote', 'demote', 'transfer'),

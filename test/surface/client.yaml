@@ -2102,6 +2102,7 @@ insi/client:
         - impossible
         - kept
         - possible
+      until?: string | null
     members:
       Array of: as ClusterMember
   ClusterStep:

@@ -2217,6 +2217,7 @@ routes:
           - possible
           - kept
           - impossible
+        until?: string or null
     errors:
       - NO_LEADER
   cluster.members:
@@ -2693,6 +2694,7 @@ routes:
               - possible
               - kept
               - impossible
+            until?: string or null
       problems:
         array of:
           node_id: string

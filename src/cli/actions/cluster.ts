@@ -2,7 +2,7 @@
 import { Cluster } from '../../client/cluster.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { CLUSTER_STATUS, STEP_OUTCOME } from '../../contract/cluster-view.ts'
+import { CLUSTER_STATUS, STEP_OUTCOME, rollbackText } from '../../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, Quorum } from '../../contract/cluster-view.ts'
 import { textFlag } from '../arguments.ts'
 import { tableLines } from '../columns.ts'
@@ -28,19 +28,13 @@ export async function status(context: CommandContext): Promise<void> {
     `Commit:  ${commitIndex}${settled || leader === null ? '' : ', membership change in progress'}`,
     `Quorum:  ${quorumText(quorum)}`,
     ...dataLines(data),
-    ...(found.rollback ? [`Formats: a rollback to ${found.rollback.release} ${ROLLBACKS[found.rollback.state]}`] : []),
+    ...(found.rollback ? [`Formats: ${rollbackText(found.rollback)}`] : []),
     ...problemLines(members),
     '',
   ]
   const { columns } = context.output
   context.result([...wrapped(lines, columns), ...memberLines(members, columns)], CLUSTER_STATUS.toWire(found))
   context.exitWith(STATE_EXITS[state])
-}
-
-const ROLLBACKS = {
-  kept: "is possible, because the cluster writes only that release's formats",
-  possible: 'is possible, but the next write can end that (see keepFormatsOf)',
-  impossible: 'is no longer possible',
 }
 
 function dataLines({ checkedAt, lostValues, nodeId }: ClusterStatus['data']): Line[] {
