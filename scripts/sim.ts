@@ -47,7 +47,8 @@ function report(result: SimulationResult): void {
   totals.committed += result.committedCount
   totals.faults += result.faultCount
   totals.virtualMs += result.virtualMs
-  for (const [place, times] of Object.entries(result.reached)) reached.set(place, (reached.get(place) ?? 0) + times)
+  for (const [situation, times] of Object.entries(result.reached))
+    reached.set(situation, (reached.get(situation) ?? 0) + times)
   if (result.violation !== null) {
     totals.failed++
     if (!values.trace) for (const line of result.newestLines) console.error(line)
@@ -84,8 +85,8 @@ async function useThread(): Promise<void> {
 
 if (values.trace) await runSeeds((seed) => simulate({ seed, print: (line) => console.log(line) }))
 else await Promise.all(Array.from({ length: Math.min(count, threadCount) }, useThread))
-for (const [place, times] of [...reached].toSorted(([, one], [, other]) => other - one))
-  console.log(`${times} × ${place}`)
-const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : RARE_SITUATIONS.filter((place) => !reached.has(place))
+for (const [situation, times] of [...reached].toSorted(([, one], [, other]) => other - one))
+  console.log(`${times} × ${situation}`)
+const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : RARE_SITUATIONS.filter((situation) => !reached.has(situation))
 if (missed.length > 0) console.error(`These seeds should have reached, but did not: ${missed.join(', ')}`)
 if (totals.failed + missed.length > 0) process.exitCode = 1

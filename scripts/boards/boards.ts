@@ -8,7 +8,7 @@ export const BOARDS: readonly Board[] = [CLUSTER_BOARD, NODE_BOARD, TENANTS_BOAR
 
 export interface BoardQuery {
   /** Dashboard and panel, for error messages. */
-  readonly place: string
+  readonly location: string
   /** May contain Grafana variables such as `$namespace`. */
   readonly expression: string
 }
@@ -17,8 +17,11 @@ export function queriesOf(board: Board): BoardQuery[] {
   const panels = board.rows.flatMap((row) => row.panels)
   return [
     ...panels.flatMap(({ queries, title }) =>
-      queries.map(({ expression }) => ({ place: `${board.title} / ${title}`, expression })),
+      queries.map(({ expression }) => ({ location: `${board.title} / ${title}`, expression })),
     ),
-    ...board.annotations.map(({ expression, name }) => ({ place: `${board.title} / annotation ${name}`, expression })),
+    ...board.annotations.map(({ expression, name }) => ({
+      location: `${board.title} / annotation ${name}`,
+      expression,
+    })),
   ]
 }

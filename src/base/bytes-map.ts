@@ -3,7 +3,7 @@
 import { SHORT_KEY_BYTES_MAX, hashOfBytes } from './hash-mix.ts'
 import { latin1Of } from './latin1.ts'
 
-interface Place<Value> {
+interface Item<Value> {
   readonly key: Uint8Array
   value: Value
 }
@@ -14,12 +14,12 @@ const SMALL_INTEGER_MASK = 2 ** 30 - 1
 /** Keeps its keys, which must not change. */
 export class BytesMap<Value> {
   /** In the order in which their keys were first set. */
-  readonly #places: Place<Value>[] = []
+  readonly #items: Item<Value>[] = []
   /** By the hash of their keys, or by their text if another key has the same hash. */
-  readonly #index = new Map<number | string, Place<Value>>()
+  readonly #index = new Map<number | string, Item<Value>>()
 
   get size(): number {
-    return this.#places.length
+    return this.#items.length
   }
 
   get(key: Uint8Array): Value | undefined {
@@ -29,12 +29,12 @@ export class BytesMap<Value> {
   /** Returns the previous value. */
   set(key: Uint8Array, value: Value): Value | undefined {
     const id = this.#idOf(key)
-    const place = this.#index.get(id)
-    const previous = place?.value
-    if (place !== undefined) place.value = value
+    const item = this.#index.get(id)
+    const previous = item?.value
+    if (item !== undefined) item.value = value
     else {
       const added = { key, value }
-      this.#places.push(added)
+      this.#items.push(added)
       this.#index.set(id, added)
     }
     return previous
@@ -42,12 +42,12 @@ export class BytesMap<Value> {
 
   /** Removes the key that was added last. */
   pop(): void {
-    const last = this.#places.pop()
+    const last = this.#items.pop()
     if (last !== undefined) this.#index.delete(this.#idOf(last.key))
   }
 
   values(): Value[] {
-    return this.#places.map(({ value }) => value)
+    return this.#items.map(({ value }) => value)
   }
 
   #idOf(key: Uint8Array): number | string {

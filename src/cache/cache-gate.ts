@@ -1,6 +1,6 @@
 // Keeps commands on the cache out of the log while the cache is in memory, and also those on claimed keys.
 import { mayUseCache, decodeCommand } from '../state/commands/command-codec.ts'
-import { placesUsedBy } from '../state/commands/command-needs.ts'
+import { machinesUsedBy } from '../state/commands/command-needs.ts'
 import { SEND_AGAIN, rejected } from '../state/commands/commands.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CommandGate } from '../state/state-machine.ts'
@@ -27,7 +27,7 @@ export class CacheGate implements CommandGate {
     if (!this.purges.has(data) && this.claims.waitOf(data) !== undefined) return rejected(SEND_AGAIN, { claimed: 1 })
     if (!mayUseCache(data) || this.purges.has(data)) return undefined
     const command = this.isClosed || this.#storedCache.hasRecord ? decodeCommand(data) : undefined
-    if (command === undefined || !placesUsedBy(command).cache || this.#reader.remembers(data)) return undefined
+    if (command === undefined || !machinesUsedBy(command).cache || this.#reader.remembers(data)) return undefined
     // This release then submits it to the cache.
     return rejected(SEND_AGAIN)
   }

@@ -7,7 +7,7 @@ import { insiError } from '../contract/errors.ts'
 import { CACHE_LEASE_MS } from '../contract/limits.ts'
 import type { Change, ChangeListener } from '../state/changes.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
-import { placesUsedBy } from '../state/commands/command-needs.ts'
+import { machinesUsedBy } from '../state/commands/command-needs.ts'
 import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
@@ -72,7 +72,7 @@ export class CacheGroup {
         !follower.isOneOf(deps.storedCache.inSyncIds ?? []),
       onCommon: (index) => this.#onCommon(index),
       onMoved: (isInMemory) => {
-        deps.place.isInMemory = isInMemory
+        deps.residence.isInMemory = isInMemory
         this.#listener?.onMoved()
       },
       schedule: (callback) => replicator.channel.schedule(callback),
@@ -269,9 +269,9 @@ export class CacheGroup {
     keys: readonly Uint8Array[],
     work: (isOneState: () => boolean) => Promise<Result>,
   ): Promise<Result> {
-    const { machine, place } = this.#deps
+    const { machine, residence } = this.#deps
     return machine.observing(storeKeysOf(entityId, keys), (isChanged) =>
-      work(() => !place.isInMemory || (this.isCurrent(entityId, keys) && !isChanged())),
+      work(() => !residence.isInMemory || (this.isCurrent(entityId, keys) && !isChanged())),
     )
   }
 
@@ -452,7 +452,7 @@ export class CacheGroup {
 /** The command if it uses both the cache and the replicated state. */
 function mixedIn(encoded: Uint8Array): Command | null {
   const command = MIXABLE.has(directTypeCode(encoded)) ? decodeCommand(encoded) : undefined
-  return command !== undefined && placesUsedBy(command).state ? command : null
+  return command !== undefined && machinesUsedBy(command).state ? command : null
 }
 
 function isNoLeader(error: unknown): boolean {

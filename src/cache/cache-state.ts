@@ -4,7 +4,7 @@ import { BOTH_SPACES, UNLIMITED } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
-import type { CachePlace, StateReader } from '../state/state-reader.ts'
+import type { CacheResidence, StateReader } from '../state/state-reader.ts'
 import { EntityTable } from '../state/tables/entity-table.ts'
 import type { EntityRecord, KeyRecord } from '../state/tables/entity-table.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
@@ -17,7 +17,7 @@ import { wholeState } from './whole-state.ts'
 
 export interface CacheState {
   readonly machine: CacheMachine
-  readonly place: CachePlace
+  readonly residence: CacheResidence
   readonly stores: ReplaceableMemoryStore
   readonly useOrder: UseOrder
   readonly gate: CacheGate
@@ -32,13 +32,13 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
   const { reader } = state
   const stores = new ReplaceableMemoryStore()
   const useOrder = new UseOrder()
-  const place = { isInMemory: false }
+  const residence = { isInMemory: false }
   const machine = await CacheMachine.openEmpty(stores, { entities: new SharedEntities(reader), useOrder })
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)
   state.gate = gate
-  reader.setMemory(machine.reader, place)
-  return { machine, place, stores, useOrder, gate, storedCache, sizeBytesMax }
+  reader.setMemory(machine.reader, residence)
+  return { machine, residence, stores, useOrder, gate, storedCache, sizeBytesMax }
 }
 
 /**
@@ -48,12 +48,12 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
  */
 export async function openWholeSnapshot(
   state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
-  { machine, place }: Pick<CacheState, 'machine' | 'place'>,
+  { machine, residence }: Pick<CacheState, 'machine' | 'residence'>,
   barrier: () => Promise<void>,
   waitFor: (entityId: EntityId) => Promise<void>,
 ): Promise<StreamedSnapshot> {
   const allLocks = () =>
-    [state, ...(place.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
+    [state, ...(residence.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
       tables.locks
         .entityIds()
         .map((entityId) => ({ ...tables.locks.get(entityId), entityId, phase: tables.locks.phaseOf(entityId) })),
@@ -75,7 +75,7 @@ export async function openWholeSnapshot(
       await waitFor(open.entityId)
     }
   }
-  if (!place.isInMemory) return betweenCommits(() => state.openSnapshot())
+  if (!residence.isInMemory) return betweenCommits(() => state.openSnapshot())
   const snapshots: StoreSnapshot[] = []
   try {
     const held = await machine.heldDuring(async () => {

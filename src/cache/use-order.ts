@@ -23,7 +23,7 @@ interface Keys {
   /** They come before all others, because their removal was undone. */
   readonly first: Set<string>
   readonly rest: Set<string>
-  /** The last keys of `rest`. They keep their places when they are used. */
+  /** The last keys of `rest`. They keep their positions when they are used. */
   readonly newest: Set<string>
   /** How far `rest` has been searched. */
   position: SetIterator<string> | null
@@ -98,7 +98,7 @@ export class UseOrder implements EvictionOrder {
   }
 
   /**
-   * The entry used least recently that is neither held nor in `kept`. The next call continues after it, because a new iterator would step over the places
+   * The entry used least recently that is neither held nor in `kept`. The next call continues after it, because a new iterator would step over the positions
    * of all entries that have been removed.
    */
   oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined {

@@ -105,8 +105,8 @@ async function read(filePath: string): Promise<string> {
 function parse(filePath: string, text: string): Options {
   const { root, faults } = readSource(text)
   if (root?.type === 'map') return root.entries
-  const reasons = faults.map(({ place, message }) =>
-    place?.type === 'file' ? `line ${place.line}, column ${place.column}: ${message}` : message,
+  const reasons = faults.map(({ location, message }) =>
+    location?.type === 'file' ? `line ${location.line}, column ${location.column}: ${message}` : message,
   )
   const reason = reasons.join('; ') || 'it is not a map of options'
   throw new StartFailure(LOAD_FAILED, `failed to unmarshal config data from ${filePath}: ${reason}`)

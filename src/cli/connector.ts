@@ -68,11 +68,11 @@ export class Connector {
   /** Creates a client for any API key. Throws StartFailure. */
   async clientWithKey(apiKey: string): Promise<HttpClient> {
     const { isPatient, onServerTiming } = this.#options
-    const place = this.#isDirect() ? this.#directPlace() : await this.#configuredPlace()
-    await this.#checkRecipients(place.endpoints, apiKey)
+    const destination = this.#isDirect() ? this.#directDestination() : await this.#configuredDestination()
+    await this.#checkRecipients(destination.endpoints, apiKey)
     try {
       return new HttpClient({
-        ...place,
+        ...destination,
         apiKey,
         retry: isPatient ? PATIENT_RETRY : RETRY,
         totalTimeoutMs: isPatient ? PATIENT_TIMEOUT_MS : TOTAL_TIMEOUT_MS,
@@ -129,7 +129,7 @@ export class Connector {
     if (!this.#isDirect()) return undefined
     const address = this.#address('public')
     if (/^https?:\/\//.test(address)) return undefined
-    const { publicUrl } = this.#directPlace().endpoints[0] ?? { publicUrl: '' }
+    const { publicUrl } = this.#directDestination().endpoints[0] ?? { publicUrl: '' }
     return publicUrl.startsWith('https:')
       ? `the address has no scheme, so TLS was tried; for a plain server write http://${address}`
       : `the address has no scheme, so plain HTTP was tried; for a server with TLS write https://${address}`
@@ -145,7 +145,7 @@ export class Connector {
     return this.#environment[listener === 'public' ? 'INSI_PUBLIC_ADDRESS' : 'INSI_PRIVATE_ADDRESS'] ?? ''
   }
 
-  #directPlace(): Omit<ClientOptions, 'apiKey'> {
+  #directDestination(): Omit<ClientOptions, 'apiKey'> {
     const skipVerify = this.#environment.INSI_SKIP_VERIFY === 'true'
     const publicAddress = this.#address('public') || this.#address('private')
     const privateAddress = this.#address('private') || publicAddress
@@ -159,7 +159,7 @@ export class Connector {
     return { endpoints: [endpoint], transport, followRedirects: false }
   }
 
-  async #configuredPlace(): Promise<Omit<ClientOptions, 'apiKey'>> {
+  async #configuredDestination(): Promise<Omit<ClientOptions, 'apiKey'>> {
     const file = await this.#clusterFile()
     const { target } = this.#globals
     const first = target === '' ? file.defaultLeader : target

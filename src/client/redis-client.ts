@@ -48,11 +48,11 @@ export class RedisClient {
   private constructor(url: URL, signal: AbortSignal, skipVerify: boolean) {
     this.#url = url
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
-    const place = { host, port: Number(url.port || PORT_DEFAULT) }
+    const destination = { host, port: Number(url.port || PORT_DEFAULT) }
     // The name selects the certificate. An address cannot.
     const servername = net.isIP(host) === 0 ? host : ''
     const security = { servername, rejectUnauthorized: !skipVerify }
-    const socket = url.protocol === 'rediss:' ? tls.connect({ ...place, ...security }) : net.connect(place)
+    const socket = url.protocol === 'rediss:' ? tls.connect({ ...destination, ...security }) : net.connect(destination)
     socket.on('timeout', () => socket.destroy(new Error(`no response within ${SILENCE_MS_MAX / 1000} seconds`)))
     this.#socket = addAbortSignal(signal, socket)
     this.#chunks = socket[Symbol.asyncIterator]()

@@ -39,16 +39,16 @@ function checkLeader(draft: Draft, faults: Fault[]): void {
   const ids = Object.keys(draft.nodes)
   const leader = draft.values.defaultLeader
   if (ids.length === 0) {
-    faults.push({ place: null, message: `no ${NODES} defined in config` })
+    faults.push({ location: null, message: `no ${NODES} defined in config` })
   } else if (leader === undefined) {
-    if (ids.length === 1 || draft.placeOf('defaultLeader') !== null) return
+    if (ids.length === 1 || draft.locationOf('defaultLeader') !== null) return
     const hint = `Set it to the node that creates the cluster on its first start, for example defaultLeader: ${ids[0] ?? ''}`
-    faults.push({ place: null, message: 'defaultLeader is not set in config', hint })
+    faults.push({ location: null, message: 'defaultLeader is not set in config', hint })
   } else if (!ids.includes(leader)) {
     const nearest = nearestName(leader, ids)
     const suggestion = nearest === undefined ? '' : ` (did you mean "${nearest}"?)`
     const message = `defaultLeader "${leader}" is not one of the nodes: ${ids.join(', ')}${suggestion}`
-    faults.push({ place: draft.placeOf('defaultLeader'), message })
+    faults.push({ location: draft.locationOf('defaultLeader'), message })
   }
 }
 
@@ -57,7 +57,7 @@ function checkTls(draft: Draft, faults: Fault[]): void {
   if ((cert === undefined) === (key === undefined)) return
   const [given, missing] = cert === undefined ? ['tls.key', 'tls.cert'] : ['tls.cert', 'tls.key']
   const message = 'TLS configuration incomplete: both cert and key must be provided if one is specified'
-  faults.push({ place: draft.placeOf(given), message, hint: `Add ${missing}, or remove ${given}.` })
+  faults.push({ location: draft.locationOf(given), message, hint: `Add ${missing}, or remove ${given}.` })
 }
 
 function checkRootPrefix(draft: Draft, faults: Fault[]): void {
@@ -66,11 +66,11 @@ function checkRootPrefix(draft: Draft, faults: Fault[]): void {
   if (/[/\0]|^\.\.?$/.test(prefix)) {
     const message =
       'rootPrefix must be a valid name for a directory, because each node has a directory for the blobs of root'
-    faults.push({ place: draft.placeOf('rootPrefix'), message })
+    faults.push({ location: draft.locationOf('rootPrefix'), message })
   }
   if (!RESERVED_PREFIXES.includes(prefix) && !UUID_PATTERN.test(prefix)) return
   const message = `rootPrefix cannot be ${RESERVED_PREFIXES.join(', ')} or a UUID, because these names are used for tenant scopes`
-  faults.push({ place: draft.placeOf('rootPrefix'), message })
+  faults.push({ location: draft.locationOf('rootPrefix'), message })
 }
 
 function checkNodeSecrets(draft: Draft, faults: Fault[]): void {
@@ -80,7 +80,7 @@ function checkNodeSecrets(draft: Draft, faults: Fault[]): void {
     if (secret === undefined) continue
     const message = 'duplicate node secret in config - each node must contain a unique nodeSecret'
     const hint = 'nodeSecret is optional. Remove it, or use a different one for each node.'
-    if (seen.has(secret)) faults.push({ place: draft.placeOf(`nodes.${id}.nodeSecret`), message, hint })
+    if (seen.has(secret)) faults.push({ location: draft.locationOf(`nodes.${id}.nodeSecret`), message, hint })
     seen.add(secret)
   }
 }
@@ -91,7 +91,7 @@ function checkNetworks(draft: Draft, faults: Fault[]): void {
     for (const network of list ?? []) {
       if (isNetwork(network) || (network === '*' && name === 'permittedIPs')) continue
       const message = `${name}: "${network}" is not an IP address or a network such as 10.0.0.0/8`
-      faults.push({ place: draft.placeOf(name), message })
+      faults.push({ location: draft.locationOf(name), message })
     }
   }
 }
@@ -114,8 +114,8 @@ function checkOrders(draft: Draft, faults: Fault[]): void {
   ): void => {
     if (value === undefined || bound === undefined || value * times <= bound) return
     const amount = times === 1 ? `greater than ${other}` : `greater than half of ${other}`
-    const place = draft.placeOf(name) ?? draft.placeOf(other)
-    faults.push({ place, message: `${name} (${value}) must not be ${amount} (${bound})` })
+    const location = draft.locationOf(name) ?? draft.locationOf(other)
+    faults.push({ location, message: `${name} (${value}) must not be ${amount} (${bound})` })
   }
   const httpValueBytes = Math.min(limits?.valueSizeMax ?? VALUE_BYTES_MAX_DEFAULT, PEER_VALUE_SIZE_BYTES_MAX)
   notMore('limits.valueSizeMax', httpValueBytes, 'limits.bodySizeMax', limits?.bodySizeMax)
@@ -143,7 +143,7 @@ function checkAddresses(draft: Draft, { oneMachine }: Start, faults: Fault[]): v
       )
     if (earlier === undefined) continue
     const message = `${listener.name} ${formatAddress(listener.address)} is already used by ${earlier.name} ${formatAddress(earlier.address)}`
-    faults.push({ place: draft.placeOf(listener.name), message, hint: 'Use a different port for each listener.' })
+    faults.push({ location: draft.locationOf(listener.name), message, hint: 'Use a different port for each listener.' })
   }
 }
 
@@ -153,17 +153,17 @@ function checkRaftAddresses(draft: Draft, faults: Fault[]): void {
     const { raftBinding, raftAdvertise } = node
     if (raftBinding?.port === 0 && Object.keys(draft.nodes).length > 1) {
       const message = `nodes.${id}.raftBinding must have a fixed port, because the other nodes connect to it`
-      faults.push({ place: draft.placeOf(`nodes.${id}.raftBinding`), message })
+      faults.push({ location: draft.locationOf(`nodes.${id}.raftBinding`), message })
     }
     if (raftAdvertise === undefined) continue
     const name = `nodes.${id}.raftAdvertise`
     const earlier = seen.get(formatAddress(raftAdvertise))
     if (isWildcardHost(raftAdvertise.host)) {
       const message = `${name} must have a host that the other nodes can connect to, not ${raftAdvertise.host}`
-      faults.push({ place: draft.placeOf(name), message })
+      faults.push({ location: draft.locationOf(name), message })
     } else if (earlier !== undefined) {
       const message = `${name} ${formatAddress(raftAdvertise)} is the same as ${earlier}`
-      faults.push({ place: draft.placeOf(name), message })
+      faults.push({ location: draft.locationOf(name), message })
     }
     seen.set(formatAddress(raftAdvertise), name)
   }
@@ -225,9 +225,9 @@ function checkSecrets(draft: Draft, { hasCluster, nodeId }: Start, faults: Fault
     const isSafe = reachable === undefined && (!isBehindProxy || secret === GENERATED_SECRET)
     const weakness = secret === undefined || isSafe ? null : secretWeakness(secret)
     if (weakness === null) continue
-    const place =
+    const location =
       reachable === undefined ? 'the nodes through a proxy' : `${reachable.name} ${formatAddress(reachable.address)}`
-    const message = `${name} ${weakness}, and other machines can reach ${place}`
+    const message = `${name} ${weakness}, and other machines can reach ${location}`
     const isAccepted =
       wasAccepted(secret ?? '', weakness) && (canJoin || name === 'previousInstanceSecret' || hasCluster())
     if (reachable === undefined || isAccepted) {
@@ -235,14 +235,14 @@ function checkSecrets(draft: Draft, { hasCluster, nodeId }: Start, faults: Fault
       continue
     }
     faults.push({
-      place: draft.placeOf(name),
+      location: draft.locationOf(name),
       message,
       hint: name === 'previousInstanceSecret' ? PREVIOUS_SECRET_HINT : SECRET_HINT,
     })
   }
   if (instanceSecret !== undefined && instanceSecret === previousInstanceSecret) {
-    const place = draft.placeOf('previousInstanceSecret')
-    faults.push({ place, message: 'previousInstanceSecret must differ from instanceSecret' })
+    const location = draft.locationOf('previousInstanceSecret')
+    faults.push({ location, message: 'previousInstanceSecret must differ from instanceSecret' })
   }
 }
 
@@ -259,7 +259,7 @@ export function checkKeyStrength(
     if (reachable === undefined) warnings.push(`${problem}, and other machines can reach the nodes through a proxy`)
     else {
       const message = `${problem}, and other machines can reach ${reachable.name} ${formatAddress(reachable.address)}`
-      faults.push({ place: draft.placeOf(option), message, hint: 'Use the output of: openssl rand -hex 32' })
+      faults.push({ location: draft.locationOf(option), message, hint: 'Use the output of: openssl rand -hex 32' })
     }
   }
 }

@@ -1,5 +1,5 @@
 // A configuration whose options are each valid, but have not been checked against each other yet. Invalid options are absent.
-import type { Fault, Place } from './faults.ts'
+import type { Fault, Location } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
 import { CLUSTER_OPTIONS, ENTITY_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
@@ -14,27 +14,27 @@ export interface Draft {
   readonly nodes: Readonly<Record<string, NodeDraft>>
   readonly entities: ReadonlyMap<string, Partially<EntityFile>>
   /** Location of an option by name. Use `nodes.<id>.<name>` for a node's option and `nodes.<id>` for the node itself. */
-  placeOf(name: string): Place | null
+  locationOf(name: string): Location | null
 }
 
 /** Validates each option separately. If there are no errors, the draft is complete. */
 export function draftOf(raw: RawConfig, faults: Fault[]): Draft {
-  const places = new Map<string, Place>()
-  const values = parseOptions(optionsOf(CLUSTER_OPTIONS), '', raw.values, faults, places)
+  const locations = new Map<string, Location>()
+  const values = parseOptions(optionsOf(CLUSTER_OPTIONS), '', raw.values, faults, locations)
   const nodes: Record<string, NodeDraft> = {}
   for (const [id, node] of raw.nodes) {
     const prefix = `nodes.${id}.`
-    places.set(`nodes.${id}`, node.place)
-    reportMissingBindings(id, node.values, node.place, faults)
-    nodes[id] = parseOptions(optionsOf(NODE_OPTIONS), prefix, node.values, faults, places)
+    locations.set(`nodes.${id}`, node.location)
+    reportMissingBindings(id, node.values, node.location, faults)
+    nodes[id] = parseOptions(optionsOf(NODE_OPTIONS), prefix, node.values, faults, locations)
   }
   const entities = new Map(
     [...raw.entities].map(([name, written]) => [
       name,
-      parseOptions(optionsOf(ENTITY_OPTIONS), `entities.${name}.`, written, faults, places),
+      parseOptions(optionsOf(ENTITY_OPTIONS), `entities.${name}.`, written, faults, locations),
     ]),
   )
-  return { values, nodes, entities, placeOf: (name) => places.get(name) ?? null }
+  return { values, nodes, entities, locationOf: (name) => locations.get(name) ?? null }
 }
 
 function parseOptions(
@@ -42,18 +42,18 @@ function parseOptions(
   prefix: string,
   raw: ReadonlyMap<string, RawValue>,
   faults: Fault[],
-  places: Map<string, Place>,
+  locations: Map<string, Location>,
 ): Record<string, unknown> {
   const parsed: Record<string, unknown> = {}
   for (const option of options) {
     const written = raw.get(option.name)
     const given = written && { ...written, value: decoded(option, written.value) }
-    if (given !== undefined) places.set(prefix + option.name, given.place)
+    if (given !== undefined) locations.set(prefix + option.name, given.location)
     const result = option.schema.safeParse(given?.value)
     if (result.success) setAtPath(parsed, option.path, result.data)
     else if (given !== undefined) faults.push(wrongValue(option, prefix, given))
     else if (prefix === '')
-      faults.push({ place: null, message: option.missing ?? `${option.name} is missing in config` })
+      faults.push({ location: null, message: option.missing ?? `${option.name} is missing in config` })
   }
   return parsed
 }
@@ -81,12 +81,17 @@ function decoded(option: Option, value: unknown): unknown {
   }
 }
 
-function reportMissingBindings(id: string, values: ReadonlyMap<string, RawValue>, place: Place, faults: Fault[]): void {
+function reportMissingBindings(
+  id: string,
+  values: ReadonlyMap<string, RawValue>,
+  location: Location,
+  faults: Fault[],
+): void {
   const missing = optionsOf(NODE_OPTIONS).filter((option) => !option.optional && !values.has(option.name))
   if (missing.length === 0) return
   const names = missing.map((option) => option.name).join(' and ')
   const message = `nodes.${id} is missing ${names}: raftBinding, privateBinding and publicBinding are required for each node`
-  faults.push({ place, message })
+  faults.push({ location, message })
 }
 
 function wrongValue(option: Option, prefix: string, given: RawValue): Fault {
@@ -94,7 +99,7 @@ function wrongValue(option: Option, prefix: string, given: RawValue): Fault {
   const shown = option.secret ? '' : `, not ${describeValue(given.value)}`
   const isEmptyOrZero = given.value === '' || given.value === 0
   const missing = isEmptyOrZero && option.missing !== undefined ? `${option.missing}: it` : name
-  return { place: given.place, message: `${missing} must be ${option.expected}${shown}` }
+  return { location: given.location, message: `${missing} must be ${option.expected}${shown}` }
 }
 
 /** Formats a value as it would appear in the file, shortened if it is long. */

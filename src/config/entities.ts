@@ -23,7 +23,8 @@ export function declaredKeysOf(
   faults: Fault[],
   warnings: string[],
 ): DeclaredKey[] {
-  const fail = (option: string, message: string): void => void faults.push({ place: draft.placeOf(option), message })
+  const fail = (option: string, message: string): void =>
+    void faults.push({ location: draft.locationOf(option), message })
   const keys: DeclaredKey[] = []
   const add = (entity: string, option: string, text: string): void => {
     const key = secretOf(text)

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import path from 'node:path'
 
-interface DataPlace {
+interface DataPaths {
   readonly insiHome: string
   readonly identityMarkerFile: string | null
   readonly nodeIds: readonly string[]
@@ -12,7 +12,7 @@ interface DataPlace {
  * Whether a cluster existed before this start, so that what its data depends on must keep working: one of the nodes has data on this
  * machine, or an identity marker contains the ID of their cluster.
  */
-export function hasCluster({ identityMarkerFile, insiHome, nodeIds }: DataPlace): boolean {
+export function hasCluster({ identityMarkerFile, insiHome, nodeIds }: DataPaths): boolean {
   const own = nodeIds.flatMap((nodeId) => [`${nodeId}/identity.json`, `${nodeId}.cluster-id`])
   const files = own.map((name) => path.join(insiHome, name))
   return (identityMarkerFile === null ? files : [...files, identityMarkerFile]).some(hasContent)

@@ -2,14 +2,14 @@
 import { InsiError } from '../base/errors.ts'
 
 /** Where a value was set. */
-export type Place =
+export type Location =
   | { readonly type: 'file'; readonly line: number; readonly column: number }
   | { readonly type: 'environment'; readonly variable: string }
   | { readonly type: 'flag'; readonly flag: string }
 
 export interface Fault {
   /** Null if the option is missing. */
-  readonly place: Place | null
+  readonly location: Location | null
   readonly message: string
   /** How to fix the error. Can span several lines. */
   readonly hint?: string
@@ -31,11 +31,11 @@ function describeFaults(path: string, faults: readonly Fault[]): string {
   const sorted = [...faults].sort((left, right) => orderOf(left) - orderOf(right))
   const head = `failed to load configuration from ${path}`
   const [first] = sorted
-  if (sorted.length === 1 && first !== undefined && first.place === null) {
+  if (sorted.length === 1 && first !== undefined && first.location === null) {
     return `${head}: ${first.message}${indented(first.hint, '  ')}`
   }
   const lines = sorted.map(
-    (fault) => `  ${describePlace(path, fault.place)}: ${fault.message}${indented(fault.hint, '      ')}`,
+    (fault) => `  ${describeLocation(path, fault.location)}: ${fault.message}${indented(fault.hint, '      ')}`,
   )
   return `${head}: ${sorted.length} ${sorted.length === 1 ? 'error' : 'errors'}\n${lines.join('\n')}`
 }
@@ -46,13 +46,13 @@ function indented(hint: string | undefined, indent: string): string {
 
 /** Sorts missing options first, then the file from top to bottom, then environment variables and flags. */
 function orderOf(fault: Fault): number {
-  if (fault.place === null) return 0
-  return fault.place.type === 'file' ? fault.place.line + fault.place.column / 10_000 : Number.MAX_SAFE_INTEGER
+  if (fault.location === null) return 0
+  return fault.location.type === 'file' ? fault.location.line + fault.location.column / 10_000 : Number.MAX_SAFE_INTEGER
 }
 
-function describePlace(path: string, place: Place | null): string {
-  if (place === null) return path
-  if (place.type === 'environment') return `environment variable ${place.variable}`
-  if (place.type === 'flag') return `flag ${place.flag}`
-  return `${path}:${place.line}:${place.column}`
+function describeLocation(path: string, location: Location | null): string {
+  if (location === null) return path
+  if (location.type === 'environment') return `environment variable ${location.variable}`
+  if (location.type === 'flag') return `flag ${location.flag}`
+  return `${path}:${location.line}:${location.column}`
 }

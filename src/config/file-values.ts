@@ -1,6 +1,6 @@
 // Matches the parsed file against the known options. Alternative spellings are normalized, and unknown keys are reported.
 import { NAME_CHARS_MAX } from '../contract/limits.ts'
-import type { Fault, Place } from './faults.ts'
+import type { Fault, Location } from './faults.ts'
 import { CLUSTER_OPTIONS, ENTITIES, ENTITY_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
 import type { Section } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
@@ -12,11 +12,11 @@ const DECLARED_ENTITIES_MAX = 1_000
 /** A value that has not been validated, and its location. */
 export interface RawValue {
   readonly value: unknown
-  readonly place: Place
+  readonly location: Location
 }
 
 interface RawNode {
-  readonly place: Place
+  readonly location: Location
   readonly values: Map<string, RawValue>
 }
 
@@ -32,7 +32,7 @@ export interface RawConfig {
 export function readFileValues(root: SourceNode, faults: Fault[]): RawConfig {
   const raw: RawConfig = { values: new Map(), nodes: new Map(), entities: new Map() }
   if (root.type === 'value') {
-    if (root.value !== null) faults.push({ place: root.place, message: 'the file must be a map of options' })
+    if (root.value !== null) faults.push({ location: root.location, message: 'the file must be a map of options' })
     return raw
   }
   const nodesEntry = root.entries.find((entry) => entry.key === NODES)
@@ -57,40 +57,40 @@ interface Sink {
 function readSection(map: SourceMap, section: Section, sink: Sink): void {
   const { values, faults } = sink
   const seen = new Map<string, string>()
-  for (const { key, place, node } of map.entries) {
+  for (const { key, location, node } of map.entries) {
     const name = section.spellings.get(key)
     const member = name === undefined ? undefined : section.members.get(name)
     if (name === undefined || member === undefined) {
-      faults.push({ place, message: unknownKey(key, section, sink) })
+      faults.push({ location, message: unknownKey(key, section, sink) })
       continue
     }
     const earlier = seen.get(name)
     if (earlier !== undefined) {
-      faults.push({ place, message: `"${key}" is the same option as "${earlier}" above. Remove one of them` })
+      faults.push({ location, message: `"${key}" is the same option as "${earlier}" above. Remove one of them` })
       continue
     }
     seen.set(name, key)
     const isEmpty = node.type === 'value' && node.value === null
     if (isEmpty) continue
     if (member.type === 'option') {
-      values.set(member.name, { value: node.type === 'map' ? {} : node.value, place: node.place })
+      values.set(member.name, { value: node.type === 'map' ? {} : node.value, location: node.location })
     } else if (node.type === 'map') {
       readSection(node, member, { ...sink, where: member.name, otherKeys: [] })
     } else {
-      faults.push({ place: node.place, message: `${member.name} must contain options: ${keysOf(member)}` })
+      faults.push({ location: node.location, message: `${member.name} must contain options: ${keysOf(member)}` })
     }
   }
 }
 
 function readNodes(nodes: SourceNode, found: Map<string, RawNode>, faults: Fault[]): void {
   if (nodes.type === 'value') {
-    if (nodes.value !== null) faults.push({ place: nodes.place, message: 'nodes must be a map of node IDs' })
+    if (nodes.value !== null) faults.push({ location: nodes.location, message: 'nodes must be a map of node IDs' })
     return
   }
-  for (const { key, place, node } of nodes.entries) {
+  for (const { key, location, node } of nodes.entries) {
     if (!NODE_ID_PATTERN.test(key)) {
       faults.push({
-        place,
+        location,
         message: `"${key}" is not a valid node ID. Use up to 63 letters, digits, dots, dashes and underscores, starting with a letter or digit`,
       })
       continue
@@ -99,33 +99,34 @@ function readNodes(nodes: SourceNode, found: Map<string, RawNode>, faults: Fault
     const where = `nodes.${key}`
     if (node.type === 'map') readSection(node, NODE_OPTIONS, { where, otherKeys: [], values, faults })
     else if (node.value !== null)
-      faults.push({ place: node.place, message: `${where} must contain the bindings of the node` })
-    found.set(key, { place, values })
+      faults.push({ location: node.location, message: `${where} must contain the bindings of the node` })
+    found.set(key, { location, values })
   }
 }
 
 function readEntities(entities: SourceNode, found: RawConfig['entities'], faults: Fault[]): void {
-  const fail = (place: Place, message: string): void => void faults.push({ place, message })
+  const fail = (location: Location, message: string): void => void faults.push({ location, message })
   if (entities.type === 'value') {
-    if (entities.value !== null) fail(entities.place, 'entities must be a map of names, such as entities: { shop: {} }')
+    if (entities.value !== null)
+      fail(entities.location, 'entities must be a map of names, such as entities: { shop: {} }')
     return
   }
   if (entities.entries.length > DECLARED_ENTITIES_MAX) {
-    return fail(entities.place, `entities can have at most ${DECLARED_ENTITIES_MAX} entries`)
+    return fail(entities.location, `entities can have at most ${DECLARED_ENTITIES_MAX} entries`)
   }
-  for (const { key, place, node } of entities.entries) {
+  for (const { key, location, node } of entities.entries) {
     const isName = key !== '' && key === key.trim() && key.isWellFormed() && !key.includes('\0')
     const values = new Map<string, RawValue>()
     const where = `${ENTITIES}.${key}`
     if (!isName || Array.from(key).length > NAME_CHARS_MAX) {
-      fail(place, `the name of an entity must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
+      fail(location, `the name of an entity must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
     } else if (node.type === 'map') readSection(node, ENTITY_OPTIONS, { where, otherKeys: [], values, faults })
-    else if (node.value !== null) fail(node.place, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
+    else if (node.value !== null) fail(node.location, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
     for (const entry of node.type === 'map' ? node.entries : []) {
       const isEmptyKey =
         /^api_?key(_?file)?$/i.test(entry.key) && entry.node.type === 'value' && entry.node.value === null
       // Otherwise, a template without its variable would revoke the key.
-      if (isEmptyKey) fail(entry.place, `a key in ${where} is empty. Put it in quotes, or remove the option`)
+      if (isEmptyKey) fail(entry.location, `a key in ${where} is empty. Put it in quotes, or remove the option`)
     }
     found.set(key, values)
   }

@@ -62,13 +62,13 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   const whole = draftOf(raw, faults)
   // Paths in variables and flags never depend on where the file is.
   const pathOf = (name: string, written: string): string => {
-    const place = whole.placeOf(name)
+    const location = whole.locationOf(name)
     try {
-      return place?.type === 'environment' || place?.type === 'flag'
+      return location?.type === 'environment' || location?.type === 'flag'
         ? expandHome(written)
         : resolvePath(options.path, written)
     } catch (error) {
-      throw new ConfigError(options.path, [{ place, message: `${name}: ${messageOf(error)}` }])
+      throw new ConfigError(options.path, [{ location, message: `${name}: ${messageOf(error)}` }])
     }
   }
   const isExisting = (): boolean => {
@@ -88,7 +88,7 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
     pathOf,
   )
   for (const [name, limiter] of Object.entries(config.rateLimiters)) {
-    if (limiter !== null || whole.placeOf(`rateLimiters.${name}.burst`) === null) continue
+    if (limiter !== null || whole.locationOf(`rateLimiters.${name}.burst`) === null) continue
     warnings.push(
       `rateLimiters.${name}.burst has no effect without rateLimiters.${name}.limit, so requests are not limited`,
     )
@@ -102,7 +102,7 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
 
 async function readConfigFile(path: string): Promise<string> {
   const fail = (reason: string, hint: string): ConfigError =>
-    new ConfigError(path, [{ place: null, message: `config file is unreadable: ${reason}`, hint }])
+    new ConfigError(path, [{ location: null, message: `config file is unreadable: ${reason}`, hint }])
   let content: Buffer
   try {
     content = await readFile(path)
@@ -125,19 +125,19 @@ async function readSecretFiles(path: string, environment: Environment): Promise<
   for (const variable of SECRET_VARIABLES) {
     const secretPath = environment[`${variable}_FILE`]
     if (secretPath === undefined || secretPath === '') continue
-    const place = { type: 'environment', variable: `${variable}_FILE` } as const
+    const location = { type: 'environment', variable: `${variable}_FILE` } as const
     if ((environment[variable] ?? '') !== '') {
-      faults.push({ place, message: `${variable} is also set. Remove one of them` })
+      faults.push({ location, message: `${variable} is also set. Remove one of them` })
       continue
     }
     try {
       filled[variable] = secretOf(await readFile(expandHome(secretPath), 'utf8'))
-      if (filled[variable] === '') faults.push({ place, message: `${secretPath} is empty` })
+      if (filled[variable] === '') faults.push({ location, message: `${secretPath} is empty` })
     } catch (error) {
       const reason = (error as NodeJS.ErrnoException).code ?? messageOf(error)
       // Anything but an absolute path may be the secret itself.
       const shown = /^~?\//.test(secretPath) ? secretPath : 'the file'
-      faults.push({ place, message: `${shown} cannot be read (${reason})` })
+      faults.push({ location, message: `${shown} cannot be read (${reason})` })
     }
   }
   if (faults.length > 0) throw new ConfigError(path, faults)

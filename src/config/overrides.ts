@@ -1,5 +1,5 @@
 // Overrides for the file, in order: environment variables, then flags. Values are parsed according to the option's type.
-import type { Fault, Place } from './faults.ts'
+import type { Fault, Location } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
 import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
@@ -50,8 +50,8 @@ export function applyEnvironment(
       }
     } else if (only !== undefined) applyVariables(environment, optionsOf(NODE_OPTIONS), only.values)
   } else if (ownId === nodeId && NODE_ID_PATTERN.test(nodeId)) {
-    const place: Place = { type: 'environment', variable: 'INSI_NODE_ID' }
-    const node = raw.nodes.get(nodeId) ?? { place, values: new Map<string, RawValue>() }
+    const location: Location = { type: 'environment', variable: 'INSI_NODE_ID' }
+    const node = raw.nodes.get(nodeId) ?? { location, values: new Map<string, RawValue>() }
     applyVariables(environment, optionsOf(NODE_OPTIONS), node.values)
     raw.nodes.set(nodeId, node)
   }
@@ -62,24 +62,24 @@ function applyVariables(environment: Environment, options: Iterable<Option>, val
     const variable = option.environment
     const text = environment[variable]
     if (text === undefined || text === '') continue
-    values.set(option.name, { value: textFor(option, text), place: { type: 'environment', variable } })
+    values.set(option.name, { value: textFor(option, text), location: { type: 'environment', variable } })
   }
 }
 
 /** Overrides all other values with flags. */
 export function applySettings(settings: readonly Setting[], values: Map<string, RawValue>, faults: Fault[]): void {
   for (const setting of settings) {
-    const place: Place = { type: 'flag', flag: setting.flag }
+    const location: Location = { type: 'flag', flag: setting.flag }
     const option = findOption(setting.name)
     if (option === undefined) {
       const nearest = nearestName(setting.name, [...OPTIONS_BY_NAME.keys()])
       const suggestion = nearest === undefined ? '' : `: did you mean "${nearest}"?`
-      faults.push({ place, message: `unknown option "${setting.name}"${suggestion}` })
+      faults.push({ location, message: `unknown option "${setting.name}"${suggestion}` })
     } else if (option.secret) {
       const message = `${option.name} cannot be set with a flag, because every user of this machine can see the flags of a process`
-      faults.push({ place, message, hint: `Set it in the file or in ${option.environment}.` })
+      faults.push({ location, message, hint: `Set it in the file or in ${option.environment}.` })
     } else {
-      values.set(option.name, { value: textFor(option, setting.text), place })
+      values.set(option.name, { value: textFor(option, setting.text), location })
     }
   }
 }

@@ -40,7 +40,9 @@ export async function withOwnSecret(loaded: LoadedConfig): Promise<LoadedConfig>
       warnings: instanceSecret === PUBLISHED_SECRET ? [...warnings, warning] : warnings,
     }
   } catch (error) {
-    throw new ConfigError(file, [{ place: null, message: messageOf(error), hint: 'Check who can write to insiHome.' }])
+    throw new ConfigError(file, [
+      { location: null, message: messageOf(error), hint: 'Check who can write to insiHome.' },
+    ])
   }
 }
 

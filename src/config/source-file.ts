@@ -1,17 +1,17 @@
 // Parses YAML into a tree with the line and column of every value. Does not depend on the options.
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
 import type { Document, Node, Pair } from 'yaml'
-import type { Fault, Place } from './faults.ts'
+import type { Fault, Location } from './faults.ts'
 
 export interface SourceMap {
   readonly type: 'map'
-  readonly place: Place
-  readonly entries: readonly { readonly key: string; readonly place: Place; readonly node: SourceNode }[]
+  readonly location: Location
+  readonly entries: readonly { readonly key: string; readonly location: Location; readonly node: SourceNode }[]
 }
 
 interface SourceValue {
   readonly type: 'value'
-  readonly place: Place
+  readonly location: Location
   /** A scalar or an array of scalars. Null if there is no value. */
   readonly value: unknown
 }
@@ -48,13 +48,13 @@ export function readSource(text: string): { readonly root: SourceNode | null; re
       const { line, col } = lineCounter.linePos(pos[0])
       const isAddress = /^\]:\d/.test(text.slice(pos[0] - 1))
       const reason = isAddress ? UNQUOTED_ADDRESS : (SYNTAX_FAULTS[code] ?? 'this is not valid YAML')
-      return { place: filePlace(line, col), message: `config file is unmarshallable: ${reason}` }
+      return { location: fileLocation(line, col), message: `config file is unmarshallable: ${reason}` }
     })
     return { root: null, faults }
   }
   const faults: Fault[] = []
   const reader: Reader = { document, lineCounter, faults }
-  return { root: readNode(reader, document.contents, filePlace(1, 1), 0), faults }
+  return { root: readNode(reader, document.contents, fileLocation(1, 1), 0), faults }
 }
 
 interface Reader {
@@ -63,46 +63,49 @@ interface Reader {
   readonly faults: Fault[]
 }
 
-function filePlace(line: number, column: number): Place {
+function fileLocation(line: number, column: number): Location {
   return { type: 'file', line, column }
 }
 
-function placeOf(reader: Reader, node: Node | null, fallback: Place): Place {
+function locationOf(reader: Reader, node: Node | null, fallback: Location): Location {
   const offset = node?.range?.[0]
   if (offset === undefined) return fallback
   const { line, col } = reader.lineCounter.linePos(offset)
-  return filePlace(line, col)
+  return fileLocation(line, col)
 }
 
-function readNode(reader: Reader, node: Node | null, parentPlace: Place, depth: number): SourceNode {
-  const place = placeOf(reader, node, parentPlace)
+function readNode(reader: Reader, node: Node | null, parentLocation: Location, depth: number): SourceNode {
+  const location = locationOf(reader, node, parentLocation)
   if (depth > DEPTH_MAX) {
-    reader.faults.push({ place, message: `config file is unmarshallable: nested more than ${DEPTH_MAX} levels deep` })
-    return { type: 'value', place, value: null }
+    reader.faults.push({
+      location,
+      message: `config file is unmarshallable: nested more than ${DEPTH_MAX} levels deep`,
+    })
+    return { type: 'value', location, value: null }
   }
   if (isAlias(node)) {
     const target = node.resolve(reader.document)
-    if (target !== undefined) return readNode(reader, target, place, depth + 1)
+    if (target !== undefined) return readNode(reader, target, location, depth + 1)
     reader.faults.push({
-      place,
+      location,
       message: 'config file is unmarshallable: unknown anchor. Put values that start with * in quotes',
     })
-    return { type: 'value', place, value: null }
+    return { type: 'value', location, value: null }
   }
   if (isMap(node)) {
     const pairs = node.items as Pair<Node, Node | null>[]
-    const own = pairs.filter((pair) => !isMerge(pair)).map((pair) => readPair(reader, pair, place, depth))
-    const merged = pairs.filter(isMerge).flatMap(({ value }) => readMerged(reader, value, place, depth))
+    const own = pairs.filter((pair) => !isMerge(pair)).map((pair) => readPair(reader, pair, location, depth))
+    const merged = pairs.filter(isMerge).flatMap(({ value }) => readMerged(reader, value, location, depth))
     const keys = new Set(own.map(({ key }) => key))
     // The first map that contains a key provides its value.
     const entries = [...own, ...merged.filter(({ key }) => !keys.has(key) && keys.add(key))]
-    return { type: 'map', place, entries }
+    return { type: 'map', location, entries }
   }
   if (isSeq(node)) {
-    const items = node.items.map((item) => readNode(reader, item as Node, place, depth + 1))
-    return { type: 'value', place, value: items.map((item) => (item.type === 'value' ? item.value : {})) }
+    const items = node.items.map((item) => readNode(reader, item as Node, location, depth + 1))
+    return { type: 'value', location, value: items.map((item) => (item.type === 'value' ? item.value : {})) }
   }
-  return { type: 'value', place, value: isScalar(node) ? node.value : null }
+  return { type: 'value', location, value: isScalar(node) ? node.value : null }
 }
 
 /** `<<: *defaults` adds the entries of other maps. */
@@ -110,17 +113,17 @@ function isMerge({ key }: Pair<Node, Node | null>): boolean {
   return isScalar(key) && key.value === '<<'
 }
 
-function readMerged(reader: Reader, value: Node | null, mapPlace: Place, depth: number): SourceMap['entries'] {
+function readMerged(reader: Reader, value: Node | null, mapLocation: Location, depth: number): SourceMap['entries'] {
   return (isSeq<Node>(value) ? value.items : [value]).flatMap((item) => {
-    const source = readNode(reader, item, mapPlace, depth + 1)
+    const source = readNode(reader, item, mapLocation, depth + 1)
     if (source.type === 'map') return source.entries
-    reader.faults.push({ place: source.place, message: 'config file is unmarshallable: << must refer to a map' })
+    reader.faults.push({ location: source.location, message: 'config file is unmarshallable: << must refer to a map' })
     return []
   })
 }
 
-function readPair(reader: Reader, pair: Pair<Node, Node | null>, mapPlace: Place, depth: number) {
-  const place = placeOf(reader, pair.key, mapPlace)
+function readPair(reader: Reader, pair: Pair<Node, Node | null>, mapLocation: Location, depth: number) {
+  const location = locationOf(reader, pair.key, mapLocation)
   const key = isScalar(pair.key) ? (pair.key.source ?? '') : ''
-  return { key, place, node: readNode(reader, pair.value, place, depth + 1) }
+  return { key, location, node: readNode(reader, pair.value, location, depth + 1) }
 }

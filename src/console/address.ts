@@ -7,10 +7,10 @@ export type View = Readonly<Record<string, string>>
 /** Creates a link to a view of the same tenant, and on the same page of the same database, unless it names others. Empty values are left out. */
 export function linkTo(view: View): string {
   const { db = '', page, tenant = '' } = viewOf(location.hash)
-  const isSamePlace = view['page'] === page && view['tenant'] === undefined
+  const isSamePage = view['page'] === page && view['tenant'] === undefined
   const members = Object.entries({
     ...view,
-    db: view['db'] ?? (isSamePlace ? db : ''),
+    db: view['db'] ?? (isSamePage ? db : ''),
     tenant: view['tenant'] ?? tenant,
   })
   return `#${new URLSearchParams(members.filter(([, value]) => value !== '')).toString()}`

@@ -47,15 +47,15 @@ interface EditorProps {
 
 /** The form field is a hidden text area, so that forms treat the editor like any other field. */
 export function Editor({ label, marksProblem = false, name, text }: EditorProps) {
-  const place = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const field = useRef<HTMLTextAreaElement>(null)
   const view = useRef<EditorView>(null)
   const isReadOnly = name === undefined
   const isJson = looksLikeJson(text)
   useLayoutEffect(() => {
-    if (place.current === null) return undefined
+    if (container.current === null) return undefined
     const created = new EditorView({
-      parent: place.current,
+      parent: container.current,
       state: EditorState.create({
         doc: text,
         extensions: [
@@ -90,7 +90,7 @@ export function Editor({ label, marksProblem = false, name, text }: EditorProps)
   }, [text, isReadOnly])
   return (
     <>
-      <div ref={place} class="editor" />
+      <div ref={container} class="editor" />
       {isReadOnly ? null : (
         <textarea
           ref={field}

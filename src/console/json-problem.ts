@@ -23,8 +23,8 @@ export function jsonProblem(text: string): JsonProblem | null {
   if (!looksLikeJson(text) || isJson(text)) return null
   const problemAt = (from: number, token: string, reason: string): JsonProblem => {
     const lines = text.slice(0, from).split('\n')
-    const place = `Line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
-    return { from, to: from + token.length, message: `This is not valid JSON. ${place}: ${reason}.` }
+    const location = `Line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
+    return { from, to: from + token.length, message: `This is not valid JSON. ${location}: ${reason}.` }
   }
   const closers: ('}' | ']')[] = []
   let expected: keyof typeof EXPECTED = 'value'

@@ -79,7 +79,7 @@ interface BrowserProps {
   readonly level: LoadedLevel
   readonly sizes?: Sizes
   /** Before the search field. */
-  readonly place?: ComponentChildren
+  readonly databaseChoice?: ComponentChildren
   /** Above the list, to create a key. */
   readonly create: ComponentChildren
   /** Below the list, if there is nothing yet. */
@@ -91,7 +91,7 @@ interface BrowserProps {
 }
 
 export function KeyBrowser(props: BrowserProps) {
-  const { actions, children, create, empty, labels, level, place, prefix, selected, sizes, source } = props
+  const { actions, children, create, empty, labels, level, databaseChoice, prefix, selected, sizes, source } = props
   const { error, showMore, value } = level
   const { page } = source
   const { key: _, ...listView } = useView()
@@ -105,7 +105,7 @@ export function KeyBrowser(props: BrowserProps) {
     <div class={selected === undefined ? 'split' : 'split has-detail'}>
       <section aria-label={labels[0]} class={hasColumns ? 'has-columns' : ''}>
         <div class="bar">
-          {place}
+          {databaseChoice}
           <KeySearch key={page} source={source} prefix={prefix} />
           {create}
         </div>

@@ -64,7 +64,7 @@ function StorePage({ db, identity, page }: PageProps & Place) {
       selected={key}
       level={level}
       sizes={sizes}
-      place={
+      databaseChoice={
         <>
           <DatabaseChoice page={page} db={db} start={readable} />
           <CommandLine page={page} db={db} />

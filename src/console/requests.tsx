@@ -123,10 +123,10 @@ function lonePoints({ data }: UPlot, line: number): number[] {
 }
 
 function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
-  const place = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const chart = useRef<UPlot | null>(null)
   useEffect(() => {
-    const target = place.current
+    const target = container.current
     if (target === null) return undefined
     // Read each time the chart is drawn, because the browser can switch between light and dark.
     const styles = getComputedStyle(target)
@@ -177,5 +177,5 @@ function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
     )
     chart.current?.setData([timesMs.map((timeMs) => timeMs / 1000), ...values])
   }, [lines, timesMs, points])
-  return <div ref={place} class="chart" role="img" aria-label={label} />
+  return <div ref={container} class="chart" role="img" aria-label={label} />
 }

@@ -22,7 +22,7 @@ export function decodeKey(text: string, encoding: KeyEncoding | null): Buffer | 
   return encoding === 'escaped' ? unescapeBytes(text) : decodeBase64(text)
 }
 
-/** Like a value, for a place that has its own `key_encoding`: text stays text, and anything else becomes base64. */
+/** Like a value, for an object that has its own `key_encoding`: text stays text, and anything else becomes base64. */
 export function keyFields(key: Buffer): { readonly key: string; readonly keyEncoding?: 'base64' } {
   return isTextKey(key) ? { key: String(key) } : { key: key.toString('base64'), keyEncoding: 'base64' }
 }

@@ -22,7 +22,7 @@ export const STREAM_ENDS = {
   /** The entity's data was replaced with a backup. Clients should subscribe again, starting after the last event they received. */
   restored: { code: 1012, reason: 'entity was restored: resume' },
   /** The node had no free slots, and this key was using the most. */
-  placeNeeded: { code: 1013, reason: 'node is full: resume on another node' },
+  seatNeeded: { code: 1013, reason: 'node is full: resume on another node' },
   /** The node could not read the events that the client had missed. */
   failed: { code: 1011, reason: 'internal error' },
   /** The key was deleted, or it was an alias and its parent was deleted. */

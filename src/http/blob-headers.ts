@@ -40,14 +40,14 @@ export function contentHeaders({ contentType, key }: Pick<StoredBlob, 'contentTy
     /['()*]/g,
     (character) => `%${character.codePointAt(0)?.toString(16).toUpperCase()}`,
   )
-  const place = SHOWN_TYPE.test(contentType) ? 'inline' : 'attachment'
+  const disposition = SHOWN_TYPE.test(contentType) ? 'inline' : 'attachment'
   const encoding = ENCODED.exec(contentType)?.[1]
   return [
     'Content-Type',
     contentType.replace(ENCODED, ''),
     ...(encoding === undefined ? [] : ['Content-Encoding', encoding]),
     'Content-Disposition',
-    `${place}; filename*=UTF-8''${name}`,
+    `${disposition}; filename*=UTF-8''${name}`,
     'Content-Security-Policy',
     "default-src 'none'; style-src 'unsafe-inline'; sandbox",
   ]

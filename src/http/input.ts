@@ -75,9 +75,9 @@ function parse(fields: Fields, field: RequestField, rules: TypeRules, valueSizeB
 
 /** A list of objects. Each has its kind in `op`, and the fields of that kind. */
 function variantsField(fields: Fields, name: string, valueSizeBytesMax: number, field: RequestField): object[] {
-  return eachVariant(fields, field, name).map(({ op, place, source, variant }) => ({
+  return eachVariant(fields, field, name).map(({ op, location, source, variant }) => ({
     op,
-    ...locating(place, () => parseInput(source, variant, valueSizeBytesMax)),
+    ...locating(location, () => parseInput(source, variant, valueSizeBytesMax)),
   }))
 }
 
@@ -95,10 +95,10 @@ function rulesField(fields: Fields, name: string): Rule[] | undefined {
   if (beside !== undefined)
     throw invalidField(fields, beside.name, `cannot be combined with "${name}". Put it in a rule`)
   const rules = list.map((element: unknown, at) => {
-    const place = `${name}[${at}]`
-    return locating(place, () =>
+    const location = `${name}[${at}]`
+    return locating(location, () =>
       parseInput(
-        elementFields(element, () => undefined, { place, words: fields.words }),
+        elementFields(element, () => undefined, { location, words: fields.words }),
         RULE,
       ),
     )
@@ -109,12 +109,12 @@ function rulesField(fields: Fields, name: string): Rule[] | undefined {
 }
 
 /** Adds the place of an object in a list to errors about the object. */
-export function locating<Result>(place: string, work: () => Result): Result {
+export function locating<Result>(location: string, work: () => Result): Result {
   try {
     return work()
   } catch (error) {
-    if (!(error instanceof InsiError) || error.message.includes(place)) throw error
-    throw new InsiError(error.code, `${error.message}: ${place}`, { details: error.details })
+    if (!(error instanceof InsiError) || error.message.includes(location)) throw error
+    throw new InsiError(error.code, `${error.message}: ${location}`, { details: error.details })
   }
 }
 
@@ -123,7 +123,7 @@ export function eachVariant(
   fields: Fields,
   { countMax = 0, variants = {} }: RequestField,
   name: string,
-): { readonly op: string; readonly place: string; readonly source: Fields; readonly variant: Variant }[] {
+): { readonly op: string; readonly location: string; readonly source: Fields; readonly variant: Variant }[] {
   const list = fields.get(name)
   if (!Array.isArray(list)) throw invalidField(fields, name, 'must be an array')
   if (list.length > countMax) throw invalidField(fields, name, `must have at most ${countMax} elements`)
@@ -133,13 +133,13 @@ export function eachVariant(
     return raw[at]
   }
   return list.map((element: unknown, at) => {
-    const place = `${name}[${at}]`
-    const source = elementFields(element, () => rawAt(at), { place, words: fields.words })
+    const location = `${name}[${at}]`
+    const source = elementFields(element, () => rawAt(at), { location, words: fields.words })
     const op = source.get('op')
     if (op === undefined) throw insiError('MISSING_FIELD', source.words.missing('op'))
     const kind = typeof op === 'string' && Object.hasOwn(variants, op) ? op : ''
     const variant = variants[kind]
     if (variant === undefined) throw invalidField(source, 'op', `must be one of ${Object.keys(variants).join(', ')}`)
-    return { op: kind, place, source, variant }
+    return { op: kind, location, source, variant }
   })
 }

@@ -110,16 +110,16 @@ function controlCountOf(bytes: Buffer): number {
   return count
 }
 
-function commandOf(json: unknown, place: string): Buffer[] {
+function commandOf(json: unknown, location: string): Buffer[] {
   if (!Array.isArray(json) || json.length === 0) {
-    throw insiError('INVALID_FIELD', `${place} must be an array that begins with a command, such as ${EXAMPLE}`)
+    throw insiError('INVALID_FIELD', `${location} must be an array that begins with a command, such as ${EXAMPLE}`)
   }
   return json.map((one: unknown, at) => {
     if (typeof one === 'boolean' || (typeof one === 'string' && one.isWellFormed())) return Buffer.from(String(one))
     const base64 = isObject(one) ? one['base64'] : undefined
     const bytes = typeof base64 === 'string' ? decodeBase64(base64) : base64
     if (Buffer.isBuffer(bytes)) return bytes
-    throw insiError('INVALID_FIELD', `${place}: item ${at + 1} must be text, a number, a boolean, or {"base64":"…"}`)
+    throw insiError('INVALID_FIELD', `${location}: item ${at + 1} must be text, a number, a boolean, or {"base64":"…"}`)
   })
 }
 

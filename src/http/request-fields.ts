@@ -63,17 +63,17 @@ export function bodyFields({ state: { body } }: RequestContext, words: FieldWord
 }
 
 /**
- * The fields of an object in an array of the body. `value` is the element at `place`, such as `then[2]`, and `raw` returns its original
+ * The fields of an object in an array of the body. `value` is the element at `location`, such as `then[2]`, and `raw` returns its original
  * JSON text.
  */
 export function elementFields(
   value: unknown,
   raw: () => Buffer | undefined,
-  { place, words }: { readonly place: string; readonly words: FieldWords },
+  { location, words }: { readonly location: string; readonly words: FieldWords },
 ): Fields {
-  const invalid = `${words.invalid}: ${place}`
+  const invalid = `${words.invalid}: ${location}`
   if (!isObject(value)) throw insiError('INVALID_FIELD', `${invalid} must be an object`)
-  return objectFields(value, raw, { invalid, missing: (name) => `${words.missing(name)}: ${place}` })
+  return objectFields(value, raw, { invalid, missing: (name) => `${words.missing(name)}: ${location}` })
 }
 
 function objectFields(

@@ -91,9 +91,9 @@ export class ForwardedReads {
 
   /** The owner's ID for the request `wireId`. Undefined if it is no longer waiting. */
   take(wireId: number): number | undefined {
-    const room = this.#newer.has(wireId) ? this.#newer : this.#older
-    const requestId = room.get(wireId)
-    room.delete(wireId)
+    const requests = this.#newer.has(wireId) ? this.#newer : this.#older
+    const requestId = requests.get(wireId)
+    requests.delete(wireId)
     return requestId
   }
 

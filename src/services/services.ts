@@ -56,7 +56,7 @@ import { StateClock } from './core/state-clock.ts'
 import { KeyFeed } from './changes/key-feed.ts'
 import { KeyWaiters } from './changes/key-waiters.ts'
 import { MissingKeys } from './changes/missing-keys.ts'
-import { StreamPlaces } from './events/stream-places.ts'
+import { StreamSeats } from './events/stream-seats.ts'
 import { WatchService } from './changes/watches.ts'
 import type { WatchRequest } from './changes/watches.ts'
 import { TransactionService } from './keys/transactions.ts'
@@ -145,12 +145,12 @@ export function createServices(given: ServicesDeps) {
   const reports = createReports({ ...shared, health })
   const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
-  const watcherPlaces = new StreamPlaces({
+  const watcherSeats = new StreamSeats({
     countMax: Math.min(WATCHERS_PER_NODE_MAX, connectionShare(config, WATCHERS_CONNECTION_SHARE)),
     endOne: (entityId) => void (watches.endOldest(entityId) || cacheWatches.endOldest(entityId)),
   })
-  const watches = new WatchService({ ...shared, data: reader }, watcherPlaces)
-  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherPlaces)
+  const watches = new WatchService({ ...shared, data: reader }, watcherSeats)
+  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherSeats)
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
   const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
@@ -225,7 +225,7 @@ export function createServices(given: ServicesDeps) {
     operations,
     watches: {
       get count() {
-        return watcherPlaces.count
+        return watcherSeats.count
       },
       onApplied: watches.onApplied.bind(watches),
       async admit(caller: Caller, request: WatchRequest) {

@@ -60,7 +60,7 @@ export interface StoredBlob extends BlobRecord {
 const RESULTS_LEFT_MS = 60_000
 
 /** Where this node finds cache entries at the moment. */
-export interface CachePlace {
+export interface CacheResidence {
   isInMemory: boolean
 }
 
@@ -79,7 +79,7 @@ export class StateReader {
   readonly #current: () => LoadedState
   readonly #onFailure: (error: unknown) => void
   /** Reads the cache in memory. Null if this node has none. */
-  #memory: { readonly reader: StateReader; readonly place: CachePlace } | null = null
+  #memory: { readonly reader: StateReader; readonly residence: CacheResidence } | null = null
 
   /** `onFailure` is called with every error thrown while reading. */
   constructor(current: () => LoadedState, onFailure: (error: unknown) => void) {
@@ -88,12 +88,12 @@ export class StateReader {
   }
 
   /** Reads cache entries from another reader while they are in memory. */
-  setMemory(reader: StateReader, place: CachePlace): void {
-    this.#memory = { reader, place }
+  setMemory(reader: StateReader, residence: CacheResidence): void {
+    this.#memory = { reader, residence }
   }
 
   get isCacheInMemory(): boolean {
-    return this.#memory?.place.isInMemory === true
+    return this.#memory?.residence.isInMemory === true
   }
 
   /** Entities that have cache entries but no longer exist. */
@@ -104,7 +104,7 @@ export class StateReader {
 
   /** The reader for the cache. */
   get cache(): StateReader {
-    return this.#memory?.place.isInMemory === true ? this.#memory.reader : this
+    return this.#memory?.residence.isInMemory === true ? this.#memory.reader : this
   }
 
   /** The keys of a space as they are now. Only valid for entities whose large commits are not half applied. Close it soon. */

@@ -25,7 +25,7 @@ const STRING_BYTES_MAX = 4096
 /** Larger nodes make writes a little slower, and everything else faster. */
 const NODE_SIZE = 128
 const SMALL_TREE_BYTES_MAX = 256 * 1024
-/** What a cache entry needs besides its key and value, with its place in the order of use. */
+/** What a cache entry needs besides its key and value, with its position in the order of use. */
 export const ENTRY_BYTES = 220
 /** The same for other records. */
 const RECORD_BYTES = 80

@@ -52,7 +52,7 @@ export class EventHistory {
     this.#inProgress.delete(call)
     this.#expected.set(eventId, call)
     if (this.#order.end(operation, eventId, { floor, isWrite: true })) return this.#check()
-    return violation('events', `An event got ID ${eventId}, but ${floor.place} already existed`, floor.by, operation)
+    return violation('events', `An event got ID ${eventId}, but ${floor.rank} already existed`, floor.by, operation)
   }
 
   rejected(call: PublishCall): void {
@@ -79,7 +79,7 @@ export class EventHistory {
 
   /** Checks the received events up to the lowest ID that an event in progress may still get. */
   #check(): Violation | null {
-    const settled = Math.min(...[...this.#inProgress].map(({ floor }) => floor.place))
+    const settled = Math.min(...[...this.#inProgress].map(({ floor }) => floor.rank))
     const isSettled = (one: Received): boolean => (one.type === 'gap' ? one.through : one.position) <= settled
     const open = this.#received.findIndex((one) => !isSettled(one))
     const ready = open === -1 ? this.#received : this.#received.slice(0, open)

@@ -13,7 +13,7 @@ export const LATE_MS = 60_000
 
 export interface KeyCall {
   readonly operation: RecordedOperation
-  /** `swap` replaces the state with the revision `floor.place`. */
+  /** `swap` replaces the state with the revision `floor.rank`. */
   readonly type: 'read' | 'set' | 'delete' | 'swap'
   readonly floor: Floor<RecordedOperation>
 }
@@ -47,12 +47,12 @@ export class KeyHistory {
 
   /** The ID of the write whose value the key had last. Null if the key was missing, and undefined if neither is certain. */
   get writerId(): number | null | undefined {
-    const { place } = this.#order.floor
-    return place === 0 || place === this.#missingAt ? null : this.#states.get(place)?.writerId
+    const { rank } = this.#order.floor
+    return rank === 0 || rank === this.#missingAt ? null : this.#states.get(rank)?.writerId
   }
 
   get revision(): number {
-    return this.#order.floor.place
+    return this.#order.floor.rank
   }
 
   begin(operation: RecordedOperation, type: KeyCall['type']): KeyCall {
@@ -72,7 +72,7 @@ export class KeyHistory {
     const lost = this.#findLostUpdate()
     this.#end(call)
     if (!isInOrder) {
-      const message = `A write got revision ${revision}, but the key already had revision ${floor.place}`
+      const message = `A write got revision ${revision}, but the key already had revision ${floor.rank}`
       return violation('writes', message, floor.by, operation)
     }
     if (seen === undefined && !isOpen) {
@@ -90,10 +90,10 @@ export class KeyHistory {
    */
   acknowledged(call: KeyCall): Violation | null {
     const { floor, operation, type } = call
-    const revision = floor.place + 1
+    const revision = floor.rank + 1
     if (type === 'delete') {
       // No read returns the revision of a deletion, so the lowest one is as good, unless another write may have come first.
-      if (this.#open.size === 1 && this.#order.floor.place === floor.place) return this.wrote(call, revision)
+      if (this.#open.size === 1 && this.#order.floor.rank === floor.rank) return this.wrote(call, revision)
     } else this.#order.end(operation, revision, { floor, isWrite: true })
     this.#end(call)
     return null
@@ -108,7 +108,7 @@ export class KeyHistory {
   /** A swap was rejected because the key had another revision. */
   mismatched(call: KeyCall): Violation | null {
     this.#open.delete(call.operation.id)
-    const isChanged = this.#open.size > 0 || this.#order.floor.place > call.floor.place
+    const isChanged = this.#open.size > 0 || this.#order.floor.rank > call.floor.rank
     this.#end(call)
     if (isChanged) return null
     const message = 'A compare-and-swap was rejected, although the key had not changed'
@@ -144,7 +144,7 @@ export class KeyHistory {
       const message = 'A read returned a value that had been replaced before it started, or that was never written'
       return violation('reads', message, floor.by, operation)
     }
-    this.#order.end(operation, writer.floor.place + 1, { floor, isWrite: false })
+    this.#order.end(operation, writer.floor.rank + 1, { floor, isWrite: false })
     return null
   }
 
@@ -152,7 +152,7 @@ export class KeyHistory {
     const writer = writerId === null ? undefined : this.#open.get(writerId)
     const state = this.#states.get(revision)
     if (!this.#order.end(operation, revision, { floor, isWrite: false })) {
-      const message = `A read returned revision ${revision}, but it must be at least ${floor.place}`
+      const message = `A read returned revision ${revision}, but it must be at least ${floor.rank}`
       return violation('reads', message, state?.call.operation, floor.by, operation)
     }
     if (state !== undefined) {
@@ -177,12 +177,12 @@ export class KeyHistory {
   /** The key can only be missing if it was deleted, or never written, or if it may vanish. */
   #sawNothing({ floor, operation }: KeyCall): Violation | null {
     const deletions = [...this.#states]
-      .filter(([revision, { writerId }]) => revision >= floor.place && writerId === null)
+      .filter(([revision, { writerId }]) => revision >= floor.rank && writerId === null)
       .map(([revision]) => revision)
-    if (this.#missingAt >= floor.place) deletions.push(this.#missingAt)
+    if (this.#missingAt >= floor.rank) deletions.push(this.#missingAt)
     const isExplained = this.#mayVanish || [...this.#open.values()].some(({ type }) => type === 'delete')
     if (deletions.length === 0 && isExplained) {
-      this.#missingAt = floor.place + 1
+      this.#missingAt = floor.rank + 1
       deletions.push(this.#missingAt)
     }
     if (deletions.length === 0) {
@@ -197,7 +197,7 @@ export class KeyHistory {
     for (const [revision, { call }] of this.#states) {
       if (call.type !== 'swap') continue
       const { floor, operation } = call
-      const between = [...this.#states].find(([other]) => other > floor.place && other < revision)?.[1]
+      const between = [...this.#states].find(([other]) => other > floor.rank && other < revision)?.[1]
       if (between === undefined) continue
       const message = 'A compare-and-swap succeeded, although the key had changed in the meantime'
       return violation('writes', message, floor.by, between.call.operation, operation)
@@ -207,8 +207,8 @@ export class KeyHistory {
 
   #end(call: KeyCall): void {
     this.#inProgress.delete(call)
-    let oldest = this.#order.floor.place
-    for (const { floor } of this.#inProgress) oldest = Math.min(oldest, floor.place)
+    let oldest = this.#order.floor.rank
+    for (const { floor } of this.#inProgress) oldest = Math.min(oldest, floor.rank)
     for (const revision of this.#states.keys()) if (revision < oldest) this.#states.delete(revision)
   }
 

@@ -16,7 +16,7 @@ export class PairHistory {
 
   /** The highest number that was shown. */
   get number(): number {
-    return this.#orders.values.floor.place
+    return this.#orders.values.floor.rank
   }
 
   /** Returns a function that checks the response. An operation without one needs no record, because it cannot lower the number. */
@@ -26,13 +26,13 @@ export class PairHistory {
       this.#orders[space].end(operation, number, { floor: floors[space], isWrite: false })
     return (halves) => {
       for (const space of STORE_NAMES) {
-        const [number, { by, place }] = [halves[space], floors[space]]
+        const [number, { by, rank }] = [halves[space], floors[space]]
         if (number === undefined) continue
         // A cache entry may vanish, but only a later transaction can bring it back.
-        if (space === 'cache' && number === 0) raise(space, floors.values.place + 1)
-        else if (number >= place) for (const half of STORE_NAMES) raise(half, number)
+        if (space === 'cache' && number === 0) raise(space, floors.values.rank + 1)
+        else if (number >= rank) for (const half of STORE_NAMES) raise(half, number)
         else {
-          const message = `The ${NAMES[space]} was ${number}, but it must be at least ${place}`
+          const message = `The ${NAMES[space]} was ${number}, but it must be at least ${rank}`
           return violation('transactions', message, by, operation)
         }
       }

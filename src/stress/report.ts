@@ -181,7 +181,7 @@ function chartOf(run: StressRun): string {
   return `${styled('cyan', bars.join(''))} ${countText(perSecond.at(-1) ?? 0)}/s${failures}`
 }
 
-/** `foot` takes the place that is left at the end of the second column. */
+/** `foot` takes the room that is left at the end of the second column. */
 function promisesOf({ scorecard }: StressRun, foot = ''): string[] {
   const cells = Object.entries(PROMISES).map(([name, text]) => {
     const { broken, checked } = scorecard.counts[name as PromiseName]

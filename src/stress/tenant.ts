@@ -240,7 +240,7 @@ export class Tenant {
     const outcome = await this.#get(space, key, operation, { isRedis: false })
     if (outcome.type !== 'ok') return found
     const { writerId = null, revision = 0 } = outcome.value ?? {}
-    const isCorrect = writerId !== null && revision >= floor.place
+    const isCorrect = writerId !== null && revision >= floor.rank
     const message = isCorrect
       ? `${found.message}. A second read was correct, so nothing is lost`
       : `${found.message}. A second read was wrong, too, so data may be lost`
@@ -264,7 +264,7 @@ export class Tenant {
       send: ({ [space]: store }) => {
         if (type === 'delete') return store.delete(key)
         if (type === 'set') return store.set(key, value, space === 'cache' ? { ttlMs: CACHE_TTL_MS } : {})
-        return store.cas(key, { revision: call.floor.place, newValue: value })
+        return store.cas(key, { revision: call.floor.rank, newValue: value })
       },
       describe: (revision) => `revision ${revision}`,
       due,
@@ -272,7 +272,7 @@ export class Tenant {
     if (outcome.type === 'unknown') history.unknown(call)
     else if (outcome.type === 'ok') {
       const isInOrder = writes.end(operation, outcome.value, { floor, isWrite: true })
-      const message = `A write got revision ${outcome.value}, but another write already had ${floor.place}`
+      const message = `A write got revision ${outcome.value}, but another write already had ${floor.rank}`
       const found = isInOrder ? null : violation('writes', message, floor.by, operation)
       this.#judge(history, 'writes', history.wrote(call, outcome.value) ?? found)
     } else if (outcome.code === 'REVISION_MISMATCH') this.#judge(history, 'writes', history.mismatched(call))

@@ -76,5 +76,5 @@ function withoutBlock(text: string, what: string): string {
 }
 
 function invalid(file: string, message: string): ConfigError {
-  return new ConfigError(file, [{ place: null, message }])
+  return new ConfigError(file, [{ location: null, message }])
 }

@@ -36,8 +36,8 @@ describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_titl
   const panels = dashboard?.panels ?? []
 
   test('its queries use series of the catalog, according to their types', () => {
-    const faults = queriesOf(board).flatMap(({ expression, place }) =>
-      faultsOf(expression).map((fault) => `${place}: ${fault}`),
+    const faults = queriesOf(board).flatMap(({ expression, location }) =>
+      faultsOf(expression).map((fault) => `${location}: ${fault}`),
     )
     expect(faults).toEqual([])
   })

@@ -40,9 +40,9 @@ describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_titl
     const { cluster, prometheus } = busy.scraped
     const range = busy.range(STEP_SECONDS)
     const empty: string[] = []
-    for (const { expression, place } of queriesOf(board)) {
+    for (const { expression, location } of queriesOf(board)) {
       const asked = filledIn(expression, cluster.nodeIds, range.endSeconds - range.startSeconds)
-      if ((await numbersOf(prometheus, asked, range)).length === 0) empty.push(`${place}: ${asked}`)
+      if ((await numbersOf(prometheus, asked, range)).length === 0) empty.push(`${location}: ${asked}`)
     }
     expect(empty).toEqual([])
   })

@@ -148,6 +148,6 @@ test('a cursor outlasts the scans of another tenant, and long scans of its own',
     questions.remember({ entityId, space: 'value', after: Buffer.from('a') })
   const cursor = remember(1)
   for (let count = 0; count < 30_000; count += 1) remember(2)
-  for (let count = 0; count < 30_000; count += 1) await questions.placeOf(remember(1))
-  expect(await questions.placeOf(cursor)).toMatchObject({ entityId: 1 })
+  for (let count = 0; count < 30_000; count += 1) await questions.bookmarkOf(remember(1))
+  expect(await questions.bookmarkOf(cursor)).toMatchObject({ entityId: 1 })
 })

@@ -54,7 +54,7 @@ export class FaultSchedule {
   }
 
   start(): void {
-    for (const node of this.#nodes) node.crashesAtRarePlaces = true
+    for (const node of this.#nodes) node.crashesInRareSituations = true
     this.#clock.after(this.#random.int(PAUSE_BETWEEN_MS_MAX), () => this.#next())
   }
 
@@ -74,7 +74,7 @@ export class FaultSchedule {
     this.#network.heal()
     this.#network.setFaults({ dropRate: 0, duplicateRate: 0, reorderRate: 0, disconnectRate: 0, latencyMsMax: 5 })
     for (const node of this.#nodes) {
-      node.crashesAtRarePlaces = false
+      node.crashesInRareSituations = false
       node.diskDelayMs = 0
       node.disk.clear()
       // The node's own data may have grown so much that its disk still counts as short of space.

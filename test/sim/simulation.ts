@@ -3,7 +3,7 @@
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
-import { THRESHOLDS } from '../../src/redis/executor/room.ts'
+import { THRESHOLDS } from '../../src/redis/executor/ceiling.ts'
 import { areCopiesSettled, findCopyMismatch, findNeedlessLoss } from './checks/cache-copies.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
 import { cacheEntries } from './clients/cache-entries.ts'

@@ -118,7 +118,7 @@ export async function ensureOwnConfig(host: string): Promise<void> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST' && existsSync(OWN_CONFIG_PATH)) return
     const hint = 'Start insid in a directory where it can store data.'
-    throw new ConfigError(OWN_CONFIG_PATH, [{ place: null, message: messageOf(error), hint }])
+    throw new ConfigError(OWN_CONFIG_PATH, [{ location: null, message: messageOf(error), hint }])
   }
 }
 

@@ -167,6 +167,6 @@ function withPosition(
 ): CommandResult {
   const position = result.details?.['operation']
   if (typeof position !== 'number') return result
-  const places = txn[branch].flatMap((part, at) => (isIncluded(part) ? [at] : []))
-  return rejected(result.code, { ...result.details, operation: places[position] ?? position })
+  const positions = txn[branch].flatMap((part, at) => (isIncluded(part) ? [at] : []))
+  return rejected(result.code, { ...result.details, operation: positions[position] ?? position })
 }

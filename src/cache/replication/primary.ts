@@ -69,7 +69,7 @@ const RETAINED_SHARE_MAX = 0.25
 const RESULTS_SHARE_MAX = 0.25
 
 export interface CachePrimaryDeps
-  extends Omit<CacheState, 'place' | 'storedCache'>, Omit<InSyncDeps, 'retainedBytesMax'> {
+  extends Omit<CacheState, 'residence' | 'storedCache'>, Omit<InSyncDeps, 'retainedBytesMax'> {
   readonly evicts: boolean
   /** Runs one change of this node's copy at a time. */
   readonly exclusively: <Result>(work: () => Promise<Result>) => Promise<Result>

@@ -5,7 +5,7 @@ import { flag } from '../flags.ts'
 
 const NODE = parameter('<node>', 'The name of the node.')
 const ADDRESS = parameter('<raft_address>', 'host:port of its Raft listener.')
-const PLACE = parameter('<location>', 'The directory, or s3://BUCKET/PREFIX/.', { content: 'path' })
+const LOCATION = parameter('<location>', 'The directory, or s3://BUCKET/PREFIX/.', { content: 'path' })
 
 const PLAN = flag('--plan', 'Dry run: show what would happen without changing anything.')
 const INCARNATION = flag('--incarnation <text>', 'Which incarnation of the node, if it has several.')
@@ -128,7 +128,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster archive': {
     summary: 'Keep copying the log to the backups, so that you can restore any point in time.',
     details: 'Runs until it is stopped, and retries after errors. The next run continues where this one ended.',
-    args: [PLACE],
+    args: [LOCATION],
     failure: 'Archiving the log failed',
     examples: { 'insic --root cluster archive /backups/': 'writes to /backups/log/ every five seconds' },
     load: async () => (await import('../actions/log-archive.ts')).archiveLog,
@@ -137,7 +137,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     summary: 'List the backups in a directory or bucket, newest last.',
     details:
       'Lists the backups of all clusters and does not contact any node. To test that a backup can be restored, use insid verify-backup.',
-    args: [PLACE],
+    args: [LOCATION],
     access: 'nothing',
     failure: 'The backups could not be listed',
     examples: { 'insic cluster backups /backups/': 'shows their name, size and age' },
@@ -147,7 +147,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     summary: 'Delete the oldest backups of a cluster from a directory or bucket.',
     details:
       'Does not contact any node. Run insid verify-backup first, so that old backups are deleted only if the newest one works.',
-    args: [PLACE],
+    args: [LOCATION],
     flags: [
       flag('--keep <count>', 'How many backups to keep.', { type: 'integer' }),
       flag('--cluster <id>', 'The first few characters of a cluster ID, if there are backups of several clusters.'),

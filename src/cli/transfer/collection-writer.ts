@@ -118,7 +118,7 @@ export class CollectionWriter {
             draft.problem =
               hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
           else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
-          else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.place}: ${message}`)
+          else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.location}: ${message}`)
           else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0)
             this.#leftOut.add('pending_but_deleted_stream_entry', draft.key)
         }

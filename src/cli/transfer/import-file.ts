@@ -63,7 +63,7 @@ type Members = Readonly<Record<string, unknown>>
 /** An entry to store. */
 export interface ImportedEntry extends Pick<ObjectText, 'linesBefore'> {
   /** Its line and key, for errors. */
-  readonly place: string
+  readonly location: string
   readonly key: string
   readonly keyEncoding?: KeyEncoding | undefined
   readonly db?: number | undefined
@@ -100,9 +100,9 @@ export async function* entriesIn(
 ): AsyncGenerator<ImportedEntry> {
   for await (const { members, line, linesBefore } of recordsIn(chunks, skippedLines, columns)) {
     const key = memberFinder(members)('key')
-    const place = `line ${line}${typeof key === 'string' ? `: key ${JSON.stringify(shortKey(key))}` : ''}`
-    const fields = parseEntry(members, place)
-    if (fields !== undefined) yield { ...fields, place, linesBefore }
+    const location = `line ${line}${typeof key === 'string' ? `: key ${JSON.stringify(shortKey(key))}` : ''}`
+    const fields = parseEntry(members, location)
+    if (fields !== undefined) yield { ...fields, location, linesBefore }
   }
 }
 
@@ -179,7 +179,7 @@ function parseObject(bytes: Buffer, line: number): readonly Members[] {
 }
 
 /** Undefined for a string that has expired. A collection is still returned, because its earlier parts must be discarded. */
-function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' | 'linesBefore'> | undefined {
+function parseEntry(json: Members, location: string): Omit<ImportedEntry, 'location' | 'linesBefore'> | undefined {
   try {
     if (json['type'] === 'string') throw new Error('the list does not have this long value. Use "insic export"')
     const part = json['type'] === undefined ? undefined : parsePart(json)
@@ -205,7 +205,7 @@ function parseEntry(json: Members, place: string): Omit<ImportedEntry, 'place' |
     const leftMs = leftUntil(expiresAt)
     return leftMs > 0 || part !== undefined ? { ...entry, ttlMs: leftMs, expiresMs: Date.parse(expiresAt) } : undefined
   } catch (error) {
-    throw invalidArgument(`${place}: ${messageOf(error)}`)
+    throw invalidArgument(`${location}: ${messageOf(error)}`)
   }
 }
 

@@ -112,7 +112,7 @@ const entryOf = (key: Buffer, ttlMs: number, readMs: number, leftOut: LeftOut): 
   encoding: undefined,
   ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : Math.min(ttlMs, TTL_MS_MAX),
   expiresMs: ttlMs === REDIS_NEVER_MS ? undefined : readMs + Math.min(ttlMs, TTL_MS_MAX),
-  place: `key ${JSON.stringify(shortKey(key))}`,
+  location: `key ${JSON.stringify(shortKey(key))}`,
   linesBefore: 0,
   leaveOut: () => leftOut.add('value_too_large', key),
 })

@@ -206,7 +206,7 @@ async function send(
     if (!isEntryError(error)) throw error
     if (others.length === 0) {
       if (error.code === 'VALUE_TOO_LARGE' || error.facts.status === 413) return sendLong(databases, first, signal)
-      error.message = `${first.place}: ${error.message}`
+      error.message = `${first.location}: ${error.message}`
       throw error
     }
     // The response does not always say which entry is invalid.
@@ -218,10 +218,10 @@ async function send(
 
 /** Redis commands can store larger values than the other routes. */
 async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: AbortSignal): Promise<PlacedEntry[]> {
-  const { space, db = STANDARD_DATABASE[space], encoding, leaveOut, place, ttlMs, value } = entry
+  const { space, db = STANDARD_DATABASE[space], encoding, leaveOut, location, ttlMs, value } = entry
   const key = decodeKey(entry.key, entry.keyEncoding ?? null)
   if (key === undefined || !entry.key.isWellFormed() || !value.isWellFormed())
-    throw new ClientError('INVALID_ARGUMENT', `${place}: the key or the value is not encoded correctly`)
+    throw new ClientError('INVALID_ARGUMENT', `${location}: the key or the value is not encoded correctly`)
   const command = [
     'SET',
     key,
@@ -235,7 +235,7 @@ async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: A
   if (!(reply instanceof Error)) return [entry]
   const isTooLarge = TOO_LARGE.test(reply.message)
   if (!isTooLarge || leaveOut === undefined)
-    throw new ClientError(isTooLarge ? 'VALUE_TOO_LARGE' : 'COMMAND_FAILED', `${place}: ${reply.message}`)
+    throw new ClientError(isTooLarge ? 'VALUE_TOO_LARGE' : 'COMMAND_FAILED', `${location}: ${reply.message}`)
   leaveOut()
   return []
 }
@@ -263,7 +263,7 @@ async function sendBatch(insi: InsiClient, entries: readonly PlacedEntry[], sign
   const results = await insi.transactions.batch(operations, { signal })
   for (const [at, entry] of entries.entries()) {
     if (results[at]?.errorType === 'WRONG_TYPE') await sendOne(insi, entry, signal)
-    else if (results[at]?.ok === false) throw new Error(`${entry.place} was rejected: ${results[at].message}`)
+    else if (results[at]?.ok === false) throw new Error(`${entry.location} was rejected: ${results[at].message}`)
   }
 }
 

@@ -42,8 +42,8 @@ function checkField(access: Access, source: Fields, { name, required, type }: Re
 
 function checkVariants(caller: Caller, source: Fields, field: RequestField): void {
   if (source.get(field.name) === undefined) return
-  for (const { place, source: element, variant } of eachVariant(source, field, field.name)) {
-    locating(place, () => {
+  for (const { location, source: element, variant } of eachVariant(source, field, field.name)) {
+    locating(location, () => {
       const space = variant.fields.find(({ type }) => type === 'space')
       const access = requireAccess(caller, { needs: variant.needs, space: space && spaceField(element, space.name) })
       const scope = keyScopeOf(element, variant)

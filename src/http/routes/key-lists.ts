@@ -140,7 +140,7 @@ export function keysHandler(
   )
 }
 
-/** Each stored prefix, with the place that the key `after` would have there. */
+/** Each stored prefix, with the position that the key `after` would have there. */
 function rangesOf(scope: KeyScope, prefix: Buffer, after: Buffer | null) {
   checkCursor(after, prefix)
   const rest = after && nameOf(after).subarray(prefix.length)

@@ -9,36 +9,36 @@ const KEY_BYTES_PER_CURSOR = 1024
 const KEPT_SHARE = 0.9
 
 /** A scan continues after this key. */
-export interface ScanPlace {
+export interface ScanBookmark {
   readonly entityId: EntityId
   readonly space: Space
   readonly after: Buffer
 }
 
-const weightOf = ({ after }: ScanPlace): number => Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR)
+const weightOf = ({ after }: ScanBookmark): number => Math.ceil((after.length + 1) / KEY_BYTES_PER_CURSOR)
 
 export class Cursors {
-  readonly #places = new Map<number, ScanPlace>()
+  readonly #bookmarks = new Map<number, ScanBookmark>()
   readonly #tenants = new Map<EntityId, { readonly used: Set<number>; readonly unused: Set<number>; weight: number }>()
   #weight = 0
 
-  add(cursor: number, place: ScanPlace): void {
-    if (this.#places.has(cursor)) return
+  add(cursor: number, bookmark: ScanBookmark): void {
+    if (this.#bookmarks.has(cursor)) return
     while (this.#weight >= CURSORS_MAX) this.#forgetSome()
-    const own = this.#tenants.get(place.entityId) ?? { used: new Set(), unused: new Set(), weight: 0 }
-    this.#tenants.set(place.entityId, own)
+    const own = this.#tenants.get(bookmark.entityId) ?? { used: new Set(), unused: new Set(), weight: 0 }
+    this.#tenants.set(bookmark.entityId, own)
     // A small buffer from the shared pool would keep a much larger one in memory.
-    this.#places.set(cursor, { ...place, after: Buffer.alloc(place.after.length, place.after) })
+    this.#bookmarks.set(cursor, { ...bookmark, after: Buffer.alloc(bookmark.after.length, bookmark.after) })
     own.unused.add(cursor)
-    own.weight += weightOf(place)
-    this.#weight += weightOf(place)
+    own.weight += weightOf(bookmark)
+    this.#weight += weightOf(bookmark)
   }
 
-  use(cursor: number): ScanPlace | undefined {
-    const place = this.#places.get(cursor)
-    const own = place && this.#tenants.get(place.entityId)
+  use(cursor: number): ScanBookmark | undefined {
+    const bookmark = this.#bookmarks.get(cursor)
+    const own = bookmark && this.#tenants.get(bookmark.entityId)
     if (own?.unused.delete(cursor) === true) own.used.add(cursor)
-    return place
+    return bookmark
   }
 
   #forgetSome(): void {
@@ -47,9 +47,9 @@ export class Cursors {
     for (const cursors of [own.used, own.unused]) {
       for (const cursor of cursors) {
         if (own.weight <= keptWeight) break
-        const weight = weightOf(must(this.#places.get(cursor), 'each cursor has a place'))
+        const weight = weightOf(must(this.#bookmarks.get(cursor), 'each cursor has a bookmark'))
         cursors.delete(cursor)
-        this.#places.delete(cursor)
+        this.#bookmarks.delete(cursor)
         own.weight -= weight
         this.#weight -= weight
       }

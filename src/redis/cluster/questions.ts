@@ -8,7 +8,7 @@ import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { Pace } from '../protocol/pace.ts'
 import { Cursors } from './cursors.ts'
-import type { ScanPlace } from './cursors.ts'
+import type { ScanBookmark } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './loaded-scripts.ts'
 
@@ -62,7 +62,7 @@ function questionOf(json: string): Question {
   return value as Question
 }
 
-const PLACE = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
+const BOOKMARK = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
 /** Earlier releases send no `patterns`. */
 const COUNTS = object({
   // There can be too many to check in one turn.
@@ -100,17 +100,17 @@ export class ClusterQuestions {
   }
 
   /** Returns the cursor from which any node continues. */
-  remember(place: ScanPlace): number {
+  remember(bookmark: ScanBookmark): number {
     const cursor = Buffer.from(this.#deps.random.bytes(CURSOR_BYTES)).readUIntBE(0, CURSOR_BYTES) + 1
-    this.cursors.add(cursor, place)
+    this.cursors.add(cursor, bookmark)
     return cursor
   }
 
   /** Undefined if the node that returned the cursor is gone or has forgotten it. */
-  async placeOf(cursor: number): Promise<ScanPlace | undefined> {
+  async bookmarkOf(cursor: number): Promise<ScanBookmark | undefined> {
     const own = this.cursors.use(cursor)
     if (own !== undefined) return own
-    const [found] = await this.#askAll({ cursor }, PLACE)
+    const [found] = await this.#askAll({ cursor }, BOOKMARK)
     return found && { ...found, after: Buffer.from(found.after, 'base64') }
   }
 
@@ -183,8 +183,8 @@ export class ClusterQuestions {
       this.#scripts.forget(question.forgetScriptsOf)
       return 'null'
     }
-    const place = this.cursors.use(question.cursor)
-    return JSON.stringify(place === undefined ? null : { ...place, after: place.after.toString('base64') })
+    const bookmark = this.cursors.use(question.cursor)
+    return JSON.stringify(bookmark === undefined ? null : { ...bookmark, after: bookmark.after.toString('base64') })
   }
 
   /** Undefined if no answer comes in time, or one of another shape, such as null from a node that does not know. */

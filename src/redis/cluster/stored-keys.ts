@@ -105,13 +105,13 @@ export async function scanPage(
 ): Promise<Page & { readonly cursor: number; readonly after: Buffer }> {
   const { caller, database, questions } = lists
   const owner = { entityId: caller.entityId, space: database.space }
-  const place = cursor === 0 ? undefined : await questions.placeOf(cursor)
+  const bookmark = cursor === 0 ? undefined : await questions.bookmarkOf(cursor)
   const isOwn =
-    place?.entityId === owner.entityId &&
-    place.space === owner.space &&
-    databaseOfKey(place.space, place.after).number === database.number
+    bookmark?.entityId === owner.entityId &&
+    bookmark.space === owner.space &&
+    databaseOfKey(bookmark.space, bookmark.after).number === database.number
   if (cursor !== 0 && !isOwn) throw new RedisError(OLD_CURSOR)
-  const after = place?.after ?? NO_BYTES
+  const after = bookmark?.after ?? NO_BYTES
   const page = await pageOf(lists, { pattern, after, limit })
   return { ...page, after, cursor: page.last === null ? 0 : questions.remember({ ...owner, after: page.last }) }
 }

@@ -143,11 +143,11 @@ function range(call: Call, args: readonly string[], fixed?: { by: By; isReversed
 const rangeCommand = (by: By, isReversed: boolean): Command =>
   command(-4, 'get', (call, args) => range(call, args, { by, isReversed }))
 
-const countCommand = (by: By, route: 'delete' | 'get'): Command =>
-  command(4, route, (call, args) => {
+const countCommand = (by: By, access: 'delete' | 'get'): Command =>
+  command(4, access, (call, args) => {
     const { end, set, start } = find(call, by, args)
     call.out.integer(end - start)
-    if (route === 'get') return
+    if (access === 'get') return
     set.deleteRange(start, end)
     call.notify(`zremrange${by === 'RANK' ? 'byrank' : lower(by)}`, args[0], end - start)
   })

@@ -8,7 +8,7 @@ import { ReplyWriter, isNull } from '../protocol/reply-writer.ts'
 import { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
 import { readLocally } from './local-read.ts'
-import { routeFor } from './request.ts'
+import { wayFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 
 /** Keys that a client can wait for. */
@@ -51,7 +51,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
 }
 
 function attempt(errand: Errand, request: Request, isWanted: () => boolean): Promise<Reply> {
-  if (routeFor(request) === 'job')
+  if (wayFor(request) === 'job')
     return errand.jobs.run({ ...jobOf(errand, [partOf(request)]), isWanted }).then(replyOf, asError)
   return new Promise(
     (resolve, reject) => void readLocally({ ...errand, answer: (_, reply) => resolve(reply) }, [request]).catch(reject),

@@ -10,7 +10,7 @@ import { CollectionCall } from '../executor/collection-call.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
 import type { Answer, Question } from '../executor/formats.ts'
 import { Overlay } from '../executor/overlay.ts'
-import { ENTRY_ROOM } from '../executor/room.ts'
+import { ENTRY_CEILING } from '../executor/ceiling.ts'
 import { textsOf } from '../protocol/arguments.ts'
 import { NoRoom } from '../protocol/errors.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -72,7 +72,7 @@ export class BriefReads {
 
   #newOverlay(): Overlay {
     const nowMs = this.#connection.deps.services.clock.nowMs()
-    const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, room: ENTRY_ROOM, idStart: Buffer.alloc(0), records: [] }
+    const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, ceiling: ENTRY_CEILING, idStart: Buffer.alloc(0), records: [] }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
     overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
     return overlay

@@ -1,4 +1,4 @@
-// The route for writes that the state machine can apply without the executor.
+// The way for writes that the state machine can apply without the executor.
 import { InsiError } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'

@@ -1,4 +1,4 @@
-// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its route, writes its reply and counts it.
+// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its way, writes its reply and counts it.
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -20,7 +20,7 @@ import { jobOf, replyOf, runJobs } from './job.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
 import { admit, charge, ratePerSecondOf } from './rate-limits.ts'
-import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, routeFor } from './request.ts'
+import { REPLY_BYTES_AT_ONCE, contextOf, prepare, requireDatabase, wayFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
@@ -137,7 +137,7 @@ export class Dispatcher implements Dispatching {
         const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
-        await this.#route(group)
+        await this.#sendOnItsWay(group)
       } catch (error) {
         for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
@@ -163,7 +163,7 @@ export class Dispatcher implements Dispatching {
     return groupAt(requests, start, hasBegun ? ratePerSecondOf(this.#connection) : Infinity)
   }
 
-  /** Waits for the rate limits. If a route has stopped halfway, or many replies are waiting, the client first has to read those. */
+  /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
   #admit(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
     const connection = this.#connection
     const wait = () => admit(connection, requests)?.then(() => this.#meter.onAdmitted())
@@ -175,7 +175,7 @@ export class Dispatcher implements Dispatching {
   }
 
   /** Answers the first requests of a group. */
-  #route(group: readonly Request[]): Promise<void> | void {
+  #sendOnItsWay(group: readonly Request[]): Promise<void> | void {
     const first = must(group[0], 'a group is not empty')
     const { args, command, context } = first
     if (command.access === 'deleteRange') return runFlush(this.#errand, first)
@@ -187,7 +187,7 @@ export class Dispatcher implements Dispatching {
     const wait = waitOf(command, args)
     // The time that a client has blocked is not latency.
     if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
-    if (routeFor(first) === 'read') return this.#meter.traced(() => readLocally(errand, group))
+    if (wayFor(first) === 'read') return this.#meter.traced(() => readLocally(errand, group))
     if (!group.every(isDirect)) return runJobs(errand, group)
     return this.#meter
       .traced(() => writeDirectly(errand, group))

@@ -1,4 +1,4 @@
-// Runs a transaction on one route. The commands that only concern the connection run afterward.
+// Runs a transaction in one of the three ways. The commands that only concern the connection run afterward.
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'

@@ -1,4 +1,4 @@
-// Cuts a pipeline into groups of commands that take a route together.
+// Cuts a pipeline into groups of commands that go the same way together.
 import { must } from '../../base/assert.ts'
 import {
   OPERATIONS_BYTES_MAX,
@@ -7,7 +7,7 @@ import {
 } from '../../contract/limits.ts'
 import { COMMANDS } from '../commands/table.ts'
 import { word } from '../protocol/arguments.ts'
-import { routeFor } from './request.ts'
+import { wayFor } from './request.ts'
 import type { Request } from './request.ts'
 
 /** More reads in a row are faster on their own than as a part of the writes around them. */
@@ -15,7 +15,7 @@ const READS_BETWEEN_WRITES_MAX = 64
 /** Arguments of commands that share a commit. The rest of it is for what each operation adds. */
 const GROUP_BYTES_MAX = OPERATIONS_BYTES_MAX / 2
 
-/** Whether a command can share a route with others. */
+/** Whether a command can be in a group with others. */
 export function isGroupable([name]: readonly Buffer[]): boolean {
   const one = COMMANDS.get(word(name))
   return one !== undefined && one.access !== null && (one.serve ?? one.list ?? one.wait) === undefined
@@ -23,7 +23,7 @@ export function isGroupable([name]: readonly Buffer[]): boolean {
 
 /** The group that begins with the request at `start`. */
 export function groupAt(requests: readonly Request[], start: number, operationsMax: number): readonly Request[] {
-  const isReading = routeFor(must(requests[start], 'it is in range')) === 'read'
+  const isReading = wayFor(must(requests[start], 'it is in range')) === 'read'
   const countMax = isReading ? PROCESSED_OPERATIONS_PER_ENTITY_MAX : REDIS_COMMANDS_AT_ONCE_MAX
   let [end, count, sizeBytes] = [start + 1, 0, 0]
   for (let at = start; at - end <= READS_BETWEEN_WRITES_MAX; at += 1) {
@@ -31,7 +31,7 @@ export function groupAt(requests: readonly Request[], start: number, operationsM
     if (request?.error !== null) break
     count += request.plan?.operations.length ?? 1
     for (const { length } of request.args) sizeBytes += length
-    const onlyReading = routeFor(request) === 'read'
+    const onlyReading = wayFor(request) === 'read'
     if (count > Math.min(countMax, operationsMax) || sizeBytes > GROUP_BYTES_MAX || (isReading && !onlyReading)) break
     if (onlyReading === isReading) end = at + 1
   }

@@ -1,4 +1,4 @@
-// The route through the executor, for scripts, changes of collections, and the commands between them.
+// The way through the executor, for scripts, changes of collections, and the commands between them.
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'

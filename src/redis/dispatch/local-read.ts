@@ -1,4 +1,4 @@
-// The route for reads, which the client's own node answers. Long ones run in a thread.
+// The way for reads, which the client's own node answers. Long ones run in a thread.
 import { asError } from '../../base/errors.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'

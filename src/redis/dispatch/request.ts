@@ -1,4 +1,4 @@
-// Prepares a command for its route: finds it in the table, plans it, and checks the caller's permissions.
+// Prepares a command for its way: finds it in the table, plans it, and checks the caller's permissions.
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
@@ -34,7 +34,7 @@ export interface Request {
 /** Encoded, or as the results of a plan's operations. */
 export type Reply = Buffer | Error | readonly CommandResult[]
 
-/** What a route needs to run requests. */
+/** What each way needs to run requests. */
 export interface Errand {
   readonly connection: RedisConnection
   readonly caller: Caller
@@ -106,8 +106,8 @@ export function requireDatabase({ hasDatabase, transaction }: RedisConnection, {
   if (!hasDatabase && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(NO_DATABASE)
 }
 
-/** The route that a request takes when it is alone. */
-export function routeFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
+/** The way that a request goes when it is alone. */
+export function wayFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
   if (plan === null) return (command.run ?? command.plan) !== undefined && command.access === 'get' ? 'read' : 'job'
   return plan.operations.every(isRead) ? 'read' : 'direct'
 }

@@ -26,7 +26,7 @@ import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
 import { Flush } from './flush.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
-import type { Answer, Effects, Engine, Found, Place, Pool, Question, Room, TokenTime, Work } from './formats.ts'
+import type { Answer, Effects, Engine, Found, Place, Pool, Question, Ceiling, TokenTime, Work } from './formats.ts'
 
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
@@ -43,7 +43,7 @@ type SeededWork = Work & { readonly seed: number }
 interface Allowance {
   readonly jobCountMax: number
   readonly pool: Pool
-  readonly room: Room
+  readonly ceiling: Ceiling
   /** Whether a job without room could run again under a lock. */
   readonly canLock: boolean
   /** Undefined for API keys. */
@@ -78,7 +78,7 @@ export class Attempt {
   }
 
   async run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
-    const { room } = allowance
+    const { ceiling } = allowance
     const { reader } = this.#deps
     const { entityId } = this.#caller
     const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(entityId).splitRevision
@@ -93,7 +93,7 @@ export class Attempt {
       }
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
-      const removals = room.isLarge ? [] : await flush.removals(room)
+      const removals = ceiling.isLarge ? [] : await flush.removals(ceiling)
       // Only a large commit changes both spaces with an entry that can also have an audit record.
       const needsLock = flush.spaces.size > 1 && requests[0]?.auditOrigin !== '' && allowance.canLock
       if (removals === null || needsLock) return { ...effects, hasNoRoom: true }
@@ -103,7 +103,7 @@ export class Attempt {
     }
   }
 
-  async #run(requests: readonly SeededWork[], { jobCountMax, pool, room, time }: Allowance): Promise<Effects> {
+  async #run(requests: readonly SeededWork[], { jobCountMax, pool, ceiling, time }: Allowance): Promise<Effects> {
     const { config, engine, random } = this.#deps
     const isFrozen = this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true
     // A head from this thread could be newer than the pages that the other one finds.
@@ -118,7 +118,7 @@ export class Attempt {
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
       jobCountMax,
       isBrief: time?.isBrief === true,
-      room,
+      ceiling,
       events: config.events,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
       isFrozen,
@@ -191,7 +191,7 @@ export class Attempt {
   async commitInParts(
     effects: Effects,
     request: Work,
-    room: Room,
+    ceiling: Ceiling,
     { receipt, reply }: { readonly receipt: Parameters<LargeCommits['decide']>[2]; readonly reply: Buffer },
   ): Promise<boolean> {
     const { largeCommits } = this.#deps.services
@@ -203,7 +203,7 @@ export class Attempt {
       const removalCount = await largeCommits.stageRemovals(
         lock,
         one.space,
-        this.#flush?.partsIn(one.space, room) ?? [],
+        this.#flush?.partsIn(one.space, ceiling) ?? [],
       )
       const addedBytes = Math.max(0, Math.ceil(this.#withoutFlushed(effects.addedBytes)[one.space]))
       all.push({
@@ -282,9 +282,9 @@ export class Attempt {
     if (question.type === 'cursor')
       return { type: 'cursor', cursor: questions.remember({ entityId, space: question.space, after: question.key }) }
     if (question.type === 'member') {
-      const place = await questions.placeOf(question.cursor)
-      if (place?.entityId !== entityId) throw new RedisError(OLD_CURSOR)
-      return { type: 'member', key: place.after }
+      const bookmark = await questions.bookmarkOf(question.cursor)
+      if (bookmark?.entityId !== entityId) throw new RedisError(OLD_CURSOR)
+      return { type: 'member', key: bookmark.after }
     }
     const { database, grants } = question
     const snapshot = await this.#snapshotOf(database.space)

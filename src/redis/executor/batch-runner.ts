@@ -16,13 +16,13 @@ import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
 import type { ClaimDeps } from './batch-claim.ts'
-import type { Room } from './formats.ts'
+import type { Ceiling } from './formats.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
 import { nameOfRequest } from './receipts.ts'
 import type { Receipts, ReceiptsDeps } from './receipts.ts'
 import type { Ending, RequestState } from './request-state.ts'
-import { roomOf } from './room.ts'
+import { ceilingOf } from './ceiling.ts'
 
 const JOBS_PER_BATCH_MAX = 512
 /** Keys can also expire under a claim. */
@@ -116,7 +116,7 @@ export class BatchRunner {
       const effects = await attempt.run(open, {
         jobCountMax,
         pool: poolOf(first),
-        room: this.#roomOf(run),
+        ceiling: this.#ceilingOf(run),
         canLock: this.#hasLargeCommits,
         time: first.time,
       })
@@ -181,15 +181,15 @@ export class BatchRunner {
 
   /** Resolves with the outcome if it has been committed. With a lock, the only conflict is a receipt of an earlier attempt. */
   async #attemptLarge(run: Run, one: Pending, lock: OpenCommit | null): Promise<Buffer | Ending> {
-    const [pool, room] = [run.state.size === 'huge' ? 'huge' : 'large', this.#roomOf(run)] as const
+    const [pool, ceiling] = [run.state.size === 'huge' ? 'huge' : 'large', this.#ceilingOf(run)] as const
     const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
-    const effects = await attempt.run([one], { jobCountMax: 1, pool, room, canLock: false, time: one.time })
+    const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = must(effects.outcomes[0]?.[0], 'it has run')
     this.#deps.services.keyReads.add(one.request.entityId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])
-      : attempt.commitInParts(effects, one, room, this.#receipts.ofLargeJob(one.request, outcome)))
+      : attempt.commitInParts(effects, one, ceiling, this.#receipts.ofLargeJob(one.request, outcome)))
     return isCommitted ? outcome : { type: 'conflict' }
   }
 
@@ -197,9 +197,13 @@ export class BatchRunner {
     return this.#deps.replicator.channel.commandVersion >= LARGE_COMMITS_VERSION
   }
 
-  #roomOf({ batch: [{ isLocal, isReader }], state: { size } }: Run): Room {
+  #ceilingOf({ batch: [{ isLocal, isReader }], state: { size } }: Run): Ceiling {
     const { services, thresholds } = this.#deps
-    return roomOf({ size, isLocal, canLock: !isReader && this.#hasLargeCommits }, services.commandBytesMax, thresholds)
+    return ceilingOf(
+      { size, isLocal, canLock: !isReader && this.#hasLargeCommits },
+      services.commandBytesMax,
+      thresholds,
+    )
   }
 }
 

@@ -4,7 +4,7 @@ import { must } from '../../base/assert.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { Lua } from '../lua/lua.ts'
-import { ENTRY_ROOM } from './room.ts'
+import { ENTRY_CEILING } from './ceiling.ts'
 import { Garbage } from './garbage.ts'
 import { runBatch } from './run-batch.ts'
 import { bufferOf, movable } from './thread-messages.ts'
@@ -39,7 +39,7 @@ function serve(readValue?: ReadValue): void {
     const { system, user } = process.threadCpuUsage(before)
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })
     // Its memory never shrinks.
-    if (lua.sizeBytes > ENTRY_ROOM.memoryBytesMax) lua = new Lua()
+    if (lua.sizeBytes > ENTRY_CEILING.memoryBytesMax) lua = new Lua()
     if (garbage !== null) setImmediate(() => garbage.onIdle())
   })
   parentPort?.postMessage('ready')

@@ -5,7 +5,7 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { CommitParts, workBytesOf } from './commit-parts.ts'
 import type { ChangedRecord } from './effects.ts'
-import type { Effects, Place, Room } from './formats.ts'
+import type { Effects, Place, Ceiling } from './formats.ts'
 
 const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false }
 
@@ -30,7 +30,7 @@ export class Flush {
   }
 
   /** For an ordinary commit. Null if they do not fit into it. */
-  async removals({ changedBytesMax, keyCountMax }: Room): Promise<ChangedRecord[] | null> {
+  async removals({ changedBytesMax, keyCountMax }: Ceiling): Promise<ChangedRecord[] | null> {
     const all: ChangedRecord[] = []
     let workBytes = 0
     for await (const some of this.#removalsIn(this.#effects.flushed)) {
@@ -44,8 +44,8 @@ export class Flush {
   }
 
   /** For a large commit. */
-  async *partsIn(space: Space, room: Room): AsyncGenerator<Buffer> {
-    const parts = new CommitParts({ nowMs: this.#nowMs, room })
+  async *partsIn(space: Space, ceiling: Ceiling): AsyncGenerator<Buffer> {
+    const parts = new CommitParts({ nowMs: this.#nowMs, ceiling })
     for await (const some of this.#removalsIn(this.#effects.flushed.filter((one) => one.space === space))) {
       for (const removal of some) parts.add(...removal)
       yield* parts.take()

@@ -244,7 +244,7 @@ export type Found = ValueOf<typeof found>
 
 export const SEED_COUNT = 2 ** 31
 
-const room = struct({
+const ceiling = struct({
   /** It has one job, whose keys are locked or in a snapshot. Its changes are cut into parts. */
   isLarge: boolean,
   /** That one log entry reads or changes. */
@@ -258,7 +258,7 @@ const room = struct({
   replyBytesMax: uint,
   partRecordsMax: uint,
 })
-export type Room = ValueOf<typeof room>
+export type Ceiling = ValueOf<typeof ceiling>
 
 export const batchFormat = payloadOf(
   'a batch',
@@ -272,7 +272,7 @@ export const batchFormat = payloadOf(
     jobCountMax: uint,
     /** A job that takes more than a moment has no room. */
     isBrief: boolean,
-    room,
+    ceiling,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),
     /** The IDs of new collections begin with these random bytes. */
     idStart: buffer,

@@ -75,7 +75,7 @@ export class JobRun {
     const scope: Scope = { number, isScript: false, isReadOnly: false }
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
-    const { replyBytesMax } = this.#parts.batch.room
+    const { replyBytesMax } = this.#parts.batch.ceiling
     let sizeBytes = 0
     return commands.map(({ args, text }) => {
       try {
@@ -155,7 +155,7 @@ export class JobRun {
     }
     if (access === null || (list ?? run) === undefined) throw new RedisError(cannotCall(entry.name))
     if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
-    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch.room]
+    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch.ceiling]
     if (run === undefined) {
       const open = (number = context.number) => {
         const space = context.spaceOf(number)

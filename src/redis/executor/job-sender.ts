@@ -143,12 +143,12 @@ export class JobSender {
   /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
   #inSlowTurn<Result>(
     { caller, checkClient }: Submitted,
-    place: 'here' | 'leader',
+    destination: 'here' | 'leader',
     work: () => Promise<Result>,
   ): Promise<Result> {
     const { entityId, tokenId } = caller
     if (tokenId === undefined) return work()
-    const [own, shared] = [`${place} ${tokenId}`, `${place} ${entityId} ${mayWriteKeys(caller)}`]
+    const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${entityId} ${mayWriteKeys(caller)}`]
     const mustWait = !this.#slowTurns.isFree(own) || !this.#slowTurns.isFree(shared)
     return this.#slowTurns.run(own, () =>
       this.#slowTurns.run(shared, () => {

@@ -30,7 +30,7 @@ export function runOperations(overlay: Overlay, operations: readonly PlannedOper
         operations
           .slice(at, at + PREPARED_COUNT)
           .filter((one) => one.op !== 'publish')
-          .filter((one) => one.op === 'update' || overlay.batch.room.isLarge),
+          .filter((one) => one.op === 'update' || overlay.batch.ceiling.isLarge),
       )
     if (operation.op === 'publish') {
       overlay.publish(operation)
@@ -54,7 +54,7 @@ export function storeString(overlay: Overlay, { key, space }: Place, payload: Bu
   overlay.notifyIfNew({ key, space })
   if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
   // A large commit keeps earlier releases away, which cannot read it.
-  if (!overlay.batch.room.isLarge) throw new NoRoom()
+  if (!overlay.batch.ceiling.isLarge) throw new NoRoom()
   const collection = writeLong(emptyState('string'), overlay.pagesOf(space), 0, payload)
   overlay.store(space, key, { payload: NO_BYTES, expiresAtMs, collection })
 }

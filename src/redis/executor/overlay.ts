@@ -40,7 +40,7 @@ interface Read {
   readonly content: Content | undefined
 }
 
-type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'room'>
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'ceiling'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
@@ -91,7 +91,7 @@ export class Overlay {
     return (
       this.hasFlushed ||
       this.#commitBytes > FULL_BYTES ||
-      this.#readBytes > this.batch.room.memoryBytesMax / 2 ||
+      this.#readBytes > this.batch.ceiling.memoryBytesMax / 2 ||
       this.#visitCount > FULL_VISITS
     )
   }
@@ -111,7 +111,7 @@ export class Overlay {
     const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
     this.#replaced.clear()
     return (keepsReads) => {
-      if (this.batch.room.isLarge) this.#changes.clear()
+      if (this.batch.ceiling.isLarge) this.#changes.clear()
       for (const [id, before] of this.#replaced) {
         if (before === undefined) this.#changes.delete(id)
         else this.#changes.set(id, before)
@@ -184,7 +184,7 @@ export class Overlay {
 
   /** Call this between commands. A large job then only counts `heldBytes` of what it has read, because it can read the rest again. */
   tidy(heldBytes = 0): void {
-    const { isLarge, memoryBytesMax } = this.batch.room
+    const { isLarge, memoryBytesMax } = this.batch.ceiling
     if (!isLarge) return
     this.#readBytes = heldBytes
     if (this.#cachedBytes < CACHED_SHARE * memoryBytesMax) return
@@ -223,7 +223,7 @@ export class Overlay {
   }
 
   effects(retention: Batch['events']): Omit<Effects, 'hasNoRoom' | 'otherCount' | 'outcomes' | 'workerCount'> {
-    const { room } = this.batch
+    const { ceiling } = this.batch
     let idCount = 0
     const newId = (): Buffer => {
       const id = Buffer.concat([this.batch.idStart], COLLECTION_ID_BYTES)
@@ -231,7 +231,7 @@ export class Overlay {
       return id
     }
     const changes: ChangedRecord[] = []
-    const parts = room.isLarge ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) } : null
+    const parts = ceiling.isLarge ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) } : null
     const addedBytes = recordsOf(
       [...this.#changes.values()],
       (space) => this.pagesOf(space),
@@ -279,7 +279,7 @@ export class Overlay {
       payload === null ? undefined : { payload, expiresAtMs, ...(isCollection && { collection: decodeState(payload) }) }
     const read = { found, content }
     this.#reads.set(id, read)
-    if (!this.batch.room.isLarge) this.#count(key.length)
+    if (!this.batch.ceiling.isLarge) this.#count(key.length)
     this.#countFetched(payload, key.length)
     return read
   }
@@ -319,7 +319,7 @@ export class Overlay {
 
   store(space: Space, key: Buffer, content: Content | undefined): void {
     const id = placeId(space, key)
-    const { isLarge } = this.batch.room
+    const { isLarge } = this.batch.ceiling
     const earlier = this.#changes.get(id)
     // A large commit checks its quota in advance, so it has to know all that it replaces.
     const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
@@ -352,13 +352,13 @@ export class Overlay {
   }
 
   #check(): void {
-    const { changedBytesMax, isLarge, keyCountMax, memoryBytesMax } = this.batch.room
+    const { changedBytesMax, isLarge, keyCountMax, memoryBytesMax } = this.batch.ceiling
     const changeCount = this.#changes.size + this.#events.length
     const changedBytes = this.#changedBytes
     const usedBytes = this.#readBytes + (isLarge ? changedBytes : 0)
     this.noteCopy(0)
     if (usedBytes > memoryBytesMax) throw tooMuchMemory(usedBytes, memoryBytesMax)
-    if (this.#workBytes > this.batch.room.usedBytesMax) throw new NoRoom()
+    if (this.#workBytes > this.batch.ceiling.usedBytesMax) throw new NoRoom()
     if (
       this.#commitBytes > changedBytesMax ||
       (!isLarge && Math.max(this.#reads.size, changeCount, this.#notices.length) > keyCountMax)

@@ -10,7 +10,7 @@ import type { RedisDeps } from '../cluster/deps.ts'
 import { EMPTY_OUTCOME, failedOutcome, outcomeFormat, outcomesFormat } from './formats.ts'
 import type { JobsAnswer, JobsRequest } from './pending-request.ts'
 import type { Ending } from './request-state.ts'
-import type { Thresholds } from './room.ts'
+import type { Thresholds } from './ceiling.ts'
 
 /** The ID of a lane begins with its creation time, like an idempotency key. */
 export const LANE_TIME_BYTES = 6

@@ -16,10 +16,11 @@ export class RecordFinder {
   #singleCount = 0
 
   constructor(batch: Batch, askAround: (space: Space, key: Buffer) => Buffer, readValue?: ReadValue) {
-    const { isFrozen, room } = batch
+    const { isFrozen, ceiling } = batch
     this.#batch = batch
     this.#readValue = isFrozen ? undefined : readValue
-    this.#ranges = isFrozen || room.isLarge ? new RecordRanges(askAround, RANGES_SHARE * room.memoryBytesMax) : null
+    this.#ranges =
+      isFrozen || ceiling.isLarge ? new RecordRanges(askAround, RANGES_SHARE * ceiling.memoryBytesMax) : null
   }
 
   /** Whether it reads the store of a space itself. */

@@ -17,8 +17,8 @@ import type { Space } from '../../contract/limits.ts'
 import { NoRoom, isUnavailable } from '../protocol/errors.ts'
 import { failedOutcome } from './formats.ts'
 import type { Work } from './formats.ts'
-import { ENTRY_ROOM } from './room.ts'
-import type { JobSize } from './room.ts'
+import { ENTRY_CEILING } from './ceiling.ts'
+import type { JobSize } from './ceiling.ts'
 
 export interface RequestState {
   /** Of its first job. */
@@ -87,7 +87,7 @@ export function nextStep(work: Facts, state: RequestState, ending: Ending): Step
     case 'half-applied':
       return { type: 'again', state }
     case 'no-room':
-      return withMoreRoom(work, state)
+      return withHigherCeiling(work, state)
     case 'needs-both-spaces':
       return { type: 'again', state: { ...state, spaces: BOTH_SPACES } }
     case 'no-turn':
@@ -110,17 +110,17 @@ function afterFailure(
   if (isOrdinary && isShared) return { type: 'again', state: { ...state, shares: 'request' } }
   if (isOrdinary && state.shares !== 'nothing' && work.jobCount > 1)
     return { type: 'again', state: { ...state, shares: 'nothing' } }
-  if (isOrdinary && needsRoom(error)) return withMoreRoom(work, state)
+  if (isOrdinary && needsRoom(error)) return withHigherCeiling(work, state)
   return { type: 'answer', outcomes: [failedOutcome(error)] }
 }
 
-const withMoreRoom = (work: Facts, state: RequestState): Step =>
+const withHigherCeiling = (work: Facts, state: RequestState): Step =>
   isBrief(work) ? STEP_ASIDE : { type: 'again', state: grown(work, state) }
 
-/** Without a lock, a large job would have hardly more room than an ordinary one. */
+/** Without a lock, a large job would hardly have a higher ceiling than an ordinary one. */
 function grown({ parcelBytes }: Facts, { shares, size, spaces }: RequestState): RequestState {
   assert(size !== 'huge', 'a huge job without room fails')
-  const isLarge = size === 'ordinary' && spaces.length > 0 && parcelBytes < ENTRY_ROOM.memoryBytesMax / 2
+  const isLarge = size === 'ordinary' && spaces.length > 0 && parcelBytes < ENTRY_CEILING.memoryBytesMax / 2
   return { size: isLarge ? 'large' : 'huge', shares: shares === 'batch' ? 'request' : shares, spaces, turn: 'none' }
 }
 

@@ -47,8 +47,8 @@ function effectsOf(
 ): Effects {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
-  lua.replyBytesMax = batch.room.replyBytesMax
-  scriptMemory.bytesMax = batch.room.memoryBytesMax
+  lua.replyBytesMax = batch.ceiling.replyBytesMax
+  scriptMemory.bytesMax = batch.ceiling.memoryBytesMax
   const overlay: Overlay = new Overlay(
     batch,
     (question) => answerFormat.decode(ask(questionFormat.encode(question))),

@@ -19,7 +19,7 @@ import { raftOptions } from '../replica-options.ts'
 import { nodeIdOf } from '../membership/peers.ts'
 import { LeaderChanges } from './member-parts.ts'
 import type { MemberDeps, MemberParts } from './member-parts.ts'
-import { ProposalRouter } from './proposal-router.ts'
+import { ProposalRelay } from './proposal-relay.ts'
 import { SnapshotReceiver } from '../snapshots/snapshot-receiver.ts'
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts'
 import { WritePhases } from '../proposals/write-phases.ts'
@@ -42,7 +42,7 @@ export class ReplicaMember {
   readonly #log: ReplicaLog
   readonly #loop: ReplicaLoop
   readonly #apply: ApplyLoop
-  readonly #proposalRouter: ProposalRouter
+  readonly #proposalRelay: ProposalRelay
   readonly #phases: WritePhases
   readonly #sender: SnapshotSender
   readonly #receiver: SnapshotReceiver
@@ -77,7 +77,7 @@ export class ReplicaMember {
     this.#hashes = new StateHashes(reporting)
     this.rooms = new DiskRooms(reporting)
     this.time = new ClusterTime(reporting)
-    this.#proposalRouter = new ProposalRouter({ ...parts, phases: this.#phases, rooms: this.rooms, time: this.time })
+    this.#proposalRelay = new ProposalRelay({ ...parts, phases: this.#phases, rooms: this.rooms, time: this.time })
     this.#sender = this.#makeSender()
     this.#receiver = this.#makeReceiver()
     this.#cutter = this.#makeCutter()
@@ -93,7 +93,7 @@ export class ReplicaMember {
   }
 
   tick(nowMs: number): void {
-    this.#proposalRouter.tick(nowMs)
+    this.#proposalRelay.tick(nowMs)
     this.keeper.tick(nowMs)
     this.rooms.tick(nowMs)
     this.time.tick(nowMs)
@@ -116,10 +116,10 @@ export class ReplicaMember {
         break
       case 'ProposeRequest':
       case 'TrackedProposal':
-        this.#proposalRouter.onRequest(from, message)
+        this.#proposalRelay.onRequest(from, message)
         break
       case 'ProposeResponse':
-        this.#proposalRouter.onResponse(message)
+        this.#proposalRelay.onResponse(message)
         break
       case 'RemovedNotice':
         this.keeper.onRemovedNotice(from)
@@ -152,7 +152,7 @@ export class ReplicaMember {
   }
 
   onDisconnect(raftAddress: string): void {
-    this.#proposalRouter.onDisconnect(raftAddress)
+    this.#proposalRelay.onDisconnect(raftAddress)
     this.#sender.onDisconnect(raftAddress)
     const { leader } = this.raft
     if (leader !== null && this.#deps.addresses.addressOf(leader) === raftAddress) {
@@ -194,7 +194,7 @@ export class ReplicaMember {
       send: (message) => this.#sendRaft(message),
       beforeEffects: () => {
         const nowMs = this.#deps.clock.monotonicMs()
-        this.#proposalRouter.submit(nowMs)
+        this.#proposalRelay.submit(nowMs)
         const { reads } = this.#deps
         if (reads.isRoundDue(nowMs)) this.raft.readIndex(reads.startRound(nowMs))
       },
@@ -238,7 +238,7 @@ export class ReplicaMember {
     const nowMs = clock.monotonicMs()
     this.appliedMembership.onApplied(entries, nowMs)
     this.#phases.applied(state.appliedIndex, nowMs)
-    this.#proposalRouter.onApplied(entries)
+    this.#proposalRelay.onApplied(entries)
     proposals.onApplied(entries, results, nowMs)
     reads.onApplied(state.appliedIndex)
     this.#hashes.onApplied()
@@ -254,7 +254,7 @@ export class ReplicaMember {
       await incoming.commit(meta)
       const received = this.#receiver.installed()
       this.appliedMembership.onInstalled(meta.index, clock.monotonicMs())
-      this.#proposalRouter.onInstalled()
+      this.#proposalRelay.onInstalled()
       proposals.onInstalled(meta, clock.monotonicMs())
       reads.onApplied(meta.index)
       this.#loop.releaseFlushes()

@@ -350,9 +350,9 @@ export class BlobService {
 /** Limits the transfers in one direction, per entity and in total. */
 class Transfers {
   readonly #turns = new Turns({ runningMax: BLOB_TRANSFERS_PER_ENTITY_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
-  readonly #places = new Turns({ runningMax: BLOB_TRANSFERS_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
+  readonly #allTurns = new Turns({ runningMax: BLOB_TRANSFERS_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
 
   run<Result>({ entityId }: Caller, work: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(entityId, () => this.#places.run(ROOT_ENTITY_ID, work))
+    return this.#turns.run(entityId, () => this.#allTurns.run(ROOT_ENTITY_ID, work))
   }
 }

@@ -20,7 +20,7 @@ import type { Parts } from '../core/parts.ts'
 import { ChangeWindow } from './change-window.ts'
 import type { RecordedChange, RecordedRevision, WatchedChange, WatchedSpace } from './change-window.ts'
 import { refusalOfStream } from '../events/stream-access.ts'
-import type { StreamPlaces } from '../events/stream-places.ts'
+import type { StreamSeats } from '../events/stream-seats.ts'
 
 /** Unsent bytes for all watchers of an entity together. One change can be very large, and each watcher can want a different part of it. */
 export const WATCH_UNSENT_BYTES_PER_ENTITY_MAX = 16 * 1024 * 1024
@@ -83,39 +83,39 @@ export class WatchService {
   readonly #due = new Map<EntityId, Set<Watcher>>()
   /** Entities with watchers that wait until others have received their changes. */
   readonly #crowded = new Set<EntityId>()
-  readonly #places: StreamPlaces
+  readonly #seats: StreamSeats
   /** All changes up to this revision are in the window. */
   #seenIndex: number
   #isStopping = false
 
-  constructor(deps: WatchServiceDeps, places: StreamPlaces) {
+  constructor(deps: WatchServiceDeps, seats: StreamSeats) {
     this.#deps = deps
-    this.#places = places
+    this.#seats = seats
     this.#seenIndex = deps.data.appliedIndex
     this.#window = new ChangeWindow(this.#seenIndex)
   }
 
-  /** Ends the entity's oldest watcher, because another entity needs its place. Returns false if there is none. */
+  /** Ends the entity's oldest watcher, because another entity needs its seat. Returns false if there is none. */
   endOldest(entityId: EntityId): boolean {
     const [oldest] = this.#watchers.get(entityId) ?? []
-    if (oldest !== undefined) this.#close(oldest, STREAM_ENDS.placeNeeded)
+    if (oldest !== undefined) this.#close(oldest, STREAM_ENDS.seatNeeded)
     return oldest !== undefined
   }
 
   /**
-   * Reserves a place for a watcher. Rejects with WATCH_TOO_OLD if the changes since `since` are no longer available on this node, with
+   * Reserves a seat for a watcher. Rejects with WATCH_TOO_OLD if the changes since `since` are no longer available on this node, with
    * INVALID_PARAMETER if `since` is newer than the newest write, with TOO_MANY_CONNECTIONS or NODE_STOPPING, or with any error that a
    * read can return.
    */
   async admit(caller: Caller, request: WatchRequest): Promise<WatchAdmission> {
     if (this.#isStopping) throw insiError('NODE_STOPPING')
     const { entityId } = caller
-    this.#places.check(entityId)
+    this.#seats.check(entityId)
     const revision = await this.#startOf(caller, request)
-    this.#places.take(entityId)
+    this.#seats.take(entityId)
     return {
       attach: (sink) => this.#attach(caller, request, revision, sink),
-      cancel: () => this.#places.release(entityId),
+      cancel: () => this.#seats.release(entityId),
     }
   }
 
@@ -353,7 +353,7 @@ export class WatchService {
       this.#unsent.delete(watcher.entityId)
       this.#crowded.delete(watcher.entityId)
     }
-    this.#places.release(watcher.entityId)
+    this.#seats.release(watcher.entityId)
     watcher.sink.close(end)
     this.#wakeCrowded(watcher.entityId)
   }

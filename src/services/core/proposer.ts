@@ -6,7 +6,7 @@ import { insiError } from '../../contract/errors.ts'
 import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
-import { placesUsedBy } from '../../state/commands/command-needs.ts'
+import { machinesUsedBy } from '../../state/commands/command-needs.ts'
 import { SEND_AGAIN, directOf, writeBarrierAt } from '../../state/commands/commands.ts'
 import type {
   AuditedCommand,
@@ -85,7 +85,7 @@ export class Proposer {
 
   async #waitForLock(command: Command, sinceMs: number): Promise<void> {
     const { clock, locks } = this.#deps
-    const [direct, { cache, state }] = [directOf(command), placesUsedBy(command)]
+    const [direct, { cache, state }] = [directOf(command), machinesUsedBy(command)]
     if (!('entityId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
     await delay(clock, LOCKED_PAUSE_MS)
     await locks.untilFree(direct.entityId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
@@ -93,7 +93,7 @@ export class Proposer {
 
   async #replicate(command: Command, isWanted?: () => boolean): Promise<CommandResult> {
     const { cacheGroup, replicator } = this.#deps
-    if (!placesUsedBy(command).cache)
+    if (!machinesUsedBy(command).cache)
       return (await replicator.propose(encodeCommand(command), isWanted)) as CommandResult
     const audited = auditedIn(command)
     // The audit log is not part of the cache.

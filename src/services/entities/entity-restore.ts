@@ -256,7 +256,7 @@ class EntityCopy {
     const { clock, proposer } = this.#deps
     if (this.#entityId === null) return
     const command = { type: 'restore.write', timeMs: clock.nowMs(), entityId: this.#entityId } as const
-    // The cache may not be in the same place as the values. An empty list shows that the restore is still running.
+    // The cache may not be in the same state machine as the values. An empty list shows that the restore is still running.
     const cached = records.filter(({ space }) => space === 'cache')
     const others = records.filter(({ space }) => space === 'value')
     if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))

@@ -8,7 +8,7 @@ import type { RequestOf } from '../core/operation-commands.ts'
 import type { CommonParts, Parts } from '../core/parts.ts'
 import type { RegularWork } from '../core/regular-work.ts'
 import { refusalOfStream } from './stream-access.ts'
-import { StreamPlaces } from './stream-places.ts'
+import { StreamSeats } from './stream-seats.ts'
 import { EventHub } from './hub.ts'
 import type { EventSink, EventSubscriber, SubscriberRequest } from './subscriber.ts'
 import { createSlotReclaimer, SubscriptionSlots } from './subscription-slots.ts'
@@ -53,16 +53,16 @@ export class EventService {
   readonly #slots: SubscriptionSlots
   readonly #reclaimer: RegularWork
   /** Enforces the limit of this node. */
-  readonly #places: StreamPlaces
+  readonly #seats: StreamSeats
   #isStopping = false
 
   constructor(deps: EventServiceDeps) {
     this.#deps = deps
     this.#slots = new SubscriptionSlots(deps)
     this.#reclaimer = createSlotReclaimer(deps, deps.liveMembers)
-    this.#places = new StreamPlaces({
+    this.#seats = new StreamSeats({
       countMax: deps.subscribersMax,
-      endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.placeNeeded),
+      endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded),
     })
     this.hub = new EventHub({ ...deps, onEnd: (entityId, epoch) => this.#leave(entityId, epoch) })
   }
@@ -88,11 +88,11 @@ export class EventService {
   ): Promise<EventAdmission> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
-    this.#places.check(caller.entityId)
+    this.#seats.check(caller.entityId)
     if (since !== null) await this.#checkSince(caller, since)
     const epoch = await this.#slots.acquire(caller)
     try {
-      this.#places.take(caller.entityId)
+      this.#seats.take(caller.entityId)
     } catch (error) {
       this.#slots.release(caller.entityId, epoch)
       throw error
@@ -161,7 +161,7 @@ export class EventService {
   }
 
   #leave(entityId: EntityId, epoch: number): void {
-    this.#places.release(entityId)
+    this.#seats.release(entityId)
     this.#slots.release(entityId, epoch)
   }
 

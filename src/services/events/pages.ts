@@ -81,10 +81,10 @@ export class EventPages {
       .map((event) => ({ eventId: event.eventId, topic: event.topic, frame: eventFrame(scope, event) }))
   }
 
-  #hold(page: EventPage, place: number): void {
+  #hold(page: EventPage, position: number): void {
     const pages = this.#byEntity.get(page.entityId) ?? []
     this.#byEntity.set(page.entityId, pages)
-    pages.splice(place, 0, page)
+    pages.splice(position, 0, page)
     this.#recent.add(page)
     this.#count += page.events.length
     this.#sizeBytes += page.sizeBytes

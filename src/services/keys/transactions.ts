@@ -17,7 +17,7 @@ import {
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { foundHead, refusalOfHead } from '../../state/collection-records.ts'
-import { isRead, placesUsedBy } from '../../state/commands/command-needs.ts'
+import { isRead, machinesUsedBy } from '../../state/commands/command-needs.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type {
   BatchCommand,
@@ -301,7 +301,7 @@ export class TransactionService {
       this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)
       return result
     }
-    return this.#turns[placesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
+    return this.#turns[machinesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
   }
 
   /** Counts the reads that were part of a commit. */

@@ -77,11 +77,11 @@ export class LoadHistory {
 
   /** The first cell of a kind. Clears the counts from an hour before. */
   #startOf(step: number, kind: LoadKind): number {
-    const place = step % STEPS
-    const start = place * LOAD_KINDS.length * CELLS
-    if (this.#steps[place] !== step) {
-      this.#steps[place] = step
-      this.#refused[place] = 0
+    const position = step % STEPS
+    const start = position * LOAD_KINDS.length * CELLS
+    if (this.#steps[position] !== step) {
+      this.#steps[position] = step
+      this.#refused[position] = 0
       this.#counts.fill(0, start, start + LOAD_KINDS.length * CELLS)
     }
     return start + LOAD_KINDS.indexOf(kind) * CELLS

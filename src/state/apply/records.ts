@@ -1,4 +1,4 @@
-// Writes and removes values and cache entries. A record, its expiration, its place in the eviction index and its entity's usage always
+// Writes and removes values and cache entries. A record, its expiration, its position in the eviction index and its entity's usage always
 // change together.
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'

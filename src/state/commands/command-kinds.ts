@@ -45,7 +45,7 @@ const listLength: Field<number> = {
   },
 }
 
-const RESTORED_PLACES = [
+const RESTORED_KINDS = [
   { space: 'value', evict: false },
   { space: 'cache', evict: false },
   { space: 'cache', evict: true },
@@ -68,10 +68,10 @@ export type RestoredRecord = ValueOf<typeof restoredContent> & {
   readonly isCollection?: boolean
 }
 
-/** Begins with its position in RESTORED_PLACES. */
+/** Begins with its position in RESTORED_KINDS. */
 const restoredRecord: Field<RestoredRecord> = {
   write: (writer, record) => {
-    const code = RESTORED_PLACES.findIndex(
+    const code = RESTORED_KINDS.findIndex(
       (one) =>
         one.space === record.space &&
         one.evict === record.evict &&
@@ -81,9 +81,9 @@ const restoredRecord: Field<RestoredRecord> = {
     restoredContent.write(writer.uint8(code), record)
   },
   read: (reader) => {
-    const place = RESTORED_PLACES[reader.uint8()]
-    if (place === undefined) throw new MalformedBytes('the space is unknown')
-    return { ...place, ...restoredContent.read(reader) }
+    const restoredKind = RESTORED_KINDS[reader.uint8()]
+    if (restoredKind === undefined) throw new MalformedBytes('the space is unknown')
+    return { ...restoredKind, ...restoredContent.read(reader) }
   },
 }
 

@@ -10,17 +10,17 @@ import { isOperation } from './operation-codec.ts'
 export type UsedEntries = ReadonlySet<string>
 
 /** Which data a command uses. */
-interface UsedPlaces {
+interface UsedMachines {
   readonly cache: boolean
   /** Values, events, and everything else in the replicated state. */
   readonly state: boolean
 }
 
-const STATE_ONLY: UsedPlaces = { cache: false, state: true }
-const CACHE_ONLY: UsedPlaces = { cache: true, state: false }
+const STATE_ONLY: UsedMachines = { cache: false, state: true }
+const CACHE_ONLY: UsedMachines = { cache: true, state: false }
 
-export function placesUsedBy(command: Command): UsedPlaces {
-  if ('command' in command) return placesUsedBy(command.command)
+export function machinesUsedBy(command: Command): UsedMachines {
+  if ('command' in command) return machinesUsedBy(command.command)
   if ('space' in command) return command.space === 'cache' ? CACHE_ONLY : STATE_ONLY
   if (command.type === 'restore.write') return union(command.records)
   const operations = operationsIn(command)
@@ -31,7 +31,7 @@ function comparesIn(command: Command): readonly Compare[] {
   return 'compare' in command ? command.compare : []
 }
 
-function union(parts: readonly (OperationCommand | { readonly space: 'value' | 'cache' })[]): UsedPlaces {
+function union(parts: readonly (OperationCommand | { readonly space: 'value' | 'cache' })[]): UsedMachines {
   const isCache = (part: (typeof parts)[number]): boolean => 'space' in part && part.space === 'cache'
   const cache = parts.some(isCache)
   return { cache, state: !cache || !parts.every(isCache) }

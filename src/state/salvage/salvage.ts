@@ -236,9 +236,9 @@ async function markLost(
   await state.putData(key, record, decodeRecord(key, record))
   const owner = entityNameOf(entityIdOfKey(key), state)
   const storedKey = headKey.subarray(DATA_KEY_OFFSET)
-  const place = isMarked(storedKey) ? ` in database ${databaseOfKey('value', storedKey).number}` : ''
+  const inDatabase = isMarked(storedKey) ? ` in database ${databaseOfKey('value', storedKey).number}` : ''
   report.lost(
-    `${headKey === key ? '' : 'a part of '}${owner}'s ${spaceOf(key[0])} for the key '${shownKey(storedKey)}'${place}`,
+    `${headKey === key ? '' : 'a part of '}${owner}'s ${spaceOf(key[0])} for the key '${shownKey(storedKey)}'${inDatabase}`,
   )
 }
 

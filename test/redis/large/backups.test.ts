@@ -60,7 +60,7 @@ function begin() {
 
 test('it does not wait for a script that has locked both spaces', async () => {
   const [reached, release] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  steering.afterBatch = ({ room }) => (room.isLarge ? (reached.resolve(), release.promise) : undefined)
+  steering.afterBatch = ({ ceiling }) => (ceiling.isLarge ? (reached.resolve(), release.promise) : undefined)
   const writing = write('<running>')
   await reached.promise
 
@@ -77,7 +77,7 @@ test('it waits for a commit that is half applied, tells its client so, and lets 
   steering.clock.skip(8_000)
   await eventually('the status has arrived', () => backup.status)
   let largeCount = 0
-  steering.afterBatch = ({ room }) => void (largeCount += Number(room.isLarge))
+  steering.afterBatch = ({ ceiling }) => void (largeCount += Number(ceiling.isLarge))
   const { largeCommits } = node.http.services
   const asked = Promise.withResolvers<void>()
   // The backup keeps asking for this, but a slow machine could be late.

@@ -2,7 +2,7 @@
 import { insiError } from '../../../src/contract/errors.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
-import { ENTRY_ROOM } from '../../../src/redis/executor/room.ts'
+import { ENTRY_CEILING } from '../../../src/redis/executor/ceiling.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -136,11 +136,11 @@ test.each([
 test('with the formats of 0.1.0, a flush that is too large for one log entry works in steps', async () => {
   await fill(SMALL)
   await run('SELECT 3; SET a 1; SELECT 0')
-  const { keyCountMax } = ENTRY_ROOM
-  Object.assign(ENTRY_ROOM, { keyCountMax: 100 })
+  const { keyCountMax } = ENTRY_CEILING
+  Object.assign(ENTRY_CEILING, { keyCountMax: 100 })
   node.http.replicator.announce(6)
   const reply = await client.line('FLUSHALL').finally(() => {
-    Object.assign(ENTRY_ROOM, { keyCountMax })
+    Object.assign(ENTRY_CEILING, { keyCountMax })
     node.http.replicator.announce(COMMAND_VERSION)
   })
 
@@ -159,13 +159,13 @@ test('a cache that is too large to be locked is flushed in steps', async () => {
 
 test('the room that a flush needs does not grow with its keys', async () => {
   await fill(LARGE)
-  const { memoryBytesMax } = ENTRY_ROOM
-  Object.assign(ENTRY_ROOM, { memoryBytesMax: 256 * 1024 })
+  const { memoryBytesMax } = ENTRY_CEILING
+  Object.assign(ENTRY_CEILING, { memoryBytesMax: 256 * 1024 })
   const { services } = node.http
   const { commandBytesMax } = services
-  services.commandBytesMax = ENTRY_ROOM.memoryBytesMax
+  services.commandBytesMax = ENTRY_CEILING.memoryBytesMax
   const replies = await run('MULTI; FLUSHDB; SET new 1; EXEC').finally(() => {
-    Object.assign(ENTRY_ROOM, { memoryBytesMax })
+    Object.assign(ENTRY_CEILING, { memoryBytesMax })
     services.commandBytesMax = commandBytesMax
   })
 

@@ -474,7 +474,7 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     const { group, machine } = b.process as NonNullable<CacheNode['process']>
     const barrier = async (): Promise<void> => void (await group.readBarrier({ entityId: 0, keys: [] }))
     const snapshot = await world.run(
-      openWholeSnapshot(await world.values, { machine, place: { isInMemory: true } }, barrier, async () => {}),
+      openWholeSnapshot(await world.values, { machine, residence: { isInMemory: true } }, barrier, async () => {}),
     )
     const restored = await StateMachine.open(new ReplaceableMemoryStore())
     const incoming = await restored.beginInstall()

@@ -210,7 +210,7 @@ export class CacheWorld {
       proposalTimeoutMs: REPLICA_DEFAULTS.proposalTimeoutMs,
       gate,
       storedCache,
-      place: { isInMemory: false },
+      residence: { isInMemory: false },
       sizeBytesMax: this.sizeBytesMax,
       reader,
       replicator,

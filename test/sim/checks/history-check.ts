@@ -16,31 +16,31 @@ const SHOWN_CHARS_MAX = 300
 export function findAnomaly(all: readonly Operation[], history: CommittedHistory): string | null {
   // The log does not order the writes to the cache. The clients in test/sim/clients check those.
   const operations = all.filter(({ bytes, work }) => work.type === 'read' || bytes !== null)
-  const places = new Map<Operation, LogIndex>()
+  const ranks = new Map<Operation, LogIndex>()
   for (const operation of operations) {
     const anomaly =
-      operation.work.type === 'write' ? checkWrite(operation, history, places) : checkRead(operation, history, places)
+      operation.work.type === 'write' ? checkWrite(operation, history, ranks) : checkRead(operation, history, ranks)
     if (anomaly !== null) return `${describe(operation)}: ${anomaly}`
   }
-  return checkRealTime(operations, places)
+  return checkRealTime(operations, ranks)
 }
 
-function checkWrite(operation: Operation, history: CommittedHistory, places: Map<Operation, LogIndex>): string | null {
+function checkWrite(operation: Operation, history: CommittedHistory, ranks: Map<Operation, LogIndex>): string | null {
   const indexes = history.indexesOf(must(operation.bytes, 'a write has a command'))
   if (indexes.length > 1) return `was applied ${indexes.length} times, at ${indexes.join(', ')}`
   const [index] = indexes
   if (operation.outcome === 'not_applied' && index !== undefined) return `was rejected, but applied at ${index}`
   if (operation.outcome !== 'ok') return null
   if (index === undefined) return 'was acknowledged, but is not in the log'
-  places.set(operation, index)
+  ranks.set(operation, index)
   return difference(stableText(operation.result), stableText(history.at(index).result))
 }
 
-function checkRead(operation: Operation, history: CommittedHistory, places: Map<Operation, LogIndex>): string | null {
+function checkRead(operation: Operation, history: CommittedHistory, ranks: Map<Operation, LogIndex>): string | null {
   const { work, outcome, observed } = operation
   if (outcome !== 'ok' || work.type !== 'read') return null
   const observation = must(observed, 'a successful read has an observation')
-  places.set(operation, observation.asOf)
+  ranks.set(operation, observation.asOf)
   for (let index = observation.asOf + 1; index <= observation.through; index++) {
     if (observation.text === expectedText(history, work.request, observation, index)) return null
   }
@@ -57,7 +57,7 @@ function shown(text: string): string {
 }
 
 /** Replays the starts and ends of all completed operations in order. */
-function checkRealTime(operations: readonly Operation[], places: ReadonlyMap<Operation, LogIndex>): string | null {
+function checkRealTime(operations: readonly Operation[], ranks: ReadonlyMap<Operation, LogIndex>): string | null {
   const order = new RealTimeOrder<Operation>()
   const floors = new Map<Operation, Floor<Operation>>()
   const moments = operations
@@ -71,11 +71,11 @@ function checkRealTime(operations: readonly Operation[], places: ReadonlyMap<Ope
       floors.set(operation, order.floor)
       continue
     }
-    const index = must(places.get(operation), 'a completed operation has an index')
+    const index = must(ranks.get(operation), 'a completed operation has an index')
     const floor = must(floors.get(operation), 'an operation starts before it ends')
     if (!order.end(operation, index, { floor, isWrite: operation.work.type === 'write' })) {
       const earlier = floor.by === null ? '' : ` (${describe(floor.by)})`
-      return `${describe(operation)}: has index ${index}, but an operation with index ${floor.place}${earlier} ended before it started`
+      return `${describe(operation)}: has index ${index}, but an operation with index ${floor.rank}${earlier} ended before it started`
     }
   }
   return null

@@ -38,7 +38,7 @@ export function declare(
   keys.markDeclared(entity)
   const old = keys.chosenOf(entity)
   if (old !== undefined && chosen.type !== 'keep' && holder === undefined) {
-    step.places.push('chosen key revoked')
+    step.situations.push('chosen key revoked')
     keys.remove(entity, step, old.keyUuid)
   }
   if (chosen.type === 'set' && holder === undefined) keys.addChosen(entity, step, chosen)

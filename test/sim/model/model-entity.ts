@@ -41,7 +41,7 @@ export interface ModelStep {
   readonly writes: ModelWrite[]
   readonly events: ModelEvent[]
   /** Rare situations that have occurred, for the report of a run. */
-  readonly places: string[]
+  readonly situations: string[]
 }
 
 export interface ModelProfile {

@@ -138,7 +138,7 @@ function applyToKey(
     if (victim === undefined) break
     entity.remove(step, 'cache', victim[0])
     entity.evictions += 1
-    step.places.push('record evicted')
+    step.situations.push('record evicted')
     result = attempt(entity, step, command)
   }
   return result
@@ -260,7 +260,7 @@ function copy(
   if (isMove) entity.remove(step, space, from)
   const full = overLimit(entity, space, current, entity.usedBytes(space) - current)
   if (full !== null) undo()
-  else step.places.push(isMove ? 'record moved' : 'record copied')
+  else step.situations.push(isMove ? 'record moved' : 'record copied')
   return full ?? answer
 }
 

@@ -40,7 +40,7 @@ export function applyRestore(
     if (live?.isActive !== true) return rejection('ENTITY_NOT_FOUND')
     replace(model, step, live, entity)
   }
-  step.places.push(`restore ${ending.type}`)
+  step.situations.push(`restore ${ending.type}`)
   return { ok: true, revision: index }
 }
 

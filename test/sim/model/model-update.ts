@@ -33,7 +33,7 @@ export function update(
         }
   const answer: CommandResult = { ok: true, revision: step.index, succeeded, ...found }
   if (!succeeded) {
-    step.places.push('update refused by a condition')
+    step.situations.push('update refused by a condition')
     return answer
   }
   const evictable = space === 'cache' && command.evict === true
@@ -45,7 +45,7 @@ export function update(
   }
   if (change.type === 'delete' || isOver(expiresAtMs, step.timeMs)) {
     if (entity.records[space].has(key)) entity.remove(step, space, key)
-    if (change.type !== 'delete') step.places.push('update expired at once')
+    if (change.type !== 'delete') step.situations.push('update expired at once')
     return answer
   }
   const value = newValue(command, record?.value ?? (change.type === 'add' ? '0' : ''))

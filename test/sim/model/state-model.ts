@@ -86,7 +86,7 @@ export class StateModel {
     const command = data === null ? undefined : decodeCommand(data)
     if (command !== undefined) this.timeMs = Math.max(this.timeMs, command.timeMs)
     const nextEventId = this.#nextEventId
-    const step: ModelStep = { index, timeMs: this.timeMs, nextEventId, writes: [], events: [], places: [] }
+    const step: ModelStep = { index, timeMs: this.timeMs, nextEventId, writes: [], events: [], situations: [] }
     if (data === null) return { ...step, command, result: undefined }
     if (command === undefined) return { ...step, command, result: rejection('COMMAND_UNKNOWN') }
     const entity = this.#entityShortOfRoom(command, data.length)
@@ -126,7 +126,7 @@ export class StateModel {
     )
     const removed = all.slice(0, countMax)
     for (const { space, key } of removed) entity.remove(step, space, key)
-    if (expired.length > 0) step.places.push('records expired')
+    if (expired.length > 0) step.situations.push('records expired')
     return [removed.length, all.length]
   }
 
@@ -359,7 +359,7 @@ export class StateModel {
     removedCount += entity.events.splice(0, countMax - removedCount).length
     removedCount += entity.results.remove(countMax - removedCount)
     if (removedCount === countMax) return { ok: true, revision: step.index, removedCount, done: false }
-    step.places.push('entity purged')
+    step.situations.push('entity purged')
     this.entities.delete(entity.entityId)
     this.keys.forget(entity.entityId)
     return { ok: true, revision: step.index, removedCount, done: true }

@@ -2,7 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
-import { placesUsedBy } from '../../../src/state/commands/command-needs.ts'
+import { machinesUsedBy } from '../../../src/state/commands/command-needs.ts'
 import type { CommandResult } from '../../../src/state/commands/commands.ts'
 import { requestOf } from '../checks/repetition-check.ts'
 import type { CommittedHistory } from '../checks/committed-history.ts'
@@ -67,7 +67,7 @@ export class SimClients {
   readonly #random: SimRandom
   /** Requests with an idempotency key that have been answered. */
   readonly #acknowledged = new Set<string>()
-  #nextPlace = 1
+  #nextRank = 1
   #isActive = true
 
   constructor(world: Pick<SimWorld, 'clock' | 'trace' | 'committed'>, nodes: readonly SimNode[], random: SimRandom) {
@@ -164,8 +164,8 @@ export class SimClients {
       client,
       nodeId: node.nodeId,
       work,
-      bytes: work.type === 'write' && !placesUsedBy(work.command).cache ? encodeCommand(work.command) : null,
-      startedAt: this.#nextPlace++,
+      bytes: work.type === 'write' && !machinesUsedBy(work.command).cache ? encodeCommand(work.command) : null,
+      startedAt: this.#nextRank++,
       endedAt: Number.POSITIVE_INFINITY,
       outcome: 'open',
       result: null,
@@ -186,7 +186,7 @@ export class SimClients {
       const end = (outcome: Operation['outcome'], text: string): void => {
         if (operation.outcome !== 'open') return
         operation.outcome = outcome
-        operation.endedAt = this.#nextPlace++
+        operation.endedAt = this.#nextRank++
         watch.cancel()
         const { client, nodeId, work: done } = operation
         this.#trace.line(`client ${client} ${done.name} at ${nodeId}: ${text.slice(0, ANSWER_CHARS_MAX)}`)

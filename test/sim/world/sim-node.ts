@@ -86,7 +86,7 @@ export class SimNode {
   isOutdated = false
   readonly marker = new SimMarker()
   /** Sometimes crash the process just after it has reached a rare situation. */
-  crashesAtRarePlaces = false
+  crashesInRareSituations = false
   /** Called when the node quarantines itself because its data is damaged or outdated. If this is null, a quarantine is a bug. */
   onQuarantined: (() => void) | null = null
   /** Called when the node leads, and continues with an empty cache, or without the entries of an entity's mixed write. */
@@ -428,10 +428,10 @@ export class SimNode {
     this.#world.trace.violate(`${this.nodeId} failed: ${reason}`)
   }
 
-  #comeTo(place: string): void {
+  #comeTo(situation: string): void {
     const { clock, trace } = this.#world
-    trace.reach(place)
-    if (!this.crashesAtRarePlaces || !this.#random.chance(CRASH_RATE)) return
+    trace.reach(situation)
+    if (!this.crashesInRareSituations || !this.#random.chance(CRASH_RATE)) return
     const process = this.#process
     clock.after(this.#random.int(CRASH_DELAY_MS_MAX), () => {
       if (process !== this.#process) return

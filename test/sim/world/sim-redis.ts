@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { RedisConnection } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
-import type { Thresholds } from '../../../src/redis/executor/room.ts'
+import type { Thresholds } from '../../../src/redis/executor/ceiling.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import { simEngine } from './sim-engine.ts'
 

@@ -34,8 +34,8 @@ export class SimTrace {
     this.#print?.(line)
   }
 
-  reach(place: string): void {
-    this.reached.set(place, (this.reached.get(place) ?? 0) + 1)
+  reach(situation: string): void {
+    this.reached.set(situation, (this.reached.get(situation) ?? 0) + 1)
   }
 
   /** Records a violation of `property`. */

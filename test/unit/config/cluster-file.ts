@@ -47,10 +47,10 @@ export function parse(text: string, options: Partial<LoadOptions> = {}): LoadedC
 
 /** The errors in `text` as `line:column message`, `- message` without a location, or `source message`. */
 export function faultsOf(text: string, options: Partial<LoadOptions> = {}): string[] {
-  return errorOf(text, options).faults.map(({ place, message }) => {
-    if (place === null) return `- ${message}`
-    if (place.type === 'file') return `${place.line}:${place.column} ${message}`
-    return `${place.type === 'flag' ? place.flag : place.variable} ${message}`
+  return errorOf(text, options).faults.map(({ location, message }) => {
+    if (location === null) return `- ${message}`
+    if (location.type === 'file') return `${location.line}:${location.column} ${message}`
+    return `${location.type === 'flag' ? location.flag : location.variable} ${message}`
   })
 }
 

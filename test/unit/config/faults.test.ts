@@ -263,9 +263,9 @@ describe('text that is not valid YAML', () => {
     ['a: 1\n---\nb: 2', '2:1'],
     ['a: !x y', '1:4'],
     ['a: *x', '1:4'],
-  ])('%j is rejected with its location', (text, place) => {
+  ])('%j is rejected with its location', (text, location) => {
     const faults = faultsOf(text).filter((fault) => fault.includes('config file is unmarshallable: '))
-    expect(faults[0]?.startsWith(`${place} `)).toBe(true)
+    expect(faults[0]?.startsWith(`${location} `)).toBe(true)
   })
 
   test.each([

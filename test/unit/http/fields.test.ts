@@ -3,7 +3,7 @@ import { elementFields } from '../../../src/http/request-fields.ts'
 import type { Fields } from '../../../src/http/request-fields.ts'
 
 const fieldsOf = (members: object): Fields =>
-  elementFields(members, () => undefined, { place: 'then[0]', words: { invalid: '', missing: () => '' } })
+  elementFields(members, () => undefined, { location: 'then[0]', words: { invalid: '', missing: () => '' } })
 
 test('a field can be written in camelCase, but an exact match takes precedence', () => {
   const fields = fieldsOf({ ttlMs: 1, TTL_MS: 2, KEY: 'a', key: 'b', if_Revision: 3 })

@@ -9,7 +9,7 @@ import {
 } from '../../../src/state/commands/command-codec.ts'
 import { PERMISSIONS, SPACES } from '../../../src/contract/grant.ts'
 import { COMMAND_KINDS } from '../../../src/state/commands/command-kinds.ts'
-import { placesUsedBy } from '../../../src/state/commands/command-needs.ts'
+import { machinesUsedBy } from '../../../src/state/commands/command-needs.ts'
 import { directOf } from '../../../src/state/commands/commands.ts'
 import type {
   AuditedCommand,
@@ -308,7 +308,7 @@ describe('the command codec', () => {
       fc.property(command, (one) => {
         const { type } = directOf(one)
         const isExact = !JSON.stringify(one, ['type', 'command']).includes('audited') && !(type in COMMAND_KINDS)
-        expect(mayUseCache(encodeCommand(one))).toBe(isExact ? placesUsedBy(one).cache : true)
+        expect(mayUseCache(encodeCommand(one))).toBe(isExact ? machinesUsedBy(one).cache : true)
       }),
       { numRuns: runCount(1000) },
     )

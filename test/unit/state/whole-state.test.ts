@@ -13,11 +13,11 @@ test('a backup during the move into memory contains each entry once, as it is in
       set(`entry${at}`, 'old', { space: 'cache', expiresAtMs: 50_000 + at, evict: at % 2 === 0 }),
     )
   }
-  const { machine, place, storedCache } = await openCacheState(state.machine, MEMORY_BYTES_MAX)
+  const { machine, residence, storedCache } = await openCacheState(state.machine, MEMORY_BYTES_MAX)
   await machine.restart({ index: 1_000_000, term: 1, timeMs: TIME_MS }, (copy) =>
     storedCache.copyTo(copy, MEMORY_BYTES_MAX),
   )
-  place.isInMemory = true
+  residence.isInMemory = true
   const deletions = Array.from({ length: 45 }, (_, at) => del(`entry${at}`, { space: 'cache' }))
   await machine.apply(entriesOf([...deletions, set('entry49', 'new', { space: 'cache' })], machine.appliedIndex + 1))
 
@@ -25,7 +25,7 @@ test('a backup during the move into memory contains each entry once, as it is in
   const incoming = await restored.machine.beginInstall()
   const snapshot = await openWholeSnapshot(
     state.machine,
-    { machine, place },
+    { machine, residence },
     async () => {},
     async () => {},
   )

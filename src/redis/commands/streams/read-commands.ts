@@ -101,7 +101,7 @@ function readGroup(
   return found
 }
 
-function readCommand(name: Name, arity: number, route: AccessName, read: typeof readStream): Command {
+function readCommand(name: Name, arity: number, access: AccessName, read: typeof readStream): Command {
   const run: Run = (call, args) => {
     const options = optionsOf(name, args)
     const all = options.keys.flatMap((key, at) => {
@@ -117,7 +117,7 @@ function readCommand(name: Name, arity: number, route: AccessName, read: typeof 
       replyEntries(call, entries)
     }
   }
-  return command(arity, route, run, {
+  return command(arity, access, run, {
     moreKeys: (args) => optionsOf(name, args).keys,
     wait: (args) => {
       const { group, timeoutMs } = optionsOf(name, args)

@@ -1,39 +1,39 @@
-// The places that a node has for subscriptions and watches.
+// The seats that a node has for subscriptions and watches.
 import { insiError } from '../../contract/errors.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
-interface StreamPlacesOptions {
+interface StreamSeatsOptions {
   /** For all entities together. */
   readonly countMax: number
-  /** Ends one stream of the entity and releases its place before returning. Does nothing if the entity has no open stream yet. */
+  /** Ends one stream of the entity and releases its seat before returning. Does nothing if the entity has no open stream yet. */
   readonly endOne: (entityId: EntityId) => void
 }
 
-/** With a smaller difference, the entity that loses a place could immediately take it back, and the two would alternate forever. */
-const PLACES_AHEAD_MIN = 2
+/** With a smaller difference, the entity that loses a seat could immediately take it back, and the two would alternate forever. */
+const SEATS_AHEAD_MIN = 2
 
 /**
- * Distributes the places fairly between entities. While there are free places, an entity can take any number of them. When all are taken,
- * an entity with less than its fair share takes a place from the entity that has the most.
+ * Distributes the seats fairly between entities. While there are free seats, an entity can take any number of them. When all are taken,
+ * an entity with less than its fair share takes a seat from the entity that has the most.
  */
-export class StreamPlaces {
-  readonly #options: StreamPlacesOptions
+export class StreamSeats {
+  readonly #options: StreamSeatsOptions
   readonly #counts = new Map<EntityId, number>()
-  /** Number of places in use. */
+  /** Number of seats in use. */
   count = 0
 
-  constructor(options: StreamPlacesOptions) {
+  constructor(options: StreamSeatsOptions) {
     this.#options = options
   }
 
-  /** Throws TOO_MANY_CONNECTIONS if the entity could not get a place now. Does not end any stream. */
+  /** Throws TOO_MANY_CONNECTIONS if the entity could not get a seat now. Does not end any stream. */
   check(entityId: EntityId): void {
-    const hasPlace = this.count < this.#options.countMax || this.#giverFor(entityId) !== undefined
-    if (!hasPlace) throw insiError('TOO_MANY_CONNECTIONS')
+    const hasSeat = this.count < this.#options.countMax || this.#giverFor(entityId) !== undefined
+    if (!hasSeat) throw insiError('TOO_MANY_CONNECTIONS')
   }
 
   /**
-   * Takes a place, and may end a stream of another entity to do so. Call this only if nothing else can reject the new stream. Throws
+   * Takes a seat, and may end a stream of another entity to do so. Call this only if nothing else can reject the new stream. Throws
    * TOO_MANY_CONNECTIONS.
    */
   take(entityId: EntityId): void {
@@ -53,10 +53,10 @@ export class StreamPlaces {
     else this.#counts.set(entityId, left)
   }
 
-  /** The entity with the most places, if it is far enough ahead of `entityId`. */
+  /** The entity with the most seats, if it is far enough ahead of `entityId`. */
   #giverFor(entityId: EntityId): EntityId | undefined {
     let giver: EntityId | undefined
-    let most = this.#countOf(entityId) + PLACES_AHEAD_MIN - 1
+    let most = this.#countOf(entityId) + SEATS_AHEAD_MIN - 1
     for (const [holder, count] of this.#counts) {
       if (count <= most) continue
       giver = holder

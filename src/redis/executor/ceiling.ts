@@ -2,7 +2,7 @@
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX } from '../../contract/limits.ts'
 import { MIB } from '../lua/lua-stack.ts'
-import type { Room } from './formats.ts'
+import type { Ceiling } from './formats.ts'
 
 /** From which size on jobs and their replies need several log entries or messages. The simulation passes tiny ones. */
 export const THRESHOLDS = {
@@ -16,7 +16,7 @@ export const THRESHOLDS = {
 export type Thresholds = Readonly<typeof THRESHOLDS>
 
 /** All that one log entry can take. */
-export const ENTRY_ROOM: Room = {
+export const ENTRY_CEILING: Ceiling = {
   isLarge: false,
   keyCountMax: GUARDED_COMMANDS_MAX,
   changedBytesMax: 32 * MIB,
@@ -42,8 +42,8 @@ interface Kind {
   readonly canLock: boolean
 }
 
-export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number, thresholds: Thresholds): Room {
-  const large = (memoryBytesMax: number, usedBytesMax: number): Room => ({
+export function ceilingOf({ canLock, isLocal, size }: Kind, commandBytesMax: number, thresholds: Thresholds): Ceiling {
+  const large = (memoryBytesMax: number, usedBytesMax: number): Ceiling => ({
     ...thresholds,
     isLarge: true,
     memoryBytesMax,
@@ -52,7 +52,7 @@ export function roomOf({ canLock, isLocal, size }: Kind, commandBytesMax: number
     replyBytesMax: Math.floor(memoryBytesMax / 2),
   })
   if (size === 'huge') return large(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
-  if (size === 'large') return large(ENTRY_ROOM.memoryBytesMax, ENTRY_ROOM.memoryBytesMax)
-  if (isLocal) return { ...ENTRY_ROOM, replyBytesMax: ENTRY_ROOM.memoryBytesMax / 2 }
-  return canLock ? { ...ENTRY_ROOM, ...thresholds, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_ROOM
+  if (size === 'large') return large(ENTRY_CEILING.memoryBytesMax, ENTRY_CEILING.memoryBytesMax)
+  if (isLocal) return { ...ENTRY_CEILING, replyBytesMax: ENTRY_CEILING.memoryBytesMax / 2 }
+  return canLock ? { ...ENTRY_CEILING, ...thresholds, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_CEILING
 }

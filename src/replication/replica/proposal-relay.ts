@@ -19,20 +19,20 @@ const NOT_YET = { ok: false, reason: 'overloaded' } as const
 /** Maximum number of proposals passed to the core at a time. */
 const BATCH_ENTRIES_MAX = 1_024
 
-export interface ProposalRouterDeps extends MemberParts {
+export interface ProposalRelayDeps extends MemberParts {
   readonly phases: WritePhases
   readonly rooms: DiskRooms
   readonly time: ClusterTime
 }
 
-export class ProposalRouter {
-  readonly #deps: ProposalRouterDeps
+export class ProposalRelay {
+  readonly #deps: ProposalRelayDeps
   readonly #forwarder: Forwarder
   readonly #responses: ResponseQueue
   /** While this node leads: the newest request of each sender, and those that ask for a note. */
   #tracked = { term: 0, newestIds: new Map<number, number>(), notes: new Map<number, Origin>() }
 
-  constructor(deps: ProposalRouterDeps) {
+  constructor(deps: ProposalRelayDeps) {
     this.#deps = deps
     this.#forwarder = new Forwarder(deps)
     const { options, transport } = deps
