@@ -38,7 +38,7 @@ export function configOf(file: ClusterFile, entities: ReturnType<typeof declared
     permittedIps: file.permittedIPs,
     allowedOrigins: file.allowedOrigins.map(originOf),
     console: file.console,
-    keptCommandVersion: file.keepFormatsOf === 'none' ? null : RELEASED_COMMAND_VERSIONS[file.keepFormatsOf],
+    keptCommandVersion: ({ auto: 'auto', none: null, ...RELEASED_COMMAND_VERSIONS } as const)[file.keepFormatsOf],
     cache: { standardTtlMs: file.cache['standard-ttl'], keysMs: file.cache.keys, eviction: file.cache.eviction },
     rateLimiters: {
       values: rateLimitOf(file.rateLimiters.values),

@@ -28,6 +28,8 @@ export interface ReplicaStatus {
   readonly obstacle: string | null
   /** The nodes that have a different instance secret than this one. Only known while there is no leader. */
   readonly otherSecretNodes?: readonly string[] | undefined
+  /** Until when this node keeps the previous formats by itself. Null until all nodes are upgraded. */
+  readonly formatsKeptUntilMs?: number | null | undefined
 }
 
 /** The members of the cluster that can vote. */

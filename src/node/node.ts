@@ -25,6 +25,7 @@ import { freeSpace, openData } from '../recovery/recovery.ts'
 import { openLongString, runRequest } from '../redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
+import { FormatHold } from '../replication/membership/format-hold.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
 import { FIXED_OPTIONS } from '../replication/replica-options.ts'
 import type { ReplicaOptions } from '../replication/replica-options.ts'
@@ -312,11 +313,13 @@ async function openReplica(
   parts.add('space reclaimer', async () => reclaiming.cancel())
   const { instanceSecret, previousInstanceSecret: previous } = config
   const secrets = previous === null ? [instanceSecret] : [instanceSecret, previous]
-  // The cluster then behaves as if this node had not been upgraded yet.
-  const wanted = config.keptCommandVersion ?? COMMAND_VERSION
-  const commandVersion = state.reader.hasFormatsOf(wanted) ? wanted : COMMAND_VERSION
-  if (commandVersion !== wanted)
-    log.warn({}, 'keepFormatsOf has no effect, because the data already has a newer format')
+  const formats = new FormatHold({
+    identity,
+    log,
+    supported: COMMAND_VERSION,
+    wanted: config.keptCommandVersion ?? COMMAND_VERSION,
+    hasFormatsOf: (version) => state.reader.hasFormatsOf(version),
+  })
   const transport = new TlsPeerTransport({
     listen: node.raftBinding,
     connectionsMax,
@@ -326,7 +329,7 @@ async function openReplica(
       memberId: identity.memberId,
       clusterId: identity.clusterId,
       raftAddress: formatAddress(node.raftAdvertise),
-      commandVersion,
+      commandVersion: formats.commandVersion,
       ...(identity.runs === undefined ? {} : { runs: identity.runs }),
     }),
     clock: systemClock,
@@ -337,6 +340,7 @@ async function openReplica(
   const replica = new Replica(
     {
       identity,
+      formats,
       log: durableLog,
       state,
       transport,
@@ -350,7 +354,7 @@ async function openReplica(
       onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
       marker: markerOf(config, nodeId),
     },
-    { ...replicaOptions(config, nodeId, node, space), commandVersion },
+    { ...replicaOptions(config, nodeId, node, space), commandVersion: COMMAND_VERSION },
   )
   return { replica, state, transport }
 }

@@ -100,6 +100,8 @@ export const peerMessage = tagged({
   TrackedProposal: struct({ requestId: uint, commands: list(bytes), traced: boolean, senderId: uint, term: uint }),
   /** The command version that each member had in its latest run that the sender knows of. See membership/command-versions.ts. */
   VersionReport: struct({ versions: list(struct({ memberId: string, version: uint, runNumber: uint })) }),
+  /** The command version of the sender's release, and until when it keeps an older one. See membership/format-hold.ts. */
+  FormatReport: struct({ supported: uint, untilMs: nullable(uint) }),
 })
 
 export type PeerMessage = ValueOf<typeof peerMessage>

@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { MemberId, RaftOptions } from '../raft/types.ts'
+import type { FormatHold } from './membership/format-hold.ts'
 import type { NodeIdentity } from './membership/identity.ts'
 import type { DurableLog, PeerTransport, ReplicatedState } from './ports.ts'
 import type { DiskRoomWatch } from '../storage/disk-space.ts'
@@ -35,7 +36,7 @@ export interface ReplicaOptions extends CoreOptions {
   readonly messageSizeBytesMax: number
   /** How long to wait for the outcome of a proposal before it fails with OUTCOME_UNKNOWN. */
   readonly proposalTimeoutMs: number
-  /** Newest command version that this node supports, as announced by its transport. */
+  /** Newest command version that this node supports. Its transport announces it, unless `formats` keeps an older one. */
   readonly commandVersion: number
   /** How long a proposal waits for a leader before it fails with NO_LEADER. At most proposalTimeoutMs. */
   readonly leaderWaitMs: number
@@ -64,6 +65,7 @@ export const FIXED_OPTIONS = {
 export interface ReplicaDeps {
   readonly options: ReplicaOptions
   readonly identity: NodeIdentity
+  readonly formats?: FormatHold
   readonly log: DurableLog
   readonly state: ReplicatedState
   readonly transport: PeerTransport

@@ -163,9 +163,63 @@ if (HAS_ALL_CASES)
     TEST_TIMEOUT_MS,
   )
 
+const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
+const setLong = ['SET', 'long', 'x'.repeat(4e6)]
+
+test(
+  'a plain upgrade from 0.1.0 can be rolled back for a day, whatever one clock says',
+  async () => {
+    await build(FIRST_NUMBERED)
+    const dayMs = 24 * 3_600_000
+    const preload = 'data:text/javascript,const { now } = Date; Date.now = () => now() + Number(process.env.AHEAD_MS)'
+    const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true, preload })
+    const start = async (program: string, daysAhead = [0, 0, 0]): Promise<void> => {
+      for (const nodeId of cluster.nodeIds) await cluster.end(nodeId, 'SIGTERM')
+      cluster.nodeProgram = program
+      for (const [at, days] of daysAhead.entries()) cluster.start(`node${at}`, { AHEAD_MS: String(days * dayMs) })
+      await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
+    }
+    const send = async (words: (string | number)[]) => (await cluster.redis('node1')).send(...words)
+    const formats = async (): Promise<string> => (await cluster.insic('--root', 'cluster', 'status')).stdout
+    const endMs = (): Promise<number> =>
+      eventually(
+        'the day begins',
+        async () => Date.parse(/possible until (\S+Z)/.exec(await formats())?.[1] ?? '') || undefined,
+        {
+          timeoutMs: TEST_TIMEOUT_MS,
+        },
+      )
+    const refused = { message: expect.stringContaining('TRYAGAIN') }
+    try {
+      const released = path.join(checkout, 'programs/insid.js')
+      await start(released)
+      await start(INSID)
+      const firstEndMs = await endMs()
+      expect(await send(countAll)).toBe('1')
+      expect(await send(setLong)).toMatchObject(refused)
+      await start(released)
+      expect(await send(countAll)).toBe('2')
+
+      const upgradedMs = Date.now()
+      await start(INSID, [2, 0, 0])
+      const secondEndMs = await endMs()
+      expect(secondEndMs).toBeGreaterThan(Math.max(firstEndMs, upgradedMs + dayMs))
+      expect(secondEndMs).toBeLessThan(upgradedMs + 2 * dayMs)
+      expect(await send(setLong)).toMatchObject(refused)
+
+      await start(INSID, [2, 2, 2])
+      await eventually('the hold ends', async () => (await send(setLong)) === 'OK' || undefined, {
+        timeoutMs: TEST_TIMEOUT_MS,
+      })
+      expect(await formats()).toContain(`a rollback to ${PREVIOUS_RELEASE.name} is possible`)
+    } finally {
+      await cluster.destroy()
+    }
+  },
+  TEST_TIMEOUT_MS,
+)
+
 describe('keepFormatsOf', () => {
-  const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
-  const setLong = ['SET', 'long', 'x'.repeat(4e6)]
   let cluster: ProcessCluster
   beforeEach(async () => {
     cluster = await ProcessCluster.create({ nodeCount: 1, hasRedis: true })
@@ -173,25 +227,26 @@ describe('keepFormatsOf', () => {
   afterEach(() => cluster.destroy())
 
   const released = (): string => path.join(checkout, 'programs/insid.js')
-  const restart = async (program: string, keepFormatsOf = 'none') => {
+  const restart = async (program: string, keepFormatsOf?: string) => {
     await cluster.end('node0', 'SIGTERM')
     cluster.nodeProgram = program
-    cluster.start('node0', keepFormatsOf === 'none' ? {} : { INSI_KEEP_FORMATS_OF: keepFormatsOf })
+    cluster.start('node0', keepFormatsOf === undefined ? {} : { INSI_KEEP_FORMATS_OF: keepFormatsOf })
     await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
     return cluster.redis('node0')
   }
 
   test(
-    'keeps a rollback to the latest release possible, with all of its features',
+    'keeps a rollback to the latest release possible by default, with all of its features, even unused ones',
     async () => {
       await build(LATEST)
       const { version } = JSON.parse(await readFile(path.join(checkout, 'package.json'), 'utf8')) as { version: string }
       expect(PREVIOUS_RELEASE.name).toBe(version)
-      expect(await (await restart(released())).send(...countAll)).toBe('1')
-      const held = await restart(INSID, version)
+      expect(await (await restart(released())).send('INCR', 1)).toBe(1)
+      const held = await restart(INSID)
       const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
       expect(await held.sendAll([countAll, setLong, notify])).toEqual(['2', 'OK', 'OK'])
       expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
+      expect(await (await restart(INSID, version)).send(...setLong)).toBe('OK')
       expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
       expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
     },

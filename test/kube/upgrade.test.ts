@@ -9,9 +9,11 @@ requireCluster()
 const TEST_TIMEOUT_MS = 300_000
 const PREVIOUS_IMAGE = previousImage()
 const TARGET = { leaderMoves: 2, longestGapMs: 1_000 }
+const LARGE_KEYS = 5_000
+const LONG_VALUE_BYTES = 2_000_000
 const release = new Release()
 
-beforeAll(() => release.create(...imageValues(PREVIOUS_IMAGE)), TEST_TIMEOUT_MS)
+beforeAll(() => release.createPrevious(), TEST_TIMEOUT_MS)
 afterAll(() => release.remove(), TEST_TIMEOUT_MS)
 
 const imageOf = (pod: string): Promise<string> => release.field(`pod/${pod}`, '.spec.containers[0].image')
@@ -24,11 +26,20 @@ async function expectImage(image: string): Promise<void> {
 
 async function upgrade(scenario: string): Promise<void> {
   await release.underLoad(scenario, { through: pods(3), target: TARGET }, async () => {
-    await release.upgrade(...imageValues(IMAGE))
+    expect(await release.upgrade(...imageValues(IMAGE))).toContain('can be rolled back')
     await release.rolledOut()
   })
   await expectImage(IMAGE)
 }
+
+async function redis(pod: string, ...words: (string | number)[]): Promise<unknown> {
+  await release.reachable([pod])
+  return (await release.call(pod, '/', words)).json()
+}
+
+/** Counts up more keys than fit into one entry of the log, and returns the count. */
+const countAll = (pod: string): Promise<unknown> =>
+  redis(pod, 'EVAL', `for i = 2, ${LARGE_KEYS} do redis.call("INCR", "n" .. i) end return redis.call("INCR", "n1")`, 0)
 
 if (IS_WHOLE_SUITE) {
   test(
@@ -57,19 +68,31 @@ test(
   TEST_TIMEOUT_MS,
 )
 
-if (IS_WHOLE_SUITE) {
-  test(
-    'a completed upgrade can be rolled back within the same limits',
-    async () => {
-      await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
-        await release.rollBack()
-        await release.rolledOut()
-      })
-      await expectImage(PREVIOUS_IMAGE)
-    },
-    TEST_TIMEOUT_MS,
-  )
+test(
+  'without any option, large commands work at once, and the upgrade can still be rolled back within the same limits',
+  async () => {
+    expect(await countAll('insi-0')).toEqual({ result: 1 })
+    expect(
+      await redis('insi-1', 'EVAL', `return redis.call("SET", "long", string.rep("x", ${LONG_VALUE_BYTES}))`, 0),
+    ).toEqual({ result: 'OK' })
+    expect(await release.insic('insi-0', '--root', 'cluster', 'status')).toMatch(
+      /Formats: a rollback to \S+ is possible/,
+    )
+    await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
+      await release.rollBack()
+      await release.rolledOut()
+    })
+    await expectImage(PREVIOUS_IMAGE)
+    for (const [at, pod] of pods(3).entries()) {
+      expect(await countAll(pod)).toEqual({ result: at + 2 })
+      expect(await redis(pod, 'STRLEN', 'long')).toEqual({ result: LONG_VALUE_BYTES })
+      expect(await release.field(`pod/${pod}`, '.status.containerStatuses[0].restartCount')).toBe('0')
+    }
+  },
+  TEST_TIMEOUT_MS,
+)
 
+if (IS_WHOLE_SUITE) {
   test(
     'after that, the cluster can be upgraded again within the same limits',
     () => upgrade('second upgrade'),

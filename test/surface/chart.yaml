@@ -65,6 +65,7 @@ config:
       - none
       - 0.1.0
       - 0.2.0
+      - auto
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

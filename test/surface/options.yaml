@@ -51,7 +51,8 @@ cluster.yaml:
       - none
       - 0.1.0
       - 0.2.0
-    default: none
+      - auto
+    default: auto
     spellings:
       - keepFormatsOf
       - keep_formats_of

@@ -53,10 +53,11 @@ export class CommandVersions {
     return { type: 'VersionReport', versions }
   }
 
-  /** The latest run counts, not the highest version, because a member can be rolled back. */
+  /** The latest run counts, not the highest version, because a member can be rolled back. Within a run, it rises when a hold ends. */
   onReport({ versions }: PeerMessageOf<'VersionReport'>): void {
     for (const { memberId, runNumber, version } of versions) {
-      if (this.#peers.versionRunOf(memberId) < runNumber)
+      const knownRun = this.#peers.versionRunOf(memberId)
+      if (knownRun < runNumber || (knownRun === runNumber && (this.#peers.versionOf(memberId) ?? 0) < version))
         void this.#peers.rememberVersion(memberId, version, runNumber, this.#log)
     }
   }

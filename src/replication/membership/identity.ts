@@ -27,7 +27,19 @@ interface IdentityContent {
   /** Null until the node can act as a member of a cluster. */
   readonly clusterId: string | null
   /** Absent until the node has run a release that counts starts. */
-  readonly runs?: Pick<MemberRuns, 'number' | 'ids'>
+  readonly runs?: Pick<MemberRuns, 'number' | 'ids'> & { readonly formats?: FormatRecord }
+}
+
+/** See format-hold.ts. It is stored with the starts, so a release up to 0.2.0 removes it when it starts after a rollback. */
+export interface FormatRecord {
+  /** The command version of the release that has started last. */
+  readonly supported: number
+  /** The version to which the node limits the cluster. */
+  readonly kept: number
+  /** The cluster's time at which that ends. Null until all members are upgraded. */
+  readonly untilMs: number | null
+  /** A recent time of the cluster. */
+  readonly seenMs?: number
 }
 
 /** Number of starts that the node remembers. A peer that has missed more starts cannot tell whether the disk was rolled back. */
@@ -137,11 +149,24 @@ export class NodeIdentity {
   }
 
   /** Durably records a start with a new ID, before any peer learns about it. */
-  async beginRun(id: string, logEnd: MemberRuns['logEnd']): Promise<void> {
+  async beginRun(id: string, logEnd: MemberRuns['logEnd'], formats?: FormatRecord): Promise<void> {
     const { number, ids } = this.#content.runs ?? NO_RUNS
     const runs = { number: number + 1, ids: [...ids, id].slice(-RUNS_MAX) }
-    await this.#remember({ runs })
+    await this.#remember({ runs: formats === undefined ? runs : { ...runs, formats } })
     this.#runs = { ...runs, logEnd }
+  }
+
+  /** False for an empty or restored data directory, until beginRun(). */
+  get hasRun(): boolean {
+    return (this.#content.runs?.number ?? 0) > 0
+  }
+
+  get formats(): FormatRecord | undefined {
+    return this.#content.runs?.formats
+  }
+
+  async rememberFormats(formats: FormatRecord): Promise<void> {
+    await this.#remember({ runs: { ...(this.#content.runs ?? NO_RUNS), formats } })
   }
 
   /** How much of the data must not be used anymore. Null if the node is not quarantined. */

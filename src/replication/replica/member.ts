@@ -81,12 +81,13 @@ export class ReplicaMember {
     this.#sender = this.#makeSender()
     this.#receiver = this.#makeReceiver()
     this.#cutter = this.#makeCutter()
-    this.keeper = new MembershipKeeper(parts)
+    this.keeper = new MembershipKeeper(parts, this.time)
     this.#missing = new MissingState(parts)
   }
 
   /** Starts working. If the node is a quorum by itself, it becomes the leader without waiting for others. */
   start(): void {
+    this.keeper.start()
     const voters = votersOf(this.raft.membership)
     if (voters.length === 1 && voters[0] === this.#deps.identity.memberId) this.raft.campaign()
     this.#loop.requestTurn()

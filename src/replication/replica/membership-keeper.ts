@@ -1,12 +1,13 @@
 // Membership tasks in addition to replication. The leader admits new nodes and notifies removed ones. Every member keeps its own address up
 // to date, and stops starting elections after being told that it has been removed.
-import { findMember } from '../../raft/membership.ts'
+import { findMember, votersOf } from '../../raft/membership.ts'
 import { joinRequest } from './joining.ts'
 import type { PeerRequestOf, PeerResponseTo } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
 import type { MemberParts } from './member-parts.ts'
 import type { Member, MemberId, MembershipChange, RaftStatus } from '../../raft/types.ts'
 import { nodeIdOf } from '../membership/peers.ts'
+import type { ClusterTime } from '../reports/cluster-time.ts'
 
 /** How often this node checks its own address in the membership and introduces itself to its peers. */
 const ADDRESS_CHECK_INTERVAL_MS = 1_000
@@ -20,13 +21,20 @@ const REMOVED_QUIET_MS = 10_000
 
 export class MembershipKeeper {
   readonly #parts: MemberParts
+  readonly #time: ClusterTime
   #nextAddressCheckMs = 0
   #nextRemovedNoticeMs = 0
   #quietUntilMs = 0
   #reportedTo: readonly Member[] = []
 
-  constructor(parts: MemberParts) {
+  constructor(parts: MemberParts, time: ClusterTime) {
     this.#parts = parts
+    this.#time = time
+  }
+
+  start(): void {
+    const { formats, versions } = this.#parts
+    formats?.begin(versions.lowestKnownOf(this.#others()))
   }
 
   /** True if this node was recently told that it is no longer a member. */
@@ -42,6 +50,21 @@ export class MembershipKeeper {
     this.#nextAddressCheckMs = nowMs + ADDRESS_CHECK_INTERVAL_MS
     this.#correctOwnAddress()
     this.#introduce()
+    this.#keepFormats(nowMs)
+  }
+
+  #others(): MemberId[] {
+    const { identity, raft } = this.#parts
+    return raft.membership.members.map(({ id }) => id).filter((id) => id !== identity.memberId)
+  }
+
+  #keepFormats(monotonicMs: number): void {
+    const { formats, options, raft, send, versions } = this.#parts
+    if (formats === undefined) return
+    const others = this.#others()
+    formats.tick({ others, monotonicMs, timeMs: this.#time.nowMs, hasOneVoter: votersOf(raft.membership).length === 1 })
+    if (Math.min(formats.commandVersion, versions.lowestOf(others)) >= options.commandVersion) return
+    for (const to of others) send(to, formats.report)
   }
 
   /**
@@ -49,16 +72,13 @@ export class MembershipKeeper {
    * notice if its disk was rolled back while the leader is down. Any message is sufficient, because the connection identifies the sender.
    */
   #introduce(): void {
-    const { identity, raft, send } = this.#parts
-    for (const { id } of raft.membership.members) {
-      if (id !== identity.memberId) send(id, { type: 'Introduction' })
-    }
+    for (const to of this.#others()) this.#parts.send(to, { type: 'Introduction' })
   }
 
   #reportVersions(): void {
-    const { identity, raft, send, versions } = this.#parts
+    const { raft, send, versions } = this.#parts
     this.#reportedTo = raft.membership.members
-    const others = this.#reportedTo.map(({ id }) => id).filter((id) => id !== identity.memberId)
+    const others = this.#others()
     for (const to of others) send(to, versions.reportOn(others.filter((id) => id !== to)))
   }
 

@@ -138,9 +138,9 @@ export class ProposalRelay {
   #isUnderstood(command: Uint8Array): boolean {
     const version = versionOfCommand(command)
     if (version === FIRST_COMMAND_VERSION) return true
-    const { identity, options, raft, versions } = this.#deps
+    const { formats, identity, options, raft, versions } = this.#deps
     const others = raft.membership.members.flatMap(({ id }) => (id === identity.memberId ? [] : [id]))
-    return version <= Math.min(options.commandVersion, versions.lowestOf(others))
+    return version <= Math.min((formats ?? options).commandVersion, versions.lowestOf(others))
   }
 
   /** Rejects commands that a member does not support yet or for which the disks have no space, and returns the others. */

@@ -189,6 +189,7 @@ export class Replica {
       clockSkewMs: this.#member?.time.skewMs ?? null,
       diskRoom: this.#deps.diskRoom.room,
       areDisksFull: this.#member?.rooms.isClusterFull ?? false,
+      formatsKeptUntilMs: this.#deps.formats?.untilMs,
     }
   }
 
@@ -235,6 +236,7 @@ export class Replica {
     for (const [part, close] of [
       ['transport', () => transport.close()],
       ['member', () => this.#member?.stop()],
+      ['formats', () => this.#deps.formats?.saved],
       ['log', () => log.close()],
       ['state', () => state.close()],
     ] as const) {
@@ -327,6 +329,9 @@ export class Replica {
         break
       case 'VersionReport':
         this.#versions.onReport(message)
+        break
+      case 'FormatReport':
+        this.#deps.formats?.onReport(from.memberId, message, this.#deps.clock.monotonicMs())
         break
       case 'OutdatedNotice':
         if (message.run === this.#deps.identity.runs?.ids.at(-1)) this.#quarantine(OUTDATED, 'member')

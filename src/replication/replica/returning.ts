@@ -23,11 +23,11 @@ export const QUARANTINE_REMEDY =
   'restart the node to repair it. If this does not help, delete its data directory, and it will rejoin as a new member'
 
 /** Records a new run of this node. This must happen before its peers learn about the run. */
-export async function recordRun({ identity, log, logger, random }: ReplicaDeps): Promise<void> {
+export async function recordRun({ formats, identity, log, logger, random }: ReplicaDeps): Promise<void> {
   const index = log.lastIndex
   const logEnd = { term: log.hardState.term, index, lastTerm: log.termAt(index) ?? 0 }
   try {
-    await identity.beginRun(random.uuid().slice(0, RUN_ID_LENGTH), logEnd)
+    await identity.beginRun(random.uuid().slice(0, RUN_ID_LENGTH), logEnd, formats?.record)
   } catch (error) {
     // A node must be able to start with a full disk. It then continues its previous run.
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error

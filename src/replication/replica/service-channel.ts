@@ -14,7 +14,7 @@ import type { PeerRequests } from '../peer-requests.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
 import type { ReplicaMember } from './member.ts'
 
-export interface ServiceChannelDeps extends Pick<ReplicaDeps, 'identity' | 'options' | 'schedule'> {
+export interface ServiceChannelDeps extends Pick<ReplicaDeps, 'formats' | 'identity' | 'options' | 'schedule'> {
   /** Null while the node is joining or does not serve requests. */
   readonly member: () => ReplicaMember | null
   readonly addresses: AddressBook
@@ -67,14 +67,15 @@ export class ServiceChannel {
   }
 
   get commandVersion(): number {
-    const { options, versions } = this.#deps
-    return Math.min(options.commandVersion, versions.lowestKnownOf(this.#ids().others))
+    const { formats, options, versions } = this.#deps
+    return Math.min((formats ?? options).commandVersion, versions.lowestKnownOf(this.#ids().others))
   }
 
   get leaderCommandVersion(): number | null {
-    const { identity, options, versions } = this.#deps
+    const { formats, identity, options, versions } = this.#deps
     const leader = this.#deps.member()?.raft.leader ?? null
-    return leader === null ? null : leader === identity.memberId ? options.commandVersion : versions.lowestOf([leader])
+    if (leader === null) return null
+    return leader === identity.memberId ? (formats ?? options).commandVersion : versions.lowestOf([leader])
   }
 
   get voters(): Voters {

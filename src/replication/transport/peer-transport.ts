@@ -30,6 +30,9 @@ const CONNECTIONS_MAX = 256
 /** How often deadlines are checked. */
 const SWEEP_INTERVAL_MS = 100
 
+/** What can change in a hello while a connection is open. */
+const CHANGING_FIELDS = ['clusterId', 'memberId', 'raftAddress', 'commandVersion'] as const
+
 export interface PeerTransportOptions {
   /** The address to listen on. With port 0, the system picks a port. See `port`. */
   readonly listen: { readonly host: string; readonly port: number }
@@ -335,8 +338,7 @@ export class TlsPeerTransport implements PeerTransport {
     for (const connection of this.#connections) {
       const told = connection.announced
       if (!connection.isOpen || told === null) continue
-      const sameCluster = told.clusterId === hello.clusterId
-      if (sameCluster && told.memberId === hello.memberId && told.raftAddress === hello.raftAddress) continue
+      if (CHANGING_FIELDS.every((field) => told[field] === hello[field])) continue
       connection.announce({ ...hello, dialNumber: told.dialNumber })
     }
   }

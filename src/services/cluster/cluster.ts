@@ -65,17 +65,20 @@ export class ClusterService {
   /** Rejects with NO_LEADER if this node is not a member and cannot find a leader. */
   async status(): Promise<ClusterStatus> {
     const view = await this.#deps.admin.view()
-    const { areDisksFull, nodeId } = this.#deps.replicator.status()
+    const { areDisksFull, formatsKeptUntilMs: untilMs, nodeId } = this.#deps.replicator.status()
     const { completedAtMs, lostValueCount, part } = this.#deps.scrubber.status
     const { reader, replicator } = this.#deps
     const { commandVersion } = replicator.channel
     const { commandVersion: releasedVersion, name } = releaseWith(commandVersion)
     const isKept = commandVersion <= releasedVersion
+    // After its time, a hold only waits for members that are down.
+    const hasEnd = untilMs === null || (untilMs !== undefined && untilMs > this.#deps.clock.nowMs())
     return {
       ...view,
       rollback: {
         release: name,
         state: reader.hasFormatsOf(releasedVersion) ? (isKept ? 'kept' : 'possible') : 'impossible',
+        ...(hasEnd ? { until: untilMs === null ? null : new Date(untilMs).toISOString() } : {}),
       },
       state: stateOf(view, areDisksFull),
       data: {

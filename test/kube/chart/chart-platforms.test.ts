@@ -121,3 +121,15 @@ test('the protection and the overlap of a tenant reach the reconciler', async ()
     tenants: [{ flushProtection: false, keyOverlapMs: 0 }, { keyOverlapMs: 7_200_000 }],
   })
 })
+
+test('the notes of an upgrade say how long it can be rolled back', async () => {
+  const data = { notes: '{{ include "insi/templates/NOTES.txt" . | b64enc }}' }
+  const objects = JSON.stringify([{ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'notes' }, data }])
+  const notesOf = async (...values: string[]): Promise<string> => {
+    const rendered = await render(values, ['--is-upgrade', '--set-json', `extraObjects=${objects}`])
+    return atob(/notes: ['"]?([\w+/=]+)/.exec(rendered)?.[1] ?? '')
+  }
+  expect(await notesOf()).toMatch(/\n\nAn upgrade .* can be rolled back until 24 hours after all nodes were upgraded/)
+  expect(await notesOf('config.keepFormatsOf=0.2.0')).toContain('The formats of 0.2.0 are kept until you change')
+  expect(await notesOf('config.keepFormatsOf=none')).toContain('WARNING: with config.keepFormatsOf=none')
+})

@@ -1,10 +1,12 @@
 // Installs the chart in a new namespace, and provides what tests need to connect to the cluster, to scale it, and to check that no
 // acknowledged write is lost. The namespace enforces the restricted pod security.
 import { randomBytes } from 'node:crypto'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { AcknowledgedWriter } from '../../support/acknowledged-writer.ts'
 import type { AcknowledgedReport } from '../../support/acknowledged-writer.ts'
 import { eventually } from '../../support/eventually.ts'
-import { CHART, IMAGE, PortForward, helm, kubectl } from './cluster-tools.ts'
+import { CHART, IMAGE, PortForward, helm, kubectl, previousImage, run } from './cluster-tools.ts'
 import { record } from './measurements.ts'
 import { sumOf } from './metrics-text.ts'
 
@@ -56,10 +58,29 @@ export class Release {
   async create(...values: string[]): Promise<string> {
     await this.createNamespace()
     const notes = await this.install(...values)
+    await this.#createKey()
+    return notes
+  }
+
+  /** The same with the chart and the image of the latest release. */
+  async createPrevious(): Promise<void> {
+    await this.createNamespace()
+    const directory = await mkdtemp(`${tmpdir()}/insi-chart-`)
+    try {
+      const commit = (await readFile('.ci/latest-release', 'utf8')).trim()
+      await run('git', ['archive', '--output', `${directory}/chart.tar`, commit, 'charts/insi'])
+      await run('tar', ['-xf', `${directory}/chart.tar`, '-C', directory])
+      await this.#helm(['install', 'insi', `${directory}/charts/insi`], imageValues(previousImage()), WAIT)
+    } finally {
+      await rm(directory, { recursive: true })
+    }
+    await this.#createKey()
+  }
+
+  async #createKey(): Promise<void> {
     const made = await this.insic('insi-0', 'admin', 'create-key', 'load')
     this.#apiKey = /insi_\S+/.exec(made)?.[0] ?? ''
     expect(this.#apiKey).not.toBe('')
-    return notes
   }
 
   async createNamespace(): Promise<void> {

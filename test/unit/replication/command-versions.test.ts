@@ -14,7 +14,7 @@ test('a member whose version is unknown, or was stored before 0.1.0, counts as 0
   expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([6, 6])
 })
 
-test('reports spread the version of the latest run, also after a rollback', async () => {
+test('reports spread the version of the latest run, also after a rollback or the end of a hold', async () => {
   const witnessOf = async (number: number, commandVersion: number): Promise<CommandVersions> => {
     const fixture = createSimDisk(1)
     const versions = new CommandVersions(await fixture.run(PeerMemory.open(fixture.disk.mount())), silentLog)
@@ -28,9 +28,10 @@ test('reports spread the version of the latest run, also after a rollback', asyn
     return versions
   }
   const [own, upgraded, rolledBack] = [await witnessOf(1, 6), await witnessOf(2, 8), await witnessOf(3, 6)]
-  const learned = [upgraded, rolledBack, upgraded].map((other) => {
+  const released = await witnessOf(3, 8)
+  const learned = [upgraded, rolledBack, upgraded, released, rolledBack].map((other) => {
     own.onReport(other.reportOn(['n1/a', 'n2/a']))
     return own.lowestOf(['n2/a'])
   })
-  expect(learned).toEqual([8, 6, 6])
+  expect(learned).toEqual([8, 6, 6, 8, 8])
 })
