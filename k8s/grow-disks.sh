@@ -9,17 +9,19 @@ usage="k8s/grow-disks.sh [options] SIZE: enlarge the disks of a release without 
   --release NAME         (default insi)
   --chart CHART          the installed chart (default charts/insi)
   --dependency NAME      if that is a parent chart: the name or alias of Insi in it
+  --no-helm              do not run helm upgrade, because Argo CD, Flux or kubectl applies the chart
   --timeout SECONDS      time limit for all claims together (default 600)
-Needs kubectl, helm, and a storage class with allowVolumeExpansion.
+Needs kubectl, a storage class with allowVolumeExpansion and, without --no-helm, helm.
 Examples:
   k8s/grow-disks.sh 20Gi
   k8s/grow-disks.sh --namespace prod --release kv --chart oci://registry.example.org/charts/insi 1Ti"
-namespace=insi release=insi chart=charts/insi dependency='' timeout=600 size=
+namespace=insi release=insi chart=charts/insi dependency='' timeout=600 uses_helm=yes size=
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
 
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) echo "$usage"; exit 0 ;;
+    --no-helm) uses_helm=no; shift ;;
     -n | --namespace | --release | --chart | --dependency | --timeout)
       [ $# -ge 2 ] || refuse "$1 takes a value"
       case $1 in
@@ -98,6 +100,10 @@ if ! kube delete statefulset --selector "$ours" --cascade=orphan || ! kube creat
   exit 1
 fi
 rm "$file"
-# Tells Helm about the new size.
-helm upgrade "$release" "$chart" --namespace "$namespace" --reset-then-reuse-values --set "${dependency:+$dependency.}persistence.size=$size" >/dev/null
+value=${dependency:+$dependency.}persistence.size=$size
+if [ $uses_helm = yes ]; then
+  helm upgrade "$release" "$chart" --namespace "$namespace" --reset-then-reuse-values --set "$value" >/dev/null
+else
+  echo "    now apply the chart with $value"
+fi
 kube rollout status statefulset --selector "$ours" --timeout=120s

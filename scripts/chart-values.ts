@@ -232,7 +232,9 @@ export const CHART_VALUES: ValueTree = {
       true,
       'Store data on persistent volumes. Otherwise data is lost with the pod, and only one node is allowed.',
     ),
-    size: string('8Gi', 'Size of each disk, such as 20Gi.', { pattern: QUANTITY }),
+    size: string('8Gi', 'Size of each disk, such as 20Gi. To enlarge existing disks, also run k8s/grow-disks.sh.', {
+      pattern: QUANTITY,
+    }),
     storageClass: string('', 'Storage class. Empty: global.storageClass, or the default class. "-": none.'),
     accessModes: field({ type: 'array', items: { type: 'string' }, minItems: 1 }, ['ReadWriteOnce'], 'Access modes.'),
     annotations: strings('Annotations for the volume claims.'),

@@ -68,7 +68,7 @@ tls:
 persistence:
   # Store data on persistent volumes. Otherwise data is lost with the pod, and only one node is allowed.
   enabled: true
-  # Size of each disk, such as 20Gi.
+  # Size of each disk, such as 20Gi. To enlarge existing disks, also run k8s/grow-disks.sh.
   size: 8Gi
   # Storage class. Empty: global.storageClass, or the default class. "-": none.
   storageClass: ''

@@ -57,6 +57,16 @@ afterAll(async () => {
 }, TEST_TIMEOUT_MS)
 
 test(
+  'an upgrade that only changes the size fails, and names the way',
+  async () => {
+    await expect(release.upgrade(`persistence.storageClass=${growing}`, 'persistence.size=2Gi')).rejects.toThrow(
+      `k8s/grow-disks.sh --no-helm --namespace ${release.namespace} --release insi 2Gi`,
+    )
+  },
+  TEST_TIMEOUT_MS,
+)
+
+test(
   'if one claim rejects the size, neither the claims nor the StatefulSet are changed',
   async () => {
     const uid = await setUid()

@@ -34,6 +34,16 @@
 {{- if and $running (eq $count 0) -}}
 {{- fail "all nodes are stopped, and this upgrade would not start them. Set replicaCount to the number of nodes, or start them with kubectl scale first." -}}
 {{- end -}}
+{{- $isPatched := get (.Values.objectPatches | default dict) "StatefulSet" | toJson | contains "volumeClaimTemplates" -}}
+{{- range ternary (dig "spec" "volumeClaimTemplates" list $running) list (and .Values.persistence.enabled (not $isPatched)) -}}
+{{- $size := .spec.resources.requests.storage -}}
+{{- $growth := sub (include "insi.bytes" $.Values.persistence.size | int64) (include "insi.bytes" $size | int64) -}}
+{{- if and (eq .metadata.name "data") (gt $growth 0) -}}
+{{- fail (printf "the disks have %s, and an upgrade cannot enlarge them. First run: k8s/grow-disks.sh --no-helm --namespace %s --release %s %s%s. Then repeat this upgrade." $size $.Release.Namespace $.Release.Name (ternary "" (printf "--dependency %s " $.Chart.Name) (eq $.Chart.Name "insi")) $.Values.persistence.size) -}}
+{{- else if and (eq .metadata.name "data") (lt $growth 0) -}}
+{{- fail (printf "the disks have %s, and cannot shrink. Set persistence.size=%s." $size $size) -}}
+{{- end -}}
+{{- end -}}
 {{- if and $running (not .Values.reconciler.enabled) -}}
 {{- if gt (int $running.spec.replicas) $count -}}
 {{- fail (printf "replicaCount=%d is lower than the %d running nodes. The removed pods would remain voters, and the cluster could lose its quorum. Use reconciler.enabled=true, or remove the nodes from the cluster first, and then their pods with kubectl scale." $count (int $running.spec.replicas)) -}}

@@ -45,3 +45,11 @@ test('with --dependency, it selects only the claims of that chart, and sets its 
   expect(calls[0]).toContain('app.kubernetes.io/name=cache')
   expect(calls).toContainEqual(expect.stringContaining('--set cache.persistence.size=2Gi'))
 })
+
+test('with --no-helm, it needs no Helm release, and names the value to apply', async () => {
+  const release = new GrowingRelease()
+  const { calls, code, output } = await runScript(release, 'grow-disks.sh --no-helm 2Gi')
+  expect([code, release.hasSet, [...release.grown]]).toEqual([0, true, CLAIMS])
+  expect(calls).not.toContainEqual(expect.stringContaining('upgrade'))
+  expect(output).toContain('persistence.size=2Gi')
+})
