@@ -10,6 +10,7 @@ import { RepeatedFailure } from './repeated-failure.ts'
 import type { PodView } from './snapshot.ts'
 import { TENANT_LIST_KEY, secretFields } from './tenant-list.ts'
 import type { Tenant, TenantAddress, TenantList } from './tenant-list.ts'
+import { hasRoot } from './trusted-root.ts'
 
 const IDLE_MS = 30_000
 /** Helm creates the Roles after the list, so the first attempt can be too early. */
@@ -115,6 +116,10 @@ export class Tenants {
     if (Object.entries(fields).every(([field, value]) => found[field] === value)) return
     await kube.applySecret(secret, fields)
     await this.#changed('TenantSecretWritten', name, `wrote the Secret ${nameOf(secret)}`)
+    if (fields['ca.crt'] !== undefined && !hasRoot(fields['ca.crt'])) {
+      const note = `${name}: ca.crt has no root certificate. If your CA is private, add ca.crt to the TLS Secret`
+      await this.#tell({ reason: 'TenantCaUnusable', note, isWarning: true })
+    }
   }
 
   async #chosenKey(from: NonNullable<Tenant['keyFrom']>): Promise<string> {

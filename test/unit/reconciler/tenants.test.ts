@@ -4,6 +4,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { secretFields } from '../../../src/reconciler/tenant-list.ts'
 import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
 import { Tenants } from '../../../src/reconciler/tenants.ts'
+import { makeAuthority, makeCertificate } from '../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ReconciledRelease, refusalOf } from './reconciled-release.ts'
 import type { Instance } from './reconciled-release.ts'
@@ -98,6 +99,22 @@ test('a tenant gets its limits and its Secret, and after that nothing is written
   putSecret('shop', { ...filled, password: 'edited' })
   await pass()
   expect(await secret('shop')).toEqual(filled)
+})
+
+test('a ca.crt that clients cannot use as their CA is reported', async () => {
+  const period = { notBefore: new Date(0), notAfter: new Date('2100-01-01') }
+  const authority = await makeAuthority(period)
+  const server = await makeAuthority(period)
+  const chain = await makeCertificate(authority, server.key, ['insi.shop'], period)
+  const [leaf = ''] = chain.split(/(?<=END CERTIFICATE-----)/)
+  list(tenant('shop'))
+  const reported = []
+  for (const ca of [authority.cert, leaf, `${leaf}\n${authority.cert}`, 'no certificate']) {
+    instance = { ...instance, deps: { ...instance.deps, readCa: () => Promise.resolve(ca) } }
+    await pass()
+    reported.push(told.splice(0).includes('TenantCaUnusable'))
+  }
+  expect([reported, status('shop')]).toEqual([[false, true, false, true], 'Ready'])
 })
 
 test('a chosen key loses its final line break, and is encoded in URIs', async () => {
