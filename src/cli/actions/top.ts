@@ -61,7 +61,7 @@ async function currentLines(context: CommandContext): Promise<Line[]> {
   ])
   return [
     ...headLines(seen, output),
-    ...problemLines(seen, lineCharsOf(output)),
+    ...problemLines(seen, output.isTerminal ? lineCharsOf(output) : Number.POSITIVE_INFINITY),
     '',
     ...memberLines(seen, nodes, output),
     '',

@@ -153,6 +153,13 @@ test('top prints the columns that scripts expect if its output is not a terminal
   ])
 })
 
+test('top prints the whole reason of a problem if its output is not a terminal', async () => {
+  const text = 'requests of small were refused, because it has reached its quota for the disk'
+  const problems = OVERVIEW.problems.map((problem) => ({ ...problem, text }))
+  server.script = ({ path }) => json(path.endsWith('/requests') ? { nodes: NODES } : { ...OVERVIEW, problems })
+  expect((await insic('--root top --once')).stdout).toContain(`${text}. See `)
+})
+
 test('top shows nodes, load and tenants within 80 columns', async () => {
   scriptTop()
   const { stdout } = await onTerminal('--root top --once', 80)
