@@ -395,15 +395,15 @@ groups:
           description: The log names the route or command. Change the application, or the limit that its error names.
           runbook: docs/runbooks/InsiTenantRefused.md
       - alert: InsiQuotaNear
-        expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="insi",pod!="",resource!="memory"} or (insi_entity_quota_usage_ratio_max{namespace="insi",pod!=""} unless on (pod) insi_cache_evicts{namespace="insi",pod!=""} == 1)) >= 0.9
+        expr: max by (tenant, resource) (insi_near_quota_usage_ratio{namespace="insi",pod!="",resource!="memory"} or (insi_near_quota_usage_ratio{namespace="insi",pod!=""} unless on (pod) insi_cache_evicts{namespace="insi",pod!=""} == 1)) >= 0.9
         for: 15m
         labels:
           severity: warning
           namespace: insi
           release: insi
         annotations:
-          summary: A tenant uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.
-          description: At 100%, its writes are rejected. Other tenants are not affected. `insic --root top` shows which tenant it is.
+          summary: '{{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.'
+          description: At 100%, its writes are rejected. Other tenants are not affected.
           runbook: docs/runbooks/InsiQuotaNear.md
   - name: insi-disks
     rules:

@@ -313,26 +313,25 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     severity: 'warning',
     for: '15m',
     expression:
-      `max by (resource) (${ours('insi_entity_quota_usage_ratio_max', 'resource!="memory"')}` +
-      ` or (${ours('insi_entity_quota_usage_ratio_max')} unless on (pod) ${ours('insi_cache_evicts')} == 1)) >= 0.9`,
-    summary: 'A tenant uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.',
-    advice:
-      'At 100%, its writes are rejected. Other tenants are not affected. `insic --root top` shows which tenant it is.',
+      `max by (tenant, resource) (${ours('insi_near_quota_usage_ratio', 'resource!="memory"')}` +
+      ` or (${ours('insi_near_quota_usage_ratio')} unless on (pod) ${ours('insi_cache_evicts')} == 1)) >= 0.9`,
+    summary: '{{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.',
+    advice: 'At 100%, its writes are rejected. Other tenants are not affected.',
     cases: [
       {
         when: 'a tenant stays above 90% of its disk limit',
         series: [
-          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.95x40', '0.95x40', '0.95x40'], 'resource="disk"'),
-          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.2x40', '0.2x40', '0.2x40'], 'resource="memory"'),
+          ...onNodes('insi_near_quota_usage_ratio', ['0.95x40', '0.95x40', '0.95x40'], 'tenant="shop",resource="disk"'),
+          ...onNodes('insi_near_quota_usage_ratio', ['0.2x40', '0.2x40', '0.2x40'], 'tenant="shop",resource="memory"'),
         ],
         pendingAtMinute: 10,
         atMinute: 20,
-        fires: [{ labels: { resource: 'disk' }, summary: 'A tenant uses 95% of its limit for disk.' }],
+        fires: [{ labels: { tenant: 'shop', resource: 'disk' }, summary: 'shop uses 95% of its limit for disk.' }],
       },
       {
         when: 'a tenant has filled a cache that evicts',
         series: [
-          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.99x40'], 'resource="memory"'),
+          ...onNodes('insi_near_quota_usage_ratio', ['0.99x40'], 'tenant="shop",resource="memory"'),
           ...onNodes('insi_cache_evicts', ['1x40']),
         ],
         atMinute: 20,
@@ -341,18 +340,18 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
       {
         when: 'a tenant has filled a cache that rejects writes',
         series: [
-          ...onNodes('insi_entity_quota_usage_ratio_max', ['0.99x40'], 'resource="memory"'),
+          ...onNodes('insi_near_quota_usage_ratio', ['0.99x40'], 'tenant="shop",resource="memory"'),
           ...onNodes('insi_cache_evicts', ['0x40']),
         ],
         atMinute: 20,
-        fires: [{ labels: { resource: 'memory' }, summary: 'A tenant uses 99% of its limit for memory.' }],
+        fires: [{ labels: { tenant: 'shop', resource: 'memory' }, summary: 'shop uses 99% of its limit for memory.' }],
       },
       {
         when: 'a tenant was near its event limit for ten minutes',
         series: onNodes(
-          'insi_entity_quota_usage_ratio_max',
+          'insi_near_quota_usage_ratio',
           [`${lasting(0.95, 10)} ${lasting(0.5, 30)}`],
-          'resource="events"',
+          'tenant="shop",resource="events"',
         ),
         atMinute: 20,
         fires: [],

@@ -303,6 +303,10 @@ export const TENANT_SERIES = seriesTable({
     labels: ['tenant', 'reason'],
     help: 'HTTP requests and Redis commands that were refused, by the name of the tenant. The reason is a quota (`disk`, `memory`, `events`, `subscribers`), `size`, `time`, `flush`, `permission`, `rate` or `capacity`. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
   },
+  insi_near_quota_usage_ratio: {
+    labels: ['tenant', 'resource'],
+    help: 'Ratio of usage to limit, by the name of the tenant. Only for tenants that use at least 90%, and at most 20 for each resource.',
+  },
   insi_entities_near_quota: {
     unit: 'count',
     labels: ['resource'],

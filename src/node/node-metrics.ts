@@ -180,7 +180,7 @@ function storeReadings({ services, state }: NodeParts): Readings {
 
 export async function tenantReadings({ services, state }: Pick<NodeParts, 'services' | 'state'>): Promise<Readings> {
   const { cacheGroup, events, keyReads, operations, usage } = services
-  const { activeCount, deletingCount, evictions, nearQuotaCount, ratioMax, sums } = await usage.totals()
+  const { activeCount, deletingCount, evictions, nearQuota, nearQuotaCount, ratioMax, sums } = await usage.totals()
   const cache = cacheGroup.figures
   return {
     insi_event_subscribers: events.hub.count,
@@ -207,6 +207,9 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
     insi_entity_quota_usage_ratio_max: by('resource', ratioMax),
     insi_refusals_total: services.refusals.recent.map(({ count, reason, tenant }) => [{ tenant, reason }, count]),
     insi_entities_near_quota: by('resource', nearQuotaCount),
+    insi_near_quota_usage_ratio: QUOTA_RESOURCES.flatMap((resource) =>
+      nearQuota[resource].map(([tenant, ratio]) => [{ tenant, resource }, ratio]),
+    ),
   }
 }
 

@@ -59,6 +59,23 @@ test('with every status of every route and every Redis command, a node has fewer
   expect(ownSeries(text).length + RUNTIME_SERIES_MAX).toBeLessThan(SERIES_MAX)
 })
 
+test('tenants that are close to a quota are named, once for each name, and only the fullest 20', async () => {
+  const node = await HttpNode.start({ config: 'entityDefaults: { disk: 1000 }' })
+  node.metrics.readFrom(metricsSourcesOf(node))
+  const sizes = Array.from({ length: 22 }, (_, at) => [`tenant ${at}`, 900 + at] as const)
+  for (const [name, sizeBytes] of [['shop', 990], ...sizes, ['shop', 950], ['quiet', 899]] as const) {
+    const token = await node.createKey(name)
+    await node.call('public', '/db/api/v1/set', { token, body: { key: 'k', value: 'x'.repeat(sizeBytes - 1) } })
+  }
+  const lines = seriesLines((await node.call('ops', '/metrics')).text)
+  await node.stop()
+  expect(lines.filter((line) => line.startsWith('insi_near_quota_usage_ratio'))).toEqual(
+    [['shop', 990] as const, ...sizes.toReversed().slice(0, 19)].map(
+      ([name, sizeBytes]) => `insi_near_quota_usage_ratio{tenant="${name}",resource="disk"} ${sizeBytes / 1_000}`,
+    ),
+  )
+})
+
 test('series of individual entities have their own endpoint, which is disabled by default', async () => {
   const node = await HttpNode.start()
   expect((await node.call('ops', '/metrics/entities')).status).toBe(404)
@@ -136,11 +153,11 @@ test('a scrape blocks the event loop for less than 20 ms, however much there is 
   await node.stop()
 })
 
-test('only refusals identify an entity, and no series is in both lists', () => {
+test('only refusals and nearly full quotas identify an entity, and no series is in both lists', () => {
   for (const [name, { labels }] of Object.entries(SERIES)) {
     expect([name, labels.filter((label: string) => ['entity', 'key', 'token', 'tenant'].includes(label))]).toEqual([
       name,
-      name === 'insi_refusals_total' ? ['tenant'] : [],
+      ['insi_refusals_total', 'insi_near_quota_usage_ratio'].includes(name) ? ['tenant'] : [],
     ])
     expect(Object.hasOwn(ENTITY_SERIES, name)).toBe(false)
   }

@@ -53,7 +53,6 @@ function nodeSeries({ before = 0, leads, voters }: NodeLife, ordinal: number): I
     one('insi_http_requests_total', steady(0), 'route="set",status="5xx"'),
     one('insi_log_fsync_duration_seconds_bucket', counting(600), 'le="0.01"'),
     one('insi_log_fsync_duration_seconds_bucket', counting(600), 'le="+Inf"'),
-    one('insi_entity_quota_usage_ratio_max', steady(0.4), 'resource="disk"'),
   ]
 }
 

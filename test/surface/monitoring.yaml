@@ -400,6 +400,12 @@ metrics:
     labels:
       tenant: any
       reason: any
+  insi_near_quota_usage_ratio:
+    type: gauge
+    unit: ratio
+    labels:
+      tenant: any
+      resource: any
   insi_entities_near_quota:
     type: gauge
     unit: count

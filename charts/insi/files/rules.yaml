@@ -406,15 +406,15 @@ groups:
           description: The log names the route or command. Change the application, or the limit that its error names.
           runbook: docs/runbooks/InsiTenantRefused.md
       - alert: InsiQuotaNear
-        expr: max by (resource) (insi_entity_quota_usage_ratio_max{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",resource!="memory"} or (insi_entity_quota_usage_ratio_max{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} unless on (pod) insi_cache_evicts{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} == 1)) >= 0.9
+        expr: max by (tenant, resource) (insi_near_quota_usage_ratio{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",resource!="memory"} or (insi_near_quota_usage_ratio{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} unless on (pod) insi_cache_evicts{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} == 1)) >= 0.9
         for: 15m
         labels:
           severity: warning
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: A tenant uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.
-          description: At 100%, its writes are rejected. Other tenants are not affected. `insic --root top` shows which tenant it is.
+          summary: '{{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}.'
+          description: At 100%, its writes are rejected. Other tenants are not affected.
           runbook: docs/runbooks/InsiQuotaNear.md
   - name: insi-disks
     rules:

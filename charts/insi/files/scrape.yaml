@@ -11,3 +11,15 @@ scrape_configs:
       - { source_labels: [__meta_kubernetes_pod_container_port_name], regex: ops, action: keep }
       - { source_labels: [__meta_kubernetes_namespace], target_label: namespace }
       - { source_labels: [__meta_kubernetes_pod_name], target_label: pod }
+  # For the tenant dashboard. Needs config.metrics.entities=true.
+  - job_name: insi-entities
+    scrape_interval: 60s
+    metrics_path: /metrics/entities
+    kubernetes_sd_configs:
+      - role: pod
+        namespaces: { names: [NAMESPACE] }
+    relabel_configs:
+      - { source_labels: [__meta_kubernetes_pod_name], regex: 'RELEASE-[0-9]+', action: keep }
+      - { source_labels: [__meta_kubernetes_pod_container_port_name], regex: ops, action: keep }
+      - { source_labels: [__meta_kubernetes_namespace], target_label: namespace }
+      - { source_labels: [__meta_kubernetes_pod_name], target_label: pod }

@@ -11,6 +11,8 @@ import type { Parts } from '../core/parts.ts'
 const USAGE_SAMPLE_ENTITIES_PER_TURN = 500
 const USAGE_SAMPLE_KEPT_MS = 5_000
 const NEAR_QUOTA_RATIO = 0.9
+/** For each resource. */
+const NEAR_QUOTA_NAMES_MAX = 20
 
 const RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
 type Resource = (typeof RESOURCES)[number]
@@ -74,6 +76,13 @@ class UsageTotals {
   /** The highest ratio of any entity. 0 if no entity has a limit. */
   readonly ratioMax = zeros()
   readonly nearQuotaCount = zeros()
+  /** The names that are closest to a limit, in descending order. */
+  readonly nearQuota: Record<Resource, (readonly [name: string, ratio: number])[]> = {
+    disk: [],
+    memory: [],
+    events: [],
+    subscribers: [],
+  }
   /** The entities that use the most bytes, in descending order. Never includes root. */
   readonly top: EntityUse[] = []
 
@@ -85,7 +94,12 @@ class UsageTotals {
     for (const resource of RESOURCES) {
       const ratio = use.ratios[resource] ?? 0
       this.ratioMax[resource] = Math.max(this.ratioMax[resource], ratio)
-      if (ratio >= NEAR_QUOTA_RATIO) this.nearQuotaCount[resource] += 1
+      if (ratio < NEAR_QUOTA_RATIO) continue
+      this.nearQuotaCount[resource] += 1
+      // Several entities can have the same name.
+      const named = new Map(this.nearQuota[resource])
+      named.set(use.name, Math.max(ratio, named.get(use.name) ?? 0))
+      this.nearQuota[resource] = [...named].toSorted((one, other) => other[1] - one[1]).slice(0, NEAR_QUOTA_NAMES_MAX)
     }
     this.#keepIfTop(use, topCountMax)
   }
