@@ -4,8 +4,9 @@ import { build } from 'esbuild'
 import { chmodSync } from 'node:fs'
 import { builtinModules } from 'node:module'
 import path from 'node:path'
+import { ADDONS } from './binary/packages.ts'
 import { includeFiles } from './bundling/include-files.ts'
-import { CONSOLE_LICENSES, LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
+import { CONSOLE_LICENSES, LICENSES_FILE, noteBundled, noteFile, writeLicenses } from './bundling/licenses.ts'
 import { PROGRAM_BUNDLE, PROGRAM_EXTERNALS, lateBuiltIns } from './bundling/program-bundle.ts'
 
 const DIST = path.resolve(import.meta.dirname, '../dist')
@@ -28,6 +29,8 @@ for (const { file, late } of PROGRAMS) {
     plugins: [includeFiles({ names: /\.html$/ }), lateBuiltIns(late), noteBundled],
   })
 }
+// The image has the addons, whose packages lack the licenses of what is compiled into them.
+for (const { loader } of Object.values(ADDONS)) noteFile(path.join(DIST, '../node_modules', loader))
 writeLicenses(path.join(DIST, LICENSES_FILE), CONSOLE_LICENSES)
 for (const program of ['insic', 'insid', 'insi-reconciler', 'fwit-t'])
   chmodSync(path.join(DIST, `bin/${program}.js`), 0o755)

@@ -2,6 +2,7 @@
 import type { Plugin } from 'esbuild'
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { COMPILED_IN, mit, read } from './compiled-in.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
 export const LICENSES_FILE = 'THIRD-PARTY-LICENSES.txt'
@@ -10,22 +11,6 @@ export const CONSOLE_LICENSES = path.join(ROOT, 'src/http/console-licenses.txt')
 
 const INTRODUCTION = 'Insi contains the following software. Packages in node_modules have their own license files.\n'
 const SEPARATOR = `\n${'='.repeat(40)} Included software ${'='.repeat(40)}\n`
-
-const read = (...parts: string[]): string => readFileSync(path.join(...parts), 'utf8').trim()
-const mit = (copyright: string): string => `${copyright}\n\n${read(import.meta.dirname, 'mit.txt')}`
-
-/** Software that is compiled into a package, and that its license file does not mention. */
-const COMPILED_IN: Readonly<Record<string, (directory: string) => Record<string, string>>> = {
-  'wasmoon-lua5.1': () => ({
-    Lua: mit('Copyright (C) 1994-2012 Lua.org, PUC-Rio.'),
-    Emscripten: mit('Copyright (c) 2010-2014 Emscripten authors'),
-    musl: mit('Copyright (c) 2005-2020 Rich Felker, et al.'),
-  }),
-  'classic-level': (directory) => ({
-    LevelDB: read(directory, 'deps/leveldb/leveldb-1.20/LICENSE'),
-    Snappy: read(directory, 'deps/snappy/snappy/COPYING'),
-  }),
-}
 
 const packages = new Set<string>()
 const sections = new Set<string>()

@@ -1,5 +1,5 @@
 // The build ships the licenses of the code that it bundles.
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { ROOT } from '../../support/programs.ts'
 
@@ -22,6 +22,20 @@ test('dist has the licenses of Lua, of the Kubernetes and S3 clients, and of the
   const clients = ['@kubernetes/client-node', '@aws-sdk/client-s3']
   expect(names).toEqual(expect.arrayContaining(['Lua', 'wasmoon-lua5.1', ...clients, 'preact', '@picocss/pico']))
   expect(licenses).toMatch(/Lua\.org, PUC-Rio\.\s+Permission is hereby granted/)
+})
+
+test.each([
+  ['snappy', '@napi-rs/snappy'],
+  ['@node-rs/crc32', '@node-rs/crc32'],
+])('dist names every Rust crate that has left its path in the addon of %s', (name, addonName) => {
+  const installed = globSync(path.join(ROOT, `node_modules/${addonName}-*/*.node`))
+  const code = installed.map((file) => readFileSync(file, 'latin1')).join()
+  const paths = code.matchAll(/(?:index\.crates\.io-\w+|rust\/deps)\/([\w-]+?)-\d+\./g)
+  const crates = new Set([...paths].map(([, crate = '']) => crate))
+  const own = licenses.split(/Included software =+\n/).filter((one) => one.includes(`, in ${name}\n`))
+  const words = own.join().split(/[\s,:]/)
+  expect(crates).toContain('napi')
+  expect([...crates].filter((crate) => !words.includes(crate))).toEqual([])
 })
 
 test('the client contains only our own code', () => {
