@@ -1,4 +1,4 @@
-// `npm test`: all tests that run inside one process. CONTRIBUTING.md lists the others, which have their own configuration.
+// `npm test`: the quick tests that run inside one process. CONTRIBUTING.md lists the others, which have their own configuration.
 import { availableParallelism } from 'node:os'
 import path from 'node:path'
 
@@ -7,6 +7,8 @@ process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, 'node_modul
 
 export default {
   testMatch: ['<rootDir>/test/{chart,conformance,http,raft,redis,sim,surface,tidy,unit}/**/*.test.ts'],
+  // These belong to `npm run test:long`.
+  testPathIgnorePatterns: ['<rootDir>/test/sim/', '\\.long\\.test\\.ts$'],
   runtime: '<rootDir>/test/support/plain-modules.js',
   testEnvironment: '<rootDir>/test/support/plain-modules.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/before-tests.js'],

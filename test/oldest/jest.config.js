@@ -4,5 +4,6 @@ import base from '../cluster/jest.config.js'
 export default {
   ...base,
   rootDir: '../..',
-  testMatch: ['<rootDir>/test/oldest/*.test.ts', '<rootDir>/test/unit/archive/compression.test.ts'],
+  testPathIgnorePatterns: [],
+  testMatch: ['<rootDir>/test/oldest/*.test.ts', '<rootDir>/test/unit/archive/compression.long.test.ts'],
 }

@@ -166,28 +166,6 @@ test('the cache evicts whole keys, and no more than it has to', async () => {
   expect(await lines('KEYS *', 'LRANGE b 0 -1')).toEqual([['b', 'c', 'd'], members(5_000)])
 })
 
-test('a reply can be larger than a message between nodes, but not endless', async () => {
-  const value = 'x'.repeat(1_000_000)
-  for (let count = 0; count < 6; count += 1) await client.send('RPUSH', 'list', value)
-  expect(await client.line('LRANGE list 0 -1')).toHaveLength(6)
-  await client.send('SADD', 'set', value)
-  expect(await client.line('SRANDMEMBER set -100000')).toEqual(
-    expect.objectContaining({ message: expect.stringContaining('too much memory') }),
-  )
-})
-
-test('a backlog of large entries stops neither consumers nor producers', async () => {
-  const value = 'x'.repeat(500_000)
-  await client.line('XGROUP CREATE stream group 0 MKSTREAM')
-  for (let count = 0; count < 80; count += 1) await client.send('XADD', 'stream', '*', 'field', value)
-  const entries = [expect.anything(), expect.anything(), expect.anything()]
-  for (const id of ['>', '>', '>', '0'])
-    expect(await client.line(`XREADGROUP GROUP group ann STREAMS stream ${id}`)).toEqual([['stream', entries]])
-  expect(((await client.line('XAUTOCLAIM stream group bob 0 0')) as Reply[])[1]).toEqual(entries)
-  await client.sendAll(Array.from({ length: 5 }, () => 'XADD stream MAXLEN ~ 0 * field small'.split(' ')))
-  expect(await client.line('XLEN stream')).toBeLessThan(50)
-})
-
 test('many pipelines of one API key can run at once', async () => {
   const clients = await Promise.all([1, 2, 3].map(() => node.connect(key)))
   const replies = await Promise.all(

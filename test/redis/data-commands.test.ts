@@ -253,12 +253,6 @@ test('keys and values are the same as over HTTP, including bytes that are not te
   ).toEqual(['OK', 'cached', 'OK', null])
 })
 
-test('DEL and MSET change tens of thousands of keys', async () => {
-  const keys = Array.from({ length: 70_000 }, (_, at) => `many:${at}`)
-  const mset = (count: number) => ['MSET', ...keys.slice(-count).flatMap((key) => [key, 1])]
-  expect(await client.sendAll([mset(40_000), ['DEL', ...keys]])).toEqual(['OK', 40_000])
-})
-
 test('counters reject numbers that Redis would not write', async () => {
   const refused = new Error('ERR value is not an integer or out of range')
   for (const text of ['007', '+7', '-0'])

@@ -1,11 +1,11 @@
 // What the executor adds to scripts and transactions: all commands between MULTI and EXEC, lists of keys, and claims.
 import { Redis } from 'ioredis'
 import { batchFormat } from '../../src/redis/executor/formats.ts'
-import { Threads } from '../../src/redis/executor/threads.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
+import { reusedThreads } from '../support/nodes/reused-threads.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 
 let node: RedisNode
@@ -16,8 +16,8 @@ let batchCount = 0
 let afterBatch = async (): Promise<void> => {}
 beforeAll(async () => {
   node = await RedisNode.start({
-    engineOf: (clock) => {
-      const threads = new Threads(clock)
+    engineOf: () => {
+      const threads = reusedThreads()
       return {
         run: async (batch, answer) => {
           batchCount += Number(batchFormat.decode(batch).requests.length > 0)

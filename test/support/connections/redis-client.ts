@@ -14,21 +14,16 @@ export class RedisClient {
   readonly pushes: Reply[] = []
   /** Replies that no command is waiting for. These include messages to subscribers in RESP2. */
   readonly others: Reply[] = []
-  #data = Buffer.alloc(0)
   readonly #waiting: ((reply: Reply) => void)[] = []
 
   constructor(socket: Socket) {
     this.socket = socket
-    socket.on('data', (chunk: Buffer) => {
-      this.#data = Buffer.concat([this.#data, chunk])
-      for (let found = replyAt(this.#data, 0); found !== undefined; found = replyAt(this.#data, 0)) {
-        const isPush = this.#data[0] === 0x3e
-        this.#data = this.#data.subarray(found.end)
-        const waiting = isPush ? undefined : this.#waiting.shift()
-        if (waiting === undefined) (isPush ? this.pushes : this.others).push(found.reply)
-        else waiting(found.reply)
-      }
+    const reader = new ReplyReader((reply, isPush) => {
+      const waiting = isPush ? undefined : this.#waiting.shift()
+      if (waiting === undefined) (isPush ? this.pushes : this.others).push(reply)
+      else waiting(reply)
     })
+    socket.on('data', (chunk: Buffer) => reader.add(chunk))
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       for (const waiting of this.#waiting) waiting(new Error('closed'))
@@ -85,64 +80,86 @@ export class RedisClient {
 }
 
 export function encoded(words: readonly (string | number | Buffer)[]): Buffer {
-  const parts = words.flatMap((word) => {
-    const bytes = Buffer.isBuffer(word) ? word : Buffer.from(String(word))
-    return [Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n')]
-  })
-  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts])
+  const parts: Buffer[] = []
+  let text = `*${words.length}\r\n`
+  for (const word of words) {
+    if (Buffer.isBuffer(word)) {
+      parts.push(Buffer.from(`${text}$${word.length}\r\n`), word)
+      text = '\r\n'
+    } else text += `$${Buffer.byteLength(String(word))}\r\n${word}\r\n`
+  }
+  return Buffer.concat([...parts, Buffer.from(text)])
 }
 
-interface Found {
-  readonly reply: Reply
-  readonly end: number
+/** Reads each byte once, however many chunks a reply has. */
+class ReplyReader {
+  readonly #onReply: (reply: Reply, isPush: boolean) => void
+  /** The arrays and maps that have begun, the innermost last. */
+  readonly #open: { readonly type: string; readonly count: number; readonly items: Reply[] }[] = []
+  #unread: Buffer[] = []
+  /** How much of a string has yet to arrive. */
+  #missingBytes = 0
+
+  constructor(onReply: (reply: Reply, isPush: boolean) => void) {
+    this.#onReply = onReply
+  }
+
+  add(chunk: Buffer): void {
+    this.#unread.push(chunk)
+    this.#missingBytes -= chunk.length
+    if (this.#missingBytes > 0) return
+    const data = Buffer.concat(this.#unread)
+    let start = 0
+    for (let lineEnd = data.indexOf('\r\n'); lineEnd !== -1; lineEnd = data.indexOf('\r\n', start)) {
+      const type = String.fromCharCode(data[start] ?? 0)
+      const line = data.toString('utf8', start + 1, lineEnd)
+      const size = Number(line)
+      if (type === '$' && size >= 0) {
+        const end = lineEnd + 2 + size
+        this.#missingBytes = end + 2 - data.length
+        if (this.#missingBytes > 0) break
+        const bytes = data.subarray(lineEnd + 2, end)
+        start = end + 2
+        this.#found(isUtf8(bytes) ? bytes.toString() : Buffer.from(bytes), type)
+      } else {
+        start = lineEnd + 2
+        if ('*>%'.includes(type) && size > 0)
+          this.#open.push({ type, count: type === '%' ? 2 * size : size, items: [] })
+        else this.#found(lineReply(type, line), type)
+      }
+    }
+    this.#unread = [data.subarray(start)]
+  }
+
+  #found(reply: Reply, type: string): void {
+    const outer = this.#open.at(-1)
+    if (outer === undefined) return this.#onReply(reply, type === '>')
+    if (outer.items.push(reply) < outer.count) return
+    this.#open.pop()
+    this.#found(outer.type === '%' ? mapOf(outer.items) : outer.items, outer.type)
+  }
 }
 
-function replyAt(data: Buffer, start: number): Found | undefined {
-  const lineEnd = data.indexOf('\r\n', start)
-  if (lineEnd === -1) return undefined
-  const type = data.toString('latin1', start, start + 1)
-  const line = data.toString('utf8', start + 1, lineEnd)
-  const end = lineEnd + 2
+const mapOf = (items: readonly Reply[]): Reply =>
+  new Map(items.flatMap((name, at) => (at % 2 === 0 ? [[name, items[at + 1] ?? null] as const] : [])))
+
+/** A reply that has only one line. */
+function lineReply(type: string, line: string): Reply {
   switch (type) {
     case '+':
-      return { reply: line, end }
+      return line
     case '-':
-      return { reply: new Error(line), end }
-    case ':': {
-      const value = Number(line)
-      return { reply: Number.isSafeInteger(value) ? value : BigInt(line), end }
-    }
+      return new Error(line)
+    case ':':
+      return Number.isSafeInteger(Number(line)) ? Number(line) : BigInt(line)
     case '_':
-      return { reply: null, end }
-    case '$': {
-      const size = Number(line)
-      if (size < 0) return { reply: null, end }
-      const bytes = data.subarray(end, end + size)
-      if (data.length < end + size + 2) return undefined
-      return { reply: isUtf8(bytes) ? bytes.toString() : Buffer.from(bytes), end: end + size + 2 }
-    }
+    case '$':
+      return null
     case '*':
     case '>':
-      return Number(line) < 0 ? { reply: null, end } : itemsAt(data, end, Number(line))
-    case '%': {
-      const found = itemsAt(data, end, 2 * Number(line))
-      const pairs = found?.reply.flatMap((name, at) =>
-        at % 2 === 0 ? [[name, found.reply[at + 1] ?? null] as const] : [],
-      )
-      return found && { ...found, reply: new Map(pairs) }
-    }
+      return Number(line) < 0 ? null : []
+    case '%':
+      return new Map()
   }
   throw new Error(`unexpected reply: ${type}${line}`)
-}
-
-function itemsAt(data: Buffer, start: number, count: number): { reply: Reply[]; end: number } | undefined {
-  const reply: Reply[] = []
-  let end = start
-  while (reply.length < count) {
-    const found = replyAt(data, end)
-    if (found === undefined) return undefined
-    reply.push(found.reply)
-    end = found.end
-  }
-  return { reply, end }
 }

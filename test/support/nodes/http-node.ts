@@ -16,7 +16,6 @@ import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { Threads } from '../../../src/redis/executor/threads.ts'
 import { openLongString, runRequest } from '../../../src/redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
@@ -32,6 +31,7 @@ import { checkAnswer } from '../answer-check.ts'
 import { SECRET, configOf } from './config-of.ts'
 import { sendRequest } from '../connections/http-call.ts'
 import type { Answer } from '../connections/http-call.ts'
+import { reusedThreads } from './reused-threads.ts'
 import { SingleNodeAdmin } from './single-node-admin.ts'
 import { CACHE_BYTES_MAX, startCache } from './start-cache.ts'
 import { SingleNodeReplicator } from './single-node-replicator.ts'
@@ -125,9 +125,7 @@ export class HttpNode {
       metrics: this.metrics.redis,
       version: '1.2.3',
     }
-    // With the usual time limit, results would depend on the speed of the machine.
-    const engine =
-      options.engineOf?.(deps.clock) ?? new Threads(deps.clock, { reader: redisDeps.reader, msMax: 60_000 })
+    const engine = (options.engineOf ?? reusedThreads)(deps.clock)
     this.redis = createRedisService(redisDeps, engine)
     this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({

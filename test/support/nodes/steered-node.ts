@@ -3,8 +3,8 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { batchFormat } from '../../../src/redis/executor/formats.ts'
 import type { Batch, TokenTime } from '../../../src/redis/executor/formats.ts'
-import { Threads } from '../../../src/redis/executor/threads.ts'
 import { RedisNode } from './redis-node.ts'
+import { reusedThreads } from './reused-threads.ts'
 
 /** The system clock, plus the time that has been skipped. */
 class SkippingClock implements Clock {
@@ -51,7 +51,7 @@ export interface Steering {
 
 export async function startSteeredNode(config = ''): Promise<{ node: RedisNode; steering: Steering }> {
   const steering: Steering = { clock: new SkippingClock(), afterBatch: () => {} }
-  const threads = new Threads(systemClock, { msMax: 60_000 })
+  const threads = reusedThreads()
   const node = await RedisNode.start({
     config,
     clock: steering.clock,

@@ -45,7 +45,7 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(...['uploads', 'cancel'].map((name) => `${API}/blob/${name}`))
   // Tested in test/redis/over-http.test.ts.
   elsewhere.push('/', '/pipeline', '/multi-exec')
-  // Tested in test/http/entity-restore.test.ts.
+  // Tested in test/http/entity-restore.long.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)
   // Only the console signs in. See test/browser/console.test.ts.
   elsewhere.push(`${API}/console/session`)

@@ -1,8 +1,8 @@
 // What one client does must not hold up or mislead another one, whatever route its commands take.
-import { Threads } from '../../src/redis/executor/threads.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
+import { reusedThreads } from '../support/nodes/reused-threads.ts'
 
 let node: RedisNode
 let key: string
@@ -13,8 +13,8 @@ let afterQuestion: (() => Promise<unknown>) | undefined
 beforeAll(async () => {
   node = await RedisNode.start({
     config: 'cache:\n  standard-ttl: 1h\n',
-    engineOf: (clock) => {
-      const threads = new Threads(clock, { msMax: 60_000 })
+    engineOf: () => {
+      const threads = reusedThreads()
       const interrupted = async (answer: Buffer): Promise<Buffer> => {
         const work = afterQuestion
         afterQuestion = undefined

@@ -111,6 +111,8 @@ test('one command subscribes to 100,000 channels, and no message comes between i
 
   expect(replies).toContain('99999\r\n:100000\r\n*3\r\n$7\r\nmessage\r\n$1\r\n0\r\n$5\r\nearly\r\n')
   expect(Math.max(...turns)).toBeLessThan(STRINGS_PER_TURN_MAX)
+  expect(await publisher.line('PUBLISH 99999 late')).toBe(1)
+  expect(await exchange(['SUBSCRIBE', 'more'])).toMatch(/^-ERR /m)
 })
 
 test('commands without arguments take turns if there are many channels', async () => {

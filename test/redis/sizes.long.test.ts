@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { BRIEF_KEYS_MAX } from '../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../src/contract/stream-ends.ts'
-import type { RedisClient } from '../support/connections/redis-client.ts'
+import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -176,16 +176,33 @@ test('a script can take many steps', async () => {
   )
 })
 
-test('a connection can subscribe to 100,000 channels', async () => {
-  const key = await node.http.createKey()
-  const client = await node.connect(key)
-  for (let start = 0; start < 100_000; start += 10_000) {
-    const names = Array.from({ length: 10_000 }, (_, at) => `task-${start + at}`)
-    // Each channel has its own reply.
-    await client.send('SUBSCRIBE', ...names)
-    await eventually('all are confirmed', () => client.others.length === names.length - 1 || undefined)
-    client.others.length = 0
-  }
-  expect(await client.line('SUBSCRIBE more')).toBeInstanceOf(Error)
-  expect(await (await node.connect(key)).line('PUBLISH task-99999 done')).toBe(1)
+test('DEL and MSET change tens of thousands of keys', async () => {
+  const client = await node.connect()
+  const keys = Array.from({ length: 70_000 }, (_, at) => `many:${at}`)
+  const mset = (count: number) => ['MSET', ...keys.slice(-count).flatMap((key) => [key, 1])]
+  expect(await client.sendAll([mset(40_000), ['DEL', ...keys]])).toEqual(['OK', 40_000])
+})
+
+test('a reply can be larger than a message between nodes, but not endless', async () => {
+  const client = await node.connect()
+  const value = 'x'.repeat(1_000_000)
+  for (let count = 0; count < 6; count += 1) await client.send('RPUSH', 'list', value)
+  expect(await client.line('LRANGE list 0 -1')).toHaveLength(6)
+  await client.send('SADD', 'set', value)
+  expect(await client.line('SRANDMEMBER set -100000')).toEqual(
+    expect.objectContaining({ message: expect.stringContaining('too much memory') }),
+  )
+})
+
+test('a backlog of large entries stops neither consumers nor producers', async () => {
+  const client = await node.connect()
+  const value = 'x'.repeat(500_000)
+  await client.line('XGROUP CREATE stream group 0 MKSTREAM')
+  for (let count = 0; count < 80; count += 1) await client.send('XADD', 'stream', '*', 'field', value)
+  const entries = [expect.anything(), expect.anything(), expect.anything()]
+  for (const id of ['>', '>', '>', '0'])
+    expect(await client.line(`XREADGROUP GROUP group ann STREAMS stream ${id}`)).toEqual([['stream', entries]])
+  expect(((await client.line('XAUTOCLAIM stream group bob 0 0')) as Reply[])[1]).toEqual(entries)
+  await client.sendAll(Array.from({ length: 5 }, () => 'XADD stream MAXLEN ~ 0 * field small'.split(' ')))
+  expect(await client.line('XLEN stream')).toBeLessThan(50)
 })

@@ -23,17 +23,18 @@ beforeEach(async () => {
   address = `127.0.0.1:${node.http.port('public')}`
   token = await node.http.createKey()
   insi = connect(`http://${address}`, token)
-  await storeLongValues(await node.connect(token))
 })
 afterEach(async () => {
   insi.close()
   await node.stop()
 })
 
+const storeBoth = async (): Promise<void> => storeLongValues(await node.connect(token))
 const insic = (key: string, line: string, stdin = '') =>
   run(line.split(' '), { INSI_API_KEY: key, INSI_PUBLIC_ADDRESS: address }, { stdin })
 
 test('get returns text and bytes, also for calls that the client would combine', async () => {
+  await storeBoth()
   for (const [db, store] of [insi.values, insi.cache].entries()) {
     const { value, revision, ttlMs } = (await store.getEntry('long'))!
     expect([value === LONG_TEXT, ttlMs! > 4_000_000]).toEqual([true, true])
@@ -56,6 +57,7 @@ test('a response counts until its client has left', async () => {
 })
 
 test('operations that cannot return it say what to do, and change nothing', async () => {
+  await storeBoth()
   const [get, advice] = [{ op: 'get', key: 'long' }, 'separate get request'] as const
   await expect(insi.values.getdel('long')).rejects.toThrow(advice)
   await expect(insi.transactions.txn({ then: [get, { op: 'delete', key: 'long' }] })).rejects.toThrow(advice)
@@ -65,6 +67,7 @@ test('operations that cannot return it say what to do, and change nothing', asyn
 })
 
 test('loops and live views fetch it, and watches and insic show its size', async () => {
+  await storeBoth()
   expect((await insi.values.json.entries('long').next()).value?.value === LONG_TEXT).toBe(true)
   expect((await insic(token, 'iterate entries long')).stdout).toBe(`long\t(string of ${sizeBytes} bytes)\n`)
   const watch = await insi.values.watch('long')
@@ -95,6 +98,7 @@ test('a body with commands has more room for base64, but not for text', async ()
 })
 
 test('an export can be imported', async () => {
+  await storeBoth()
   await insi.redis(['SET', Buffer.of(0xff), BYTES], { db: 2 })
   await insi.redis(['XADD', 'stream', '1-1', 'field', BYTES], { db: 2 })
   const other = await node.http.createKey()
@@ -105,9 +109,10 @@ test('an export can be imported', async () => {
   await expectLongValues(await node.connect(other))
   const { stdout } = await insic(other, 'export --db 2')
   expect(stdout.split(BYTES.toString('base64')).length).toBe(3)
-}, 60_000)
+})
 
 test('a salvage keeps them, unless a piece is damaged', async () => {
+  await storeBoth()
   const { store } = node.http.state.loaded
   /** Replaces the values of the running node with what a salvage makes of them. */
   const salvage = async (): Promise<void> => {
