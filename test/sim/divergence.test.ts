@@ -5,7 +5,7 @@ import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './world/sim-node.ts'
-import { runCount, sampled } from '../support/run-count.ts'
+import { HAS_ALL_CASES, runCount } from '../support/run-count.ts'
 
 const SEEDS = runCount(2)
 const WRITE_INTERVAL_MS = 30
@@ -26,12 +26,7 @@ afterAll(() => {
 const reasonOf = (node: SimNode): string | null => node.replica?.status().quarantined ?? null
 
 test.each(
-  sampled([
-    [3, 'leader'],
-    [3, 'follower'],
-    [5, 'leader'],
-    [5, 'follower'],
-  ] as const),
+  (HAS_ALL_CASES ? [3, 5] : [3]).flatMap((count) => ['leader', 'follower'].map((role) => [count, role] as const)),
 )(
   'among %i replicas, only the divergent %s quarantines itself',
   async (nodeCount, role) => {
@@ -54,6 +49,9 @@ test.each(
       await cluster.until('it is running again', () => node.replica !== null)
       expect([seed, others.map(reasonOf), node.role]).toEqual([seed, others.map(() => null), 'joining'])
       expect(reasonOf(node)).toContain('delete its data directory')
+      const replica = must(node.replica, 'it runs')
+      await expect(replica.readBarrier()).rejects.toMatchObject({ code: 'NODE_QUARANTINED' })
+      await expect(replica.propose(Buffer.of(1))).rejects.toMatchObject({ code: 'NODE_QUARANTINED' })
 
       node.wipe()
       node.start()

@@ -22,6 +22,8 @@ export class PlainCluster {
   readonly trace = new SimTrace(this.clock, null)
   readonly network: SimNetwork
   readonly nodes: readonly SimNode[]
+  /** Another machine with the same configuration. It is not started. */
+  readonly createNode: (nodeId: string, raftAddress: string) => SimNode
   /** An external identity marker for all nodes. Null: each node has its own. */
   marker: string | null = null
   #writeCount = 0
@@ -47,7 +49,7 @@ export class PlainCluster {
       thresholds,
     }
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
-    this.nodes = peers.map(({ nodeId, raftAddress }) => {
+    this.createNode = (nodeId, raftAddress) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)
       const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100 }
       const options = { ...REPLICA_DEFAULTS, ...replica, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
@@ -56,7 +58,8 @@ export class PlainCluster {
         diskSizeBytes: DISK_SIZE_BYTES,
         random: this.#random.fork(),
       })
-    })
+    }
+    this.nodes = peers.map(({ nodeId, raftAddress }) => this.createNode(nodeId, raftAddress))
     for (const node of this.nodes) {
       if (!hasSkew) node.clockSkewMs = 0
       node.start()

@@ -1,5 +1,5 @@
 // A cluster of replicas in this process, with real disks, databases and TLS connections.
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { must } from '../../../src/base/assert.ts'
@@ -13,24 +13,16 @@ import { silentObserver } from './silent-observer.ts'
 import { REPLICA_DEFAULTS } from './replica-defaults.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
-import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
-import type { Command, CommandResult } from '../../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import type { DiskRoom, DiskRoomWatch } from '../../../src/storage/disk-space.ts'
 import { ownMarker } from '../../../src/storage/marker-file.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
-import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { eventually } from '../eventually.ts'
 import { freePorts } from '../connections/ports.ts'
-import { RecordingLog } from '../memory/recording-log.ts'
-import type { LogLine } from '../memory/recording-log.ts'
 import type { TcpProxy } from '../connections/tcp-proxy.ts'
-
-/** The version of the commands that the next release will add. */
-export const NEXT_COMMAND_VERSION = COMMAND_VERSION + 1
 
 const HOST = '127.0.0.1'
 
@@ -38,21 +30,13 @@ interface Running {
   readonly replica: Replica
   readonly state: StateMachine
   readonly log: SegmentedLog
-  /** The fatal error of the replica, if there was one. */
-  failure: Error | null
   installedCount: number
 }
 
 export class ReplicaCluster {
   readonly nodeIds: readonly string[]
-  /** The log lines of all replicas. */
-  readonly lines: LogLine[] = []
   /** The external identity marker of all nodes. null: each node has its own. Takes effect when a node starts. */
   marker: string | null = null
-  /** The command version that each node claims to support. Default: 1. */
-  readonly commandVersions = new Map<string, number>()
-  /** The free disk space that each node reports. Default: ample. */
-  readonly diskRooms = new Map<string, DiskRoom>()
   /** Proxies through which the others reach a node. Takes effect when the nodes start. */
   readonly proxies = new Map<string, TcpProxy>()
   readonly #directory: string
@@ -88,10 +72,6 @@ export class ReplicaCluster {
     return must(this.#running.get(nodeId), `${nodeId} runs`).replica
   }
 
-  failure(nodeId: string): Error | null {
-    return must(this.#running.get(nodeId), `${nodeId} runs`).failure
-  }
-
   /** The first and last index in the log of a running node. */
   logEnds(nodeId: string): { readonly firstIndex: number; readonly lastIndex: number } {
     const { firstIndex, lastIndex } = must(this.#running.get(nodeId), `${nodeId} runs`).log
@@ -113,7 +93,7 @@ export class ReplicaCluster {
     const state = await StateMachine.open(await ReplaceableLevelStore.open(path.join(root, 'state')))
     const raftAddress = this.addressOf(nodeId)
     const { memberId } = identity
-    const commandVersion = this.commandVersions.get(nodeId) ?? COMMAND_VERSION
+    const { commandVersion } = REPLICA_DEFAULTS
     const transport = new TlsPeerTransport({
       listen: { host: HOST, port: must(this.#ports.get(nodeId), 'every node has a port') },
       secrets: ['a secret of this test alone'],
@@ -134,10 +114,10 @@ export class ReplicaCluster {
         log,
         state,
         transport,
-        diskRoom: roomOf(() => this.diskRooms.get(nodeId)),
+        diskRoom: { room: 'ample', allowSpending() {} },
         clock: systemClock,
         random: systemRandom,
-        logger: new RecordingLog(this.lines),
+        logger: silentLog,
         observer: {
           ...silentObserver,
           onSnapshot: ({ direction, ok }) => {
@@ -146,7 +126,7 @@ export class ReplicaCluster {
         },
         schedule: (callback) => void setImmediate(callback),
         onFatal: (error) => {
-          running.failure = error
+          throw error
         },
         marker:
           this.marker === null
@@ -160,12 +140,11 @@ export class ReplicaCluster {
           .filter((peerId) => peerId !== nodeId)
           .map((peerId) => ({ nodeId: peerId, raftAddress: this.addressOf(peerId) })),
         mayBootstrap: nodeId === this.nodeIds[0],
-        commandVersion,
         stateHashIntervalEntries: STATE_HASH_INTERVAL,
         ...this.#options,
       },
     )
-    const running: Running = { replica, state, log, failure: null, installedCount: 0 }
+    const running: Running = { replica, state, log, installedCount: 0 }
     this.#running.set(nodeId, running)
     await replica.start()
   }
@@ -185,26 +164,8 @@ export class ReplicaCluster {
     await rm(this.#rootOf(nodeId), { recursive: true, force: true, maxRetries: 5 })
   }
 
-  /** Moves the data directory of a stopped node away. restore() brings it back. */
-  async setAside(nodeId: string): Promise<void> {
-    await rename(this.#rootOf(nodeId), `${this.#rootOf(nodeId)}.aside`)
-  }
-
-  /** Replaces the node's current data with the data that setAside() moved away. */
-  async restore(nodeId: string): Promise<void> {
-    await this.wipe(nodeId)
-    await rename(`${this.#rootOf(nodeId)}.aside`, this.#rootOf(nodeId))
-  }
-
   async removeIdentity(nodeId: string): Promise<void> {
     await rm(path.join(this.#rootOf(nodeId), 'identity.json'))
-  }
-
-  /** Changes the database of a stopped node. */
-  async tamper(nodeId: string, change: (store: OrderedStore) => Promise<void>): Promise<void> {
-    const stores = await ReplaceableLevelStore.open(path.join(this.#rootOf(nodeId), 'state'))
-    await change(stores.current())
-    await stores.close()
   }
 
   async destroy(): Promise<void> {
@@ -213,46 +174,24 @@ export class ReplicaCluster {
   }
 
   /** Waits until every running node is a voter and knows the leader. Returns the leader. */
-  formed(timeoutMs = 20_000): Promise<string> {
-    return eventually(
-      'every node votes and knows the leader',
-      () => {
-        const states = [...this.#running.values()].map(({ replica }) => replica.status())
-        const isFormed = states.every(
-          ({ leader, role }) => leader !== null && (role === 'leader' || role === 'follower'),
-        )
-        return isFormed ? states.find(({ role }) => role === 'leader')?.nodeId : undefined
-      },
-      { timeoutMs },
+  formed(): Promise<string> {
+    return eventually('every node votes and knows the leader', () => {
+      const states = [...this.#running.values()].map(({ replica }) => replica.status())
+      const isFormed = states.every(({ leader, role }) => leader !== null && (role === 'leader' || role === 'follower'))
+      return isFormed ? states.find(({ role }) => role === 'leader')?.nodeId : undefined
+    })
+  }
+
+  set(nodeId: string, key: string, value: string): Promise<unknown> {
+    const target = {
+      space: 'value',
+      entityId: ROOT_ENTITY_ID,
+      key: Buffer.from(key),
+      timeMs: this.#nextTimeMs++,
+    } as const
+    return this.replica(nodeId).propose(
+      encodeCommand({ type: 'kv.set', ...target, value: Buffer.from(value), ttlMs: 0 }),
     )
-  }
-
-  async set(nodeId: string, key: string, value: string): Promise<CommandResult> {
-    return this.propose(nodeId, { type: 'kv.set', ...this.#target(key), value: Buffer.from(value), ttlMs: 0 })
-  }
-
-  async bump(nodeId: string, key: string): Promise<CommandResult> {
-    return this.propose(nodeId, { type: 'kv.bump', ...this.#target(key), ttlMs: 0, delta: 1n, min: null })
-  }
-
-  async propose(nodeId: string, command: Command): Promise<CommandResult> {
-    return (await this.replica(nodeId).propose(encodeCommand(command))) as CommandResult
-  }
-
-  /** Copies a value, with a command that needs the current version. */
-  async copy(nodeId: string, key: string, to: string): Promise<CommandResult> {
-    const flags = { isMove: false, isNew: false }
-    const command = encodeCommand({ type: 'kv.copy', ...this.#target(key), target: Buffer.from(to), ...flags })
-    command[0] = COMMAND_VERSION
-    return (await this.replica(nodeId).propose(command)) as CommandResult
-  }
-
-  /** Proposes a write with a newer command version, like a node of a later release. */
-  async setNewer(nodeId: string, key: string): Promise<unknown> {
-    const target = this.#target(key)
-    const command = encodeCommand({ type: 'kv.set', ...target, value: Buffer.from('newer'), ttlMs: 0 })
-    command[0] = NEXT_COMMAND_VERSION
-    return this.replica(nodeId).propose(command)
   }
 
   /** Reads a value (linearizable). */
@@ -264,18 +203,5 @@ export class ReplicaCluster {
 
   #rootOf(nodeId: string): string {
     return path.join(this.#directory, nodeId)
-  }
-
-  #target(key: string): { space: 'value'; entityId: number; key: Buffer; timeMs: number } {
-    return { space: 'value', entityId: ROOT_ENTITY_ID, key: Buffer.from(key), timeMs: this.#nextTimeMs++ }
-  }
-}
-
-function roomOf(room: () => DiskRoom | undefined): DiskRoomWatch {
-  return {
-    get room() {
-      return room() ?? 'ample'
-    },
-    allowSpending() {},
   }
 }
