@@ -211,7 +211,7 @@ module.exports = {
     only(
       'archive-layer',
       'archive',
-      ['base/', 'contract/'],
+      ['base/', 'contract/', 'config/backup-keys.ts'],
       'archive/ stores backups and checks that they are complete, without interpreting them.',
     ),
     only(

@@ -1,12 +1,12 @@
-// Bundles the Kubernetes and S3 client libraries into the files in dist that import them. We use only a small part of each, and an
-// installed copy of either would be larger than everything else combined. Runs after tsc in `npm run build`.
+// Bundles the libraries for Kubernetes, S3 and age into the files in dist that import them. We use only a small part of each, and 
+// installed copies would be larger than everything else combined. Runs after tsc in `npm run build`.
 import { build } from 'esbuild'
 import path from 'node:path'
 import { LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
 
 const DIST = path.resolve(import.meta.dirname, '../dist')
 
-for (const file of ['reconciler/kubernetes.js', 'archive/s3-sdk.js']) {
+for (const file of ['reconciler/kubernetes.js', 'archive/s3-sdk.js', 'archive/age.js']) {
   const module = path.join(DIST, file)
   await build({
     entryPoints: [module],

@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.ts'
 import { shortClusterId } from './archive.ts'
 import type { Archive } from './archive.ts'
 import { compressor } from './compression.ts'
+import { encrypted } from './encryption.ts'
 import { IncomingBackup } from './incoming-backup.ts'
 import { LOG_FOLDER, listLog, objectName, periodsOf, severalAtOnce } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
@@ -250,7 +251,7 @@ export class LogArchiver {
     const { signal } = this.#givingUp
     return this.#folder.write(
       objectName(object),
-      (target) => pipeline(bytes, compressor(), target, { signal }),
+      (target) => pipeline(bytes, compressor(), encrypted, target, { signal }),
       estimateBytes,
     )
   }

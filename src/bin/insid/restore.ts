@@ -4,10 +4,12 @@ import { addAbortSignal } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ArchiveError } from '../../archive/archive.ts'
 import { compressor, decompressed } from '../../archive/compression.ts'
+import { encrypted } from '../../archive/encryption.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
 import { openLocation, openSource } from '../../archive/location.ts'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { UnusableKey } from '../../config/backup-keys.ts'
 import { restoreNode, restoredNode, drillRestore, planReplay, replayLog } from '../../recovery/recovery.ts'
 import type { RestorePoint } from '../../recovery/recovery.ts'
 import { stopRequested } from '../program.ts'
@@ -80,7 +82,7 @@ export async function replay(source: string, destination: string, flags: SourceF
       async (backup, { lostFiles, sizeBytes }) => {
         await archive.write(
           name,
-          (file) => pipeline(backup.bytes(), compressor(), file),
+          (file) => pipeline(backup.bytes(), compressor(), encrypted, file),
           async () => sizeBytes,
         )
         process.stdout.write(
@@ -161,7 +163,8 @@ function assertYoung(createdAtMs: number, ageMaxMs: number | null): void {
 
 /** Problems with the location or the local disk do not mean that the backup is bad. */
 function verdictOn(error: unknown): string {
-  if (error instanceof InsiError) return `the backup is unusable: ${error.message} [${error.code}]`
+  if (error instanceof InsiError && !(error instanceof UnusableKey))
+    return `the backup is unusable: ${error.message} [${error.code}]`
   return `could not verify the backup: ${messageOf(error)}`
 }
 

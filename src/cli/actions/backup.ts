@@ -6,6 +6,7 @@ import { finished, pipeline } from 'node:stream/promises'
 import { ArchiveError, backupName, parseBackupName } from '../../archive/archive.ts'
 import type { Archive, StoredBackup } from '../../archive/archive.ts'
 import { compressor, decompressed } from '../../archive/compression.ts'
+import { ciphers, decrypted, encrypted } from '../../archive/encryption.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
 import { newestBackup, openLocation, openSource, removeSurplus } from '../../archive/location.ts'
 import type { Location, Source } from '../../archive/location.ts'
@@ -53,6 +54,7 @@ export async function backup(context: CommandContext): Promise<void> {
   const keep = keepFlag(context, location)
   const signal = context.interruption()
   const made = await tellBackupFailure(async () => {
+    await ciphers()
     const body = await new Cluster(context.http()).backup({ signal })
     return store(body, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
   })
@@ -133,7 +135,7 @@ async function write(
 ): Promise<{ readonly storedSizeBytes: number; readonly sha256: string }> {
   const hash = createHash('sha256')
   let storedSizeBytes = 0
-  const counted = async function* (compressed: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const counted = async function* (compressed: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of compressed) {
       hash.update(chunk)
       storedSizeBytes += chunk.length
@@ -144,7 +146,7 @@ async function write(
   await showingProgress(
     output,
     () => progressText(incoming.sizeBytes, systemClock.monotonicMs() - beganAtMs),
-    () => pipeline(incoming.bytes(), compressor(), counted, target, { signal, end: options.end }),
+    () => pipeline(incoming.bytes(), compressor(), encrypted, counted, target, { signal, end: options.end }),
   )
   return { storedSizeBytes, sha256: hash.digest('hex') }
 }
@@ -259,6 +261,8 @@ export async function restoreFromBackup(context: CommandContext): Promise<void> 
     () => openSource(argument(context, 1), textFlag(context, 'cluster') ?? null),
     NOT_RESTORED,
   )
+  // A missing key is then reported as such, and not as a failed upload.
+  if (source.name !== STDIO) await timeOf(source)
   await confirmRestore(
     context,
     async () => `the backup from ${await timeOf(source)}. Everything written since then is lost`,
@@ -273,9 +277,9 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
   let sentBytes = 0
   const stream = async function* (): AsyncGenerator<Uint8Array> {
     sentBytes = 0
-    for await (const chunk of await tellBackupFailure(() => source.open(), NOT_RESTORED)) {
-      yield chunk as Buffer
-      sentBytes += (chunk as Buffer).length
+    for await (const chunk of decrypted(await tellBackupFailure(() => source.open(), NOT_RESTORED))) {
+      yield chunk
+      sentBytes += chunk.length
     }
   }
   const restored = await showingProgress(

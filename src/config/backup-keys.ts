@@ -1,0 +1,28 @@
+// Reads the age keys for backups from the environment. Like the credentials for S3, they are needed by programs that have no configuration.
+import { readFile } from 'node:fs/promises'
+import { InsiError, messageOf } from '../base/errors.ts'
+
+export const BACKUP_KEY = 'INSI_BACKUP_KEY'
+const KEY_FILE = `${BACKUP_KEY}_FILE`
+
+/** The keys, without the comments that age-keygen writes. Empty if neither variable is set. Throws UnusableKey. */
+export async function backupKeys(): Promise<string[]> {
+  const { [BACKUP_KEY]: given, [KEY_FILE]: file } = process.env
+  if (given === undefined && file === undefined) return []
+  const inFile = await (file === undefined
+    ? ''
+    : readFile(file).then(
+        (bytes) => bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8'),
+        (error: unknown) => Promise.reject(new UnusableKey(`${KEY_FILE} cannot be read: ${messageOf(error)}`)),
+      ))
+  const keys = `${given ?? ''}\n${inFile}`.replaceAll(/#.*/g, '').match(/\S+/g)
+  // Someone who sets it expects encryption.
+  if (keys === null) throw new UnusableKey(`${given === undefined ? KEY_FILE : BACKUP_KEY} has no key`)
+  return keys
+}
+
+export class UnusableKey extends InsiError {
+  constructor(problem: string) {
+    super('RESTORE_REFUSED', `${problem}.`)
+  }
+}
