@@ -33,8 +33,8 @@ export interface Archive {
   read(name: string): Promise<Readable>
   /** All clusters' complete backups with a name from backupName(), oldest first. */
   list(): Promise<readonly StoredBackup[]>
-  /** The names of all objects, whatever they contain. */
-  names(): Promise<readonly string[]>
+  /** The names of all objects, whatever they contain, or of those that begin with `start`. */
+  names(start?: string): Promise<readonly string[]>
   /** A place inside this one. It does not have to exist yet. */
   folder(name: string): Archive
   /** Succeeds even if the backup does not exist. */
@@ -60,6 +60,11 @@ export function parseBackupName(name: string): NamedBackup | null {
   if (cluster === undefined) return null
   const createdAt = `${year}-${month}-${day}T${hour}:${minute}:${second}Z`
   return Number.isNaN(Date.parse(createdAt)) ? null : { name, cluster, createdAt }
+}
+
+/** `cluster` is a complete cluster ID or the beginning of one. Names contain only the beginning. */
+export function matches(stored: Pick<NamedBackup, 'cluster'>, cluster: string): boolean {
+  return cluster !== '' && (stored.cluster.startsWith(cluster) || cluster.startsWith(stored.cluster))
 }
 
 /** Orders backups by age, oldest first. */

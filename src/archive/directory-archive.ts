@@ -84,10 +84,11 @@ export class DirectoryArchive implements Archive {
     })
   }
 
-  names(): Promise<readonly string[]> {
+  names(start = ''): Promise<readonly string[]> {
     return wrapErrors(
       `${this.#directory} cannot be read`,
-      async () => (await readdir(this.#directory).catch(missingAsUndefined)) ?? [],
+      async () =>
+        (await readdir(this.#directory).catch(missingAsUndefined))?.filter((name) => name.startsWith(start)) ?? [],
     )
   }
 

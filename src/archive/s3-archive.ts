@@ -6,6 +6,8 @@ import { messageOf } from '../base/errors.ts'
 import { ANSWER_TIMEOUT_MS } from '../contract/limits.ts'
 import { ArchiveError, byAge, parseBackupName } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
+import { listAll } from './s3-listing.ts'
+import type { Page, PageRequest } from './s3-listing.ts'
 import type * as Library from './s3-sdk.ts'
 
 /**
@@ -118,45 +120,43 @@ export class S3Archive implements Archive {
   }
 
   async list(): Promise<readonly StoredBackup[]> {
-    const found = [...(await this.#sizes())].flatMap(([name, sizeBytes]) => {
+    const found = [...(await this.#sizes(''))].flatMap(([name, sizeBytes]) => {
       const named = parseBackupName(name)
       return named === null ? [] : { ...named, sizeBytes }
     })
     return found.toSorted(byAge)
   }
 
-  async names(): Promise<readonly string[]> {
-    return [...(await this.#sizes()).keys()]
+  async names(start = ''): Promise<readonly string[]> {
+    return [...(await this.#sizes(start)).keys()]
   }
 
   folder(name: string): Archive {
     return new S3Archive(this.#sdk, this.#client, { ...this.#place, prefix: `${this.#place.prefix}${name}/` })
   }
 
-  #sizes(): Promise<Map<string, number>> {
-    const { bucket, prefix } = this.#place
-    return this.#wrapErrors('cannot be read', async () => {
-      const found = new Map<string, number>()
-      const pages = this.#sdk.paginateListObjectsV2(
-        { client: this.#client },
-        { Bucket: bucket, Prefix: prefix, Delimiter: '/' },
-      )
-      for await (const { Contents = [], IsTruncated, Name } of pages) {
-        // Storage that ignores the bucket in the host name lists its buckets instead, and would store backups in the wrong one.
-        if (IsTruncated === undefined && Name === undefined) {
-          throw new Error(
-            'the response does not list the bucket. Check AWS_ENDPOINT_URL_S3 and AWS_S3_ADDRESSING_STYLE',
-          )
-        }
-        for (const { Key = '', Size = 0 } of Contents) found.set(Key.slice(prefix.length), Size)
-      }
-      return found
-    })
+  async #sizes(start: string): Promise<Map<string, number>> {
+    const { prefix } = this.#place
+    const found = await this.#wrapErrors('cannot be read', () => listAll(prefix + start, (page) => this.#page(page)))
+    return new Map([...found].map(([key, sizeBytes]) => [key.slice(prefix.length), sizeBytes]))
+  }
+
+  async #page({ after, prefix, token }: PageRequest): Promise<Page> {
+    const where = { Prefix: prefix, StartAfter: after, ContinuationToken: token }
+    const command = new this.#sdk.ListObjectsV2Command({ Bucket: this.#place.bucket, Delimiter: '/', ...where })
+    const { Contents = [], IsTruncated, Name, NextContinuationToken } = await this.#client.send(command)
+    // Storage that ignores the bucket in the host name lists its buckets instead, and would store backups in the wrong one.
+    if (IsTruncated === undefined && Name === undefined)
+      throw new Error('the response does not list the bucket. Check AWS_ENDPOINT_URL_S3 and AWS_S3_ADDRESSING_STYLE')
+    return { objects: Contents.map(({ Key = '', Size = 0 }) => [Key, Size]), token: NextContinuationToken || undefined }
   }
 
   remove(name: string): Promise<void> {
     return this.#wrapErrors('cannot be written to', async () => {
-      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#object(name)))
+      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#object(name))).catch((error: unknown) => {
+        // Google Cloud Storage reports an object that is already gone.
+        if ((error as Error).name !== 'NoSuchKey') throw error
+      })
     })
   }
 

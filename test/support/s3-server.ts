@@ -133,7 +133,7 @@ export class S3Server {
 
   #list(query: URLSearchParams): Answer {
     const prefix = query.get('prefix') ?? ''
-    const after = query.get('continuation-token') ?? ''
+    const after = query.get('continuation-token') ?? query.get('start-after') ?? ''
     const keys = [...this.objects.keys()].filter((key) => {
       return key.startsWith(prefix) && !key.slice(prefix.length).includes('/') && key > after
     })
