@@ -10,14 +10,14 @@ usage="k8s/restore.sh [options] SOURCE: create a new cluster from a backup
   --env-from SECRET      Secret with AWS_ACCESS_KEY_ID and so on, if SOURCE is s3://...
   --give-up CLUSTER      ID of the previous cluster in this release, if it is lost for good
   --cluster CLUSTER      first characters of a cluster ID, if SOURCE has backups of several clusters
-  --at TIME              use the archived log up to this time, such as 2026-11-23T09:15:00Z
+  --at TIME              use the archived log up to its end (latest), or a time such as 2026-11-23T09:15:00Z
   --before ID            use the archived log, and stop just before this audit record
   --timeout SECONDS      time limit for the restore (default 3600)
 Install the release first, with replicaCount=0 and the instance secret of the previous cluster. Needs kubectl.
 Examples:
   k8s/restore.sh --claim insi-backups .                       the newest backup in the claim
   k8s/restore.sh --claim insi-backups insi-0ea36cf1-20261123T031500Z.insi
-  k8s/restore.sh --env-from s3 s3://backups/insi/"
+  k8s/restore.sh --env-from s3 --at latest s3://backups/insi/   everything that was archived"
 namespace=insi release=insi claim='' env_from='' give_up='' cluster='' at='' before='' timeout=3600 source=
 mark=insi.io/restored=unfinished
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
@@ -59,7 +59,7 @@ fi
 node=$set-0
 
 echo "1/3 check that no data would be overwritten"
-if [ -n "$at$before" ]; then
+if [ -n "${at#latest}$before" ]; then
   echo "    Before you stop nodes or delete disks, take a backup, and check that this point can be restored:"
   echo "    kubectl -n $namespace exec deployment/$set-archive -- insid replay ${source%/.}${claim:+/} /tmp/check.insi${at:+ --at $at}${before:+ --before $before}${cluster:+ --cluster $cluster}"
 fi
@@ -91,7 +91,7 @@ if [ -z "$left" ]; then
 EOF
 fi
 
-echo "3/3 restore $source to it"
+echo "3/3 restore $source to it. For the progress: kubectl -n $namespace logs --follow $set-restore"
 words="[\"insid\", \"restore\", \"--config\", \"/etc/insi/cluster.yaml\", \"--as\", \"$node\""
 [ -z "$cluster" ] || words+=", \"--cluster\", \"$cluster\""
 mount='' volume='' from=''
@@ -116,7 +116,7 @@ elif [ "$result" != 0 ]; then
   kube describe pod "$pod" >&2
   stop "The restore did not finish within $timeout s (--timeout)."
 fi
-sed -n '/^$/q;s/^/    /p' <<<"$pod_log"
+sed -n '/^$/q;/^Progress:/d;s/^/    /p' <<<"$pod_log"
 kube delete pod "$pod" --wait >/dev/null
 kube label pvc "data-$node" "${mark%=*}-" >/dev/null
 

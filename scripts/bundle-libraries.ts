@@ -1,4 +1,4 @@
-// Bundles the libraries for Kubernetes, S3 and age into the files in dist that import them. We use only a small part of each, and 
+// Bundles the libraries for Kubernetes, S3 and age into the files in dist that import them. We use only a small part of each, and
 // installed copies would be larger than everything else combined. Runs after tsc in `npm run build`.
 import { build } from 'esbuild'
 import path from 'node:path'

@@ -88,6 +88,7 @@ const TENANT = {
 
 /** Options of cluster.yaml that the chart sets itself. */
 const SET_BY_CHART = [
+  'backup',
   'defaultLeader',
   'defaultApiKey',
   'entities',
@@ -122,11 +123,13 @@ export const PATCHED_OBJECTS = [
   'ConfigMap-identity',
   'ConfigMap-status',
   'CronJob-backup',
+  'Deployment-archive',
   'Deployment-reconciler',
   'Ingress',
   'Job-secret',
   'NetworkPolicy',
   'NetworkPolicy-reconciler',
+  'NetworkPolicy-restore',
   'Pod-test',
   'PodDisruptionBudget',
   'PodDisruptionBudget-reconciler',
@@ -164,7 +167,7 @@ export const CHART_VALUES: ValueTree = {
   replicaCount: field(
     { type: ['integer', 'null'], minimum: 0, maximum: 9 },
     null,
-    'Number of nodes: 1, 3 or 5. An even number tolerates no more failures than the odd number below it. null: the first install starts 3 nodes, and upgrades keep the current number, including one set with kubectl scale. 0: the first install starts no nodes, so that you can restore a backup.',
+    'Number of nodes: 1, 3 or 5. An even number tolerates no more failures than the odd number below it. null: the first install starts 3 nodes, and upgrades keep the current number, including one set with kubectl scale. 0: the first install starts no nodes.',
   ),
   image: group('The container image.', {
     registry: string(
@@ -357,9 +360,30 @@ export const CHART_VALUES: ValueTree = {
     location: string('', 'S3 location to use instead of a claim: s3://BUCKET/PREFIX/.', {
       pattern: '^$|^s3://[^/]+/(.*/)?$',
     }),
-    env: list('Environment variables for the job, such as AWS_REGION: [{name: ..., value: ...}].'),
+    restore: string(
+      '',
+      'What a cluster without data begins with. latest: everything up to the end of the archive, or nothing if the location is empty. A time such as 2026-11-23T09:15:00Z: that moment, once, and latest afterward. never: nothing. Empty: the nodes wait if the location has data.',
+      {
+        pattern: '^$|^latest$|^never$|^\\d{4}-\\d\\d-\\d\\d[T ]\\d\\d:\\d\\d(:\\d\\d(\\.\\d+)?)?(Z|[+-]\\d\\d:\\d\\d)$',
+      },
+    ),
+    restoreFrom: string(
+      '',
+      "Another cluster's S3 location to restore from, as long as this one has no backups of its own. It is only read.",
+      { pattern: '^$|^s3://[^/]+/(.*/)?$' },
+    ),
+    restoreCluster: string(
+      '',
+      'The first characters of the ID of the cluster to restore, in quotes. Only needed if the location has several lines of history.',
+      { pattern: '^[0-9a-f-]*$' },
+    ),
+    encryption: group('Encrypts the backups and the archive with age.', {
+      existingSecret: string('', 'Secret with a key from age-keygen. Empty: no encryption.'),
+      key: string('key', 'Key in that Secret.', { minLength: 1 }),
+    }),
+    env: list('Environment variables for reaching the location, such as AWS_REGION: [{name: ..., value: ...}].'),
     envFrom: list(
-      'Secrets with environment variables for the job, such as AWS_ACCESS_KEY_ID: [{secretRef: {name: ...}}].',
+      'Secrets with environment variables for reaching the location, such as AWS_ACCESS_KEY_ID: [{secretRef: {name: ...}}].',
     ),
     resources: object(
       { requests: { cpu: '50m', memory: '128Mi' }, limits: { cpu: '1', memory: '512Mi' } },

@@ -2,7 +2,7 @@
 
 # Number of nodes: 1, 3 or 5. An even number tolerates no more failures than the odd number below it. null: the first
 # install starts 3 nodes, and upgrades keep the current number, including one set with kubectl scale. 0: the first
-# install starts no nodes, so that you can restore a backup.
+# install starts no nodes.
 replicaCount: null
 
 # The container image.
@@ -207,9 +207,25 @@ backup:
   existingClaim: ''
   # S3 location to use instead of a claim: s3://BUCKET/PREFIX/.
   location: ''
-  # Environment variables for the job, such as AWS_REGION: [{name: ..., value: ...}].
+  # What a cluster without data begins with. latest: everything up to the end of the archive, or nothing if the
+  # location is empty. A time such as 2026-11-23T09:15:00Z: that moment, once, and latest afterward. never: nothing.
+  # Empty: the nodes wait if the location has data.
+  restore: ''
+  # Another cluster's S3 location to restore from, as long as this one has no backups of its own. It is only read.
+  restoreFrom: ''
+  # The first characters of the ID of the cluster to restore, in quotes. Only needed if the location has several lines
+  # of history.
+  restoreCluster: ''
+  # Encrypts the backups and the archive with age.
+  encryption:
+    # Secret with a key from age-keygen. Empty: no encryption.
+    existingSecret: ''
+    # Key in that Secret.
+    key: key
+  # Environment variables for reaching the location, such as AWS_REGION: [{name: ..., value: ...}].
   env: []
-  # Secrets with environment variables for the job, such as AWS_ACCESS_KEY_ID: [{secretRef: {name: ...}}].
+  # Secrets with environment variables for reaching the location, such as AWS_ACCESS_KEY_ID: [{secretRef: {name:
+  # ...}}].
   envFrom: []
   # Resource requests and limits.
   resources:

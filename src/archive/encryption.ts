@@ -68,7 +68,8 @@ export async function* decrypted(source: AsyncIterable<Buffer>): AsyncGenerator<
   }
   try {
     const found = await ciphers()
-    if (found === null) throw new UnusableKey(`The backup is encrypted. Set ${BACKUP_KEY}_FILE to the file with its key`)
+    if (found === null)
+      throw new UnusableKey(`The backup is encrypted. Set ${BACKUP_KEY}_FILE to the file with its key`)
     try {
       const plain = await found.decrypter.decrypt(ReadableStream.from(watched()))
       headerBytes = null

@@ -1,11 +1,15 @@
-// Finds the backups to read or remove in a location specified by the user: a file, a directory, `-` or s3://BUCKET/PREFIX/.
+// Finds the backups to read in a location specified by the user: a file, a directory, `-` or s3://BUCKET/PREFIX/.
 import { stat } from 'node:fs/promises'
 import path from 'node:path'
 import type { Readable } from 'node:stream'
-import { ArchiveError } from './archive.ts'
+import { timeText } from '../base/time-text.ts'
+import type { BackupManifest } from '../contract/backup-stream.ts'
+import { ArchiveError, matches, shortClusterId } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
+import { decompressed } from './compression.ts'
 import { DirectoryArchive } from './directory-archive.ts'
-import { LOG_FOLDER, pruneLog } from './log-catalog.ts'
+import { IncomingBackup } from './incoming-backup.ts'
+import { LOG_FOLDER, listLog, periodsOf } from './log-catalog.ts'
 
 const S3 = 's3://'
 /** Distinguishes an object from a prefix. */
@@ -36,6 +40,13 @@ export async function openLocation(text: string): Promise<Location> {
   return { type: 'archive', archive: new DirectoryArchive(path.dirname(file)), name: path.basename(file) }
 }
 
+/** Throws ArchiveError unless `text` is a directory or a prefix. */
+export async function openDirectory(text: string): Promise<Archive> {
+  const location = await openLocation(text)
+  if (location.type === 'archive' && location.name === null) return location.archive
+  throw new ArchiveError(`${text} is not a directory. Give the directory that contains the backups`)
+}
+
 /**
  * The backup to read: the one that `text` specifies, or the newest one in that directory or prefix. Throws ArchiveError if there is
  * none, or if there are backups of several clusters and `cluster` does not select one.
@@ -47,6 +58,27 @@ export async function openSource(text: string, cluster: string | null): Promise<
   if (name !== null) return { name, open: () => archive.read(name) }
   const newest = newestBackup(await archive.list(), text, cluster).name
   return { name: newest, open: () => archive.read(newest) }
+}
+
+/** Throws like IncomingBackup.begin(). */
+export async function manifestOf(source: Source): Promise<BackupManifest> {
+  const file = await source.open()
+  try {
+    return (await IncomingBackup.begin(decompressed(file))).manifest
+  } finally {
+    file.destroy()
+  }
+}
+
+/** Says up to when the log next to a backup has writes that the backup lacks. Null if it has none, or cannot be read. */
+export async function laterWrites(text: string, { clusterId, index }: BackupManifest): Promise<string | null> {
+  const location = await openLocation(text)
+  if (location.type === 'stdio') return null
+  const cluster = shortClusterId(clusterId)
+  const objects = await listLog(location.archive.folder(LOG_FOLDER), `${cluster}-`).catch(() => [])
+  const end = periodsOf(objects, cluster).at(-1)?.end
+  if (end === undefined || end.through <= index) return null
+  return `the archived log has later writes, up to ${timeText(end.timeMs)}. To get them too, use --at latest`
 }
 
 /** `BUCKET/PREFIX/` or `BUCKET/PREFIX/NAME.insi`. The last slash of a prefix is optional. */
@@ -78,23 +110,4 @@ export function newestBackup(backups: readonly StoredBackup[], place: string, cl
     )
   }
   return newest
-}
-
-/** Removes the oldest backups of `cluster` with their archived log, and keeps the newest `keep`. Returns the names of the removed ones. */
-export async function removeSurplus(
-  archive: Archive,
-  backups: readonly StoredBackup[],
-  { cluster, keep }: { readonly cluster: string; readonly keep: number },
-): Promise<string[]> {
-  const own = backups.filter((backup) => backup.cluster === cluster)
-  const surplus = own.slice(0, Math.max(0, own.length - keep)).map(({ name }) => name)
-  for (const name of surplus) await archive.remove(name)
-  const oldest = own[surplus.length]
-  if (surplus.length > 0 && oldest) await pruneLog(archive.folder(LOG_FOLDER), cluster, Date.parse(oldest.createdAt))
-  return surplus
-}
-
-/** `cluster` is a complete cluster ID or the beginning of one. Names contain only the beginning. */
-export function matches(backup: Pick<StoredBackup, 'cluster'>, cluster: string): boolean {
-  return cluster !== '' && (backup.cluster.startsWith(cluster) || cluster.startsWith(backup.cluster))
 }

@@ -4,15 +4,19 @@ import { pipeline } from 'node:stream/promises'
 import { must } from '../base/assert.ts'
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
+import { LocationTaken, admit } from './admission.ts'
+import type { Applicant } from './admission.ts'
 import { shortClusterId } from './archive.ts'
 import type { Archive } from './archive.ts'
 import { compressor } from './compression.ts'
 import { encrypted } from './encryption.ts'
+import { IDLE_MS_MAX, writeEnd } from './history.ts'
 import { IncomingBackup } from './incoming-backup.ts'
 import { LOG_FOLDER, listLog, objectName, periodsOf, severalAtOnce } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 import { readPages } from './log-page.ts'
 import type { LogPage } from './log-page.ts'
+import { NodeWatch } from './node-watch.ts'
 
 /** A busy node keeps applied entries for less than a second. */
 const POLL_MS = 100
@@ -24,7 +28,10 @@ const WAITING_BYTES_MAX = 64 * 2 ** 20
 const PAGE_BYTES = 1024
 /** How often the archive is checked for new backups and missing objects. Less often if listing it takes many requests. */
 const CHECK_MS = 60_000
-const CHECK_MS_PER_OBJECT = 5
+const CHECK_MS_PER_OBJECT = 30
+/** How soon a location that another cluster has is tried again, if that may change, and if not. */
+const ADMISSION_MS = 5_000
+const REFUSAL_MS = 600_000
 /** How long a stopping process keeps storing what it has fetched. */
 const STOP_MS_MAX = 10_000
 /** The pause between bases doubles up to this, so that constant gaps or errors neither fill the archive nor keep a node busy. */
@@ -32,12 +39,21 @@ const BASE_PAUSE_MS_MAX = 1_800_000
 
 type Bytes = AsyncIterable<Uint8Array>
 
-export interface ArchiverDeps {
+/** What a request for a page tells the node. */
+export interface Position {
+  readonly after: number | undefined
+  readonly archivedMs: number
+  readonly archivedIndex: number | undefined
+}
+
+export interface ArchiverDeps extends Omit<Applicant, 'cluster'> {
   readonly archive: Archive
   readonly clock: Clock
   /** The routes of the log in contract/cluster-routes.ts. */
   readonly source: {
-    page(after: number | undefined, archivedMs: number): Promise<Bytes>
+    /** With `nodeId`, asks only that node for what it has, even if it has no leader. */
+    page(position: Position, nodeId?: string): Promise<Bytes>
+    nodeIds(): Promise<readonly string[]>
     base(signal: AbortSignal): Promise<Bytes>
     file(file: LogPage['files'][number]): Promise<Bytes>
     estimateBytes(): Promise<number>
@@ -46,6 +62,8 @@ export interface ArchiverDeps {
   /** The step is repeated afterward. */
   readonly onError: (error: unknown) => void
   readonly signal: AbortSignal
+  /** How long to go on after the signal if the nodes are stopping too. */
+  readonly lingerMs: number
 }
 
 /** Entries without a gap. They can be restored once they have a base. */
@@ -63,15 +81,20 @@ export class LogArchiver {
   readonly #deps: ArchiverDeps
   readonly #folder: Archive
   readonly #waiting: { readonly page: LogPage; readonly run: Run }[] = []
+  readonly #stopping = new AbortController()
   readonly #givingUp = new AbortController()
   #waitingBytes = 0
   #run: Run | undefined
   /** The latest time that can be restored. Never 0, which means that nothing is archiving. */
   #archivedMs = 1
+  #admitted: string | undefined
+  #idleMs = SEGMENT_MS
   #newestBackup: string | undefined
   #basePauseMs = RETRY_MS
   /** Monotonic times. */
   #segmentAtMs = 0
+  #idleAtMs = 0
+  #admitAtMs = 0
   #checkAtMs = 0
   #listAtMs = 0
   #baseAtMs = 0
@@ -83,14 +106,22 @@ export class LogArchiver {
 
   /** Resolves after the signal has aborted. What was fetched is stored first, because the nodes may no longer have it. */
   async run(): Promise<void> {
-    const { clock, onError, signal } = this.#deps
-    setMaxListeners(0, this.#givingUp.signal)
+    const { archive, clock, onError, source } = this.#deps
+    const { signal } = this.#stopping
+    for (const one of [signal, this.#givingUp.signal]) setMaxListeners(0, one)
     signal.addEventListener('abort', () => clock.after(STOP_MS_MAX, () => this.#givingUp.abort(), { unref: true }))
-    const steps = [() => this.#fetch(), () => this.#storeSegment(), () => this.#storeBaseIfDue()]
-    await Promise.all(steps.map((step) => this.#repeat(step)))
+    const nodes = new NodeWatch({ clock, signal, nodeIds: () => source.nodeIds(), ask: (id) => this.#fetchFrom(id) })
+    const steps = [() => this.#fetch(nodes), () => this.#storeSegment(), () => this.#storeBaseIfDue()]
+    const [haveNodesStopped] = await Promise.all([
+      nodes.outlast(this.#deps.signal, this.#deps.lingerMs).finally(() => this.#stopping.abort()),
+      ...steps.map((step) => this.#repeat(step)),
+    ])
     try {
-      this.#segmentAtMs = 0
-      while (this.#waiting.length > 0) await this.#storeSegment()
+      do this.#segmentAtMs = this.#idleAtMs = 0
+      while (await this.#storeSegment())
+      const last = this.#run?.stored
+      if (haveNodesStopped && last && last.cluster === this.#admitted)
+        await writeEnd(archive, last.cluster, Math.max(last.timeMs, this.#run?.base?.timeMs ?? 0))
     } catch (error) {
       onError(error)
     }
@@ -98,7 +129,8 @@ export class LogArchiver {
 
   /** `step` resolves with true if it has more to do. */
   async #repeat(step: () => Promise<boolean | void>): Promise<void> {
-    const { clock, onError, signal } = this.#deps
+    const { clock, onError } = this.#deps
+    const { signal } = this.#stopping
     while (!signal.aborted) {
       try {
         if ((await step()) !== true) await delay(clock, POLL_MS, signal)
@@ -109,25 +141,58 @@ export class LogArchiver {
     }
   }
 
-  async #fetch(): Promise<boolean> {
-    const { source, tell } = this.#deps
+  #position(): Position {
+    const run = this.#run
+    const stored = run?.base && run.stored
+    // Without new entries, the archive is as recent as the last answer.
+    if (stored) this.#archivedMs = stored.through === run.through ? run.timeMs : stored.timeMs
+    return { after: run?.through, archivedMs: this.#archivedMs, archivedIndex: run?.stored?.through }
+  }
+
+  async #page(position: Position, nodeId?: string): Promise<LogPage> {
+    return must((await readPages(await this.#deps.source.page(position, nodeId)))[0], 'there is a page')
+  }
+
+  async #fetch(nodes: NodeWatch): Promise<boolean> {
+    const { tell } = this.#deps
     if (this.#waitingBytes >= WAITING_BYTES_MAX) return false
-    let run = this.#run
-    if (run?.base && run.stored) this.#archivedMs = run.stored.timeMs
-    const page = must((await readPages(await source.page(run?.through, this.#archivedMs)))[0], 'there is a page')
+    const position = this.#position()
+    const page = await this.#page(position)
+    nodes.noteAnswer()
     const cluster = shortClusterId(page.clusterId)
     const fresh = { cluster, through: page.after, timeMs: 0, base: undefined, stored: undefined }
+    let run = this.#run
     if (run?.cluster !== cluster) {
-      const last = periodsOf(await listLog(this.#folder), cluster).at(-1)
+      const last = periodsOf(await listLog(this.#folder, `${cluster}-`), cluster).at(-1)
       this.#run = last ? { ...last.end, base: last.bases.at(-1), stored: last.end } : fresh
       tell('INFO', 'Archiving the log', { cluster, after: String(this.#run.through) })
       return true
     }
+    // Another node was faster.
+    if (position.after !== run.through) return true
     if (page.after !== run.through) {
       const gap = { after: String(run.through), through: String(page.after) }
       tell('WARN', 'The archive has a gap, because the node no longer has these entries', gap)
       run = this.#run = fresh
     }
+    this.#accept(run, page)
+    return page.stateHash === null
+  }
+
+  /** Tells a node how far the archive is, and takes its entries if they are the next ones. The others may have stopped. */
+  async #fetchFrom(nodeId: string): Promise<LogPage['ending']> {
+    const canTake = this.#waitingBytes < WAITING_BYTES_MAX
+    const position = this.#position()
+    const page = await this.#page({ ...position, after: canTake ? position.after : undefined }, nodeId)
+    const run = this.#run
+    if (run?.cluster === shortClusterId(page.clusterId) && page.after === run.through && !isEmpty(page))
+      this.#accept(run, page)
+    // A new value, so that it also counts while a segment is being stored.
+    if (page.ending === 'stopping') this.#segmentAtMs = this.#deps.clock.monotonicMs()
+    return page.ending
+  }
+
+  #accept(run: Run, page: LogPage): void {
     run.through = page.through
     run.timeMs = Math.max(run.timeMs, page.timeMs)
     const previous = this.#waiting.at(-1)
@@ -135,7 +200,6 @@ export class LogArchiver {
     if (previous?.run === run && isEmpty(previous.page)) this.#forget(this.#waiting.splice(-1))
     this.#waiting.push({ page: { ...page, timeMs: run.timeMs }, run })
     this.#waitingBytes += page.bytes.length + PAGE_BYTES
-    return page.stateHash === null
   }
 
   #forget(items: readonly { readonly page: LogPage }[]): void {
@@ -143,10 +207,15 @@ export class LogArchiver {
   }
 
   async #storeSegment(): Promise<boolean> {
-    const [first] = this.#waiting
-    const nowMs = this.#deps.clock.monotonicMs()
-    if (first === undefined || (nowMs < this.#segmentAtMs && this.#waitingBytes < SEGMENT_BYTES)) return false
+    const [next] = this.#waiting
+    if (next === undefined || !(await this.#isAdmitted(next.run.cluster))) return false
+    const first = must(this.#waiting[0], 'only this method takes the last page')
+    const [nowMs, dueMs] = [this.#deps.clock.monotonicMs(), this.#segmentAtMs]
+    if (first.run.cluster !== this.#admitted || (nowMs < this.#segmentAtMs && this.#waitingBytes < SEGMENT_BYTES))
+      return false
     const { run } = first
+    const isIdle = this.#waiting.length === 1 && isEmpty(first.page) && run.stored !== undefined
+    if (isIdle && nowMs < this.#idleAtMs) return false
     let sizeBytes = 0
     const count = this.#waiting.findIndex(
       (item, at) => item.run !== run || (at > 0 && (sizeBytes += item.page.bytes.length) > SEGMENT_BYTES),
@@ -171,9 +240,26 @@ export class LogArchiver {
     this.#forget(items)
     const previous = run.stored
     run.stored = segment
-    if (count === -1) this.#segmentAtMs = nowMs + SEGMENT_MS
+    if (count === -1 && !isIdle && this.#segmentAtMs === dueMs) this.#segmentAtMs = nowMs + SEGMENT_MS
+    this.#idleMs = isIdle ? Math.min(2 * this.#idleMs, IDLE_MS_MAX) : SEGMENT_MS
+    this.#idleAtMs = nowMs + this.#idleMs
     if (previous?.kind === 'log' && isEmpty(previous) && previous.timeMs < timeMs)
       await this.#folder.remove(objectName(previous))
+    return true
+  }
+
+  async #isAdmitted(cluster: string): Promise<boolean> {
+    const { archive, clock } = this.#deps
+    if (this.#admitted === cluster) return true
+    if (clock.monotonicMs() < this.#admitAtMs) return false
+    try {
+      await admit(archive, { ...this.#deps, cluster }, clock.nowMs())
+    } catch (error) {
+      if (error instanceof LocationTaken)
+        this.#admitAtMs = clock.monotonicMs() + (error.isCertain ? REFUSAL_MS : ADMISSION_MS)
+      throw error
+    }
+    this.#admitted = cluster
     return true
   }
 
@@ -201,7 +287,8 @@ export class LogArchiver {
   async #storeBaseIfDue(): Promise<void> {
     const { archive, clock } = this.#deps
     const [run, nowMs] = [this.#run, clock.monotonicMs()]
-    if (run?.stored === undefined || nowMs < this.#baseAtMs || (run.base && nowMs < this.#checkAtMs)) return
+    if (run?.stored === undefined || run.cluster !== this.#admitted) return
+    if (nowMs < this.#baseAtMs || (run.base && nowMs < this.#checkAtMs)) return
     if (run.base && nowMs >= this.#listAtMs) await this.#forgetLostBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
     const isNew = backup !== undefined && backup.name !== this.#newestBackup
@@ -219,7 +306,7 @@ export class LogArchiver {
   /** A base is of no use if it, or a segment after it, has been deleted. */
   async #forgetLostBase(run: Run, stored: LogObject): Promise<void> {
     const { clock, tell } = this.#deps
-    const objects = await listLog(this.#folder)
+    const objects = await listLog(this.#folder, `${run.cluster}-`)
     this.#listAtMs = clock.monotonicMs() + objects.length * CHECK_MS_PER_OBJECT
     if (periodsOf(objects, run.cluster).some(({ end }) => end.through >= stored.through)) return
     tell('WARN', 'The archive has a gap, because some of its files are missing', {})
@@ -227,7 +314,8 @@ export class LogArchiver {
   }
 
   async #storeBase(run: Run): Promise<void> {
-    const { signal, source, tell } = this.#deps
+    const { source, tell } = this.#deps
+    const { signal } = this.#stopping
     const ended = new AbortController()
     try {
       const incoming = await IncomingBackup.begin(await source.base(AbortSignal.any([signal, ended.signal])))

@@ -5,6 +5,7 @@ export const LOG_FOLDER = 'log'
 /** An archive that is further behind is not being written. */
 export const LAG_MS_MAX = 60_000
 const REQUESTS_AT_ONCE = 8
+const OBJECTS_A_PAGE = 1_000
 const NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,15})\.(base|log|[0-9a-f]{32})$/
 
 export interface LogObject {
@@ -28,14 +29,30 @@ export interface Period {
 export const objectName = ({ after, cluster, kind, through, timeMs }: LogObject): string =>
   `${cluster}-${after}-${through}-${timeMs}.${kind}`
 
-/** The objects in the folder of the log, oldest first. */
-export async function listLog(folder: Archive): Promise<LogObject[]> {
-  const objects = (await folder.names()).flatMap((name) => {
+/** The objects in the folder of the log, oldest first. `start` is how their names begin, such as a cluster. */
+export async function listLog(folder: Archive, start = ''): Promise<LogObject[]> {
+  const objects = (await folder.names(start)).flatMap((name) => {
     const [, cluster, after, through, timeMs, kind = ''] = NAME.exec(name) ?? []
     if (cluster === undefined) return []
     return { cluster, after: Number(after), through: Number(through), timeMs: Number(timeMs), kind }
   })
-  return objects.sort((a, b) => a.after - b.after || a.through - b.through || a.timeMs - b.timeMs)
+  return objects.sort(inOrder)
+}
+
+const inOrder = (a: LogObject, b: LogObject): number =>
+  a.after - b.after || a.through - b.through || a.timeMs - b.timeMs
+
+/** What a cluster has stored by now, if it had stored `known`. Of a long log, only asks for the segments that continue it, without files. */
+export async function followLog(folder: Archive, cluster: string, known: readonly LogObject[]): Promise<LogObject[]> {
+  if (known.length < OBJECTS_A_PAGE) return listLog(folder, `${cluster}-`)
+  const objects = new Map(known.map((object) => [objectName(object), object]))
+  for (let end = known.findLast(({ kind }) => kind === 'log')?.through ?? 0; ;) {
+    const next = await listLog(folder, `${cluster}-${end}-`)
+    for (const object of next) objects.set(objectName(object), object)
+    const through = next.at(-1)?.through ?? end
+    if (through === end) return [...objects.values()].sort(inOrder)
+    end = through
+  }
 }
 
 /** What can be restored of a cluster, oldest first. Segments overlap if they were stored twice. */
@@ -55,10 +72,16 @@ export function periodsOf(objects: readonly LogObject[], cluster: string): Perio
 
 /** Removes what is only needed to restore times before `timeMs`. */
 export async function pruneLog(folder: Archive, cluster: string, timeMs: number): Promise<void> {
-  const own = (await listLog(folder)).filter((object) => object.cluster === cluster)
+  const own = await listLog(folder, `${cluster}-`)
   const base = own.findLast((object) => object.kind === 'base' && object.timeMs <= timeMs)
   if (base === undefined) return
-  const old = own.filter((object) => object.through <= base.through && object.timeMs < base.timeMs)
+  await removeObjects(
+    folder,
+    own.filter((object) => object.through <= base.through && object.timeMs < base.timeMs),
+  )
+}
+
+export async function removeObjects(folder: Archive, old: readonly LogObject[]): Promise<void> {
   // Bases go first, so that an interruption leaves no period that lacks its files.
   for (const isBase of [true, false]) {
     const names = old.filter(({ kind }) => (kind === 'base') === isBase).map(objectName)

@@ -25,6 +25,8 @@ interface PageHead {
   readonly timeMs: number
   /** The hash of the state after the last entry. Null if the node has already applied more. */
   readonly stateHash: number | null
+  /** `leaving`: the node is about to stop. `stopping`: it only waits until its entries are stored. */
+  readonly ending?: 'leaving' | 'stopping' | undefined
   /** The content of blobs that the entries refer to. */
   readonly files: readonly { readonly index: number; readonly contentId: string; readonly sizeBytes: number }[]
 }

@@ -42,6 +42,7 @@ export class Connector {
   readonly #environment: Environment
   readonly #options: ConnectorOptions
   #file: ConfiguredCluster | undefined
+  #transport: Promise<Transport> | undefined
 
   /** Throws CommandFailure when the flags contradict each other. */
   constructor(globals: GlobalOptions, environment: Environment, options: ConnectorOptions) {
@@ -88,6 +89,8 @@ export class Connector {
   async clientOfNode(nodeId: string, command: string): Promise<HttpClient> {
     const configNeeded = `Error: ${command} command requires --config with a valid cluster configuration file`
     if (this.#isDirect()) throw new CommandFailure([configNeeded])
+    // A long-running command can meet nodes that were added after it has read the file.
+    if (this.#file?.endpoints.has(nodeId) === false) this.#file = undefined
     const file = await this.#clusterFile().catch((error: unknown) => {
       if (!(error instanceof StartFailure)) throw error
       throw new CommandFailure([configNeeded], { log: { level: 'ERROR', message: error.detail } })
@@ -99,7 +102,7 @@ export class Connector {
     return new HttpClient({
       endpoints: [endpoint],
       apiKey,
-      transport: await configuredTransport(file),
+      transport: await (this.#transport ??= configuredTransport(file)),
       followRedirects: false,
       retry: RETRY,
       totalTimeoutMs: TOTAL_TIMEOUT_MS,
@@ -174,7 +177,7 @@ export class Connector {
     const others = target === '' ? [...file.endpoints.values()].filter((other) => other !== endpoint) : []
     return {
       endpoints: [endpoint, ...others],
-      transport: await configuredTransport(file),
+      transport: await (this.#transport ??= configuredTransport(file)),
       followRedirects: target === '',
     }
   }

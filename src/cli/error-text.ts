@@ -1,5 +1,5 @@
 // Error messages. Do not change them, because scripts search for them.
-import { durationText } from '../base/duration-text.ts'
+import { durationText } from '../base/time-text.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { ClientError } from '../client/errors.ts'
 import { CommandFailure, UsageFailure } from './command.ts'

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { InsiError, messageOf } from '../base/errors.ts'
 
 export const BACKUP_KEY = 'INSI_BACKUP_KEY'
-const KEY_FILE = `${BACKUP_KEY}_FILE`
+const KEY_FILE = 'INSI_BACKUP_KEY_FILE'
 
 /** The keys, without the comments that age-keygen writes. Empty if neither variable is set. Throws UnusableKey. */
 export async function backupKeys(): Promise<string[]> {

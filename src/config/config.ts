@@ -3,6 +3,7 @@
 import { dialedAddress } from '../base/address.ts'
 import { must } from '../base/assert.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { parseTime } from '../base/time-text.ts'
 import { LONG_VALUE_BYTES_MAX_DEFAULT, VALUE_BYTES_MAX_DEFAULT, bodyBytesMax } from '../contract/limits.ts'
 import type { declaredEntitiesOf } from './entities.ts'
 import { RELEASED_COMMAND_VERSIONS } from './previous-release.ts'
@@ -53,6 +54,7 @@ export function configOf(file: ClusterFile, entities: ReturnType<typeof declared
       retainSizeBytes: file.events.retainSize,
     },
     audit: { retainMs: file.audit.retain },
+    backup: backupOf(file.backup, pathOf),
     logging: file.logging,
     metrics: file.metrics,
     entityDefaults: entityDefaultsOf(file.entityDefaults),
@@ -73,6 +75,22 @@ function nodeOf(node: NodeFile) {
     clientDomain: node.clientDomain ?? null,
     raftAdvertise: node.raftAdvertise ?? dialedAddress(node.raftBinding, node.clientDomain ?? null),
     nodeSecret: node.nodeSecret ?? null,
+  }
+}
+
+function backupOf({ location, owner, restore, restoreCluster, restoreFrom }: ClusterFile['backup'], pathOf: PathOf) {
+  const locationOf = (name: string, text: string | undefined): string | null =>
+    text === undefined || text.startsWith('s3://')
+      ? (text ?? null)
+      : `${pathOf(`backup.${name}`, text)}/`.replace(/\/+$/, '/')
+  const point: 'latest' | 'never' | number | null =
+    restore === 'latest' || restore === 'never' ? restore : parseTime(restore ?? '')
+  return {
+    location: locationOf('location', location),
+    restore: point,
+    restoreFrom: locationOf('restoreFrom', restoreFrom),
+    restoreCluster: restoreCluster ?? null,
+    owner: owner ?? null,
   }
 }
 

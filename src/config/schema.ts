@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { LOG_LEVELS } from '../base/log.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
+import { TIME_EXAMPLES, parseTime } from '../base/time-text.ts'
 import { KEY_UUID } from '../contract/key-shapes.ts'
 import {
   ANSWER_TIMEOUT_MS,
@@ -365,6 +366,33 @@ export const clusterSchema = z.strictObject({
   }),
   sessions: sessionsSchema,
   events: eventsSchema,
+  backup: section('What a new cluster begins with. See docs/BACKUP.md#restore-by-itself.', {
+    location: option(string().optional(), {
+      description:
+        'Directory or s3://BUCKET/PREFIX/ with the backups of this cluster. No empty cluster is created while it has data or cannot be read.',
+    }),
+    restore: option(
+      string({ expected: `latest, never, or ${TIME_EXAMPLES}` })
+        .refine((text) => ['latest', 'never'].includes(text) || parseTime(text) !== null, {
+          error: `must be latest, never, or ${TIME_EXAMPLES}`,
+        })
+        .optional(),
+      { description: 'What to restore instead of creating an empty cluster: latest, a time, or never.' },
+    ),
+    restoreFrom: option(string().optional(), {
+      description: "Another cluster's location to restore from, as long as `location` is empty. It is only read.",
+    }),
+    restoreCluster: option(
+      string({ pattern: /^[0-9a-f][0-9a-f-]*$/, expected: 'the beginning of a cluster ID' }).optional(),
+      {
+        description: 'The first characters of a cluster ID, if the location has several lines of history.',
+      },
+    ),
+    owner: option(string().optional(), {
+      description:
+        'A name that the cluster keeps across restores. With it in their environment, `insic cluster backup` and `archive` refuse the location of another cluster.',
+    }),
+  }),
   audit: section('The audit log.', {
     retain: option(duration({ minMs: 1_000 }).prefault(AUDIT_RETAIN_MS_DEFAULT), {
       description: 'How long the audit log keeps its records. It holds at most 50,000.',

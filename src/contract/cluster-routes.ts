@@ -129,6 +129,8 @@ export const CLUSTER = {
     fields: [
       optionalField('after', 'revision', 'The index of the last entry that the client has.'),
       optionalField('archived_ms', 'size', 'The latest time that the archive can restore, for the metrics.'),
+      optionalField('archived_index', 'revision', 'The last entry that is stored. A node that stops waits for it.'),
+      optionalField('local', 'boolean', 'Only what this node has applied, which needs no leader.'),
     ],
     answer: 'binary: log entries',
     produces: BINARY_CONTENT_TYPE,

@@ -5,7 +5,7 @@
 //   log, state are checked for damage before the node can be reached
 //   listeners  serve health checks while the node is joining or replaying, and report a port conflict immediately
 //   replica    makes the node vote, follow and serve requests
-// On shutdown, the node becomes unready, drains its listeners, hands over the leadership, flushes log and state, and finally releases the
+// On shutdown, the node becomes unready, drains its listeners, waits for the archiver, hands over the leadership, flushes log and state, and finally releases the
 // lock.
 import path from 'node:path'
 import { formatAddress, isLoopbackHost } from '../base/address.ts'
@@ -21,7 +21,7 @@ import { heapBytesMax } from '../config/heap-size.ts'
 import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
-import { freeSpace, openData } from '../recovery/recovery.ts'
+import { Founder, adoptRestored, freeSpace, openData, restoredNode } from '../recovery/recovery.ts'
 import { openLongString, runRequest } from '../redis/http-requests.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
@@ -214,7 +214,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
   // After the listeners are closed, so that nothing arrives anymore.
   parts.add('uploads', () => atMost(SERVICES_STOP_MS, services.blobs.staged.keep()))
-  const urls = await listen(context, http, tls !== null)
+  const urls = await listen(context, http, tls !== null, () => services.logFeed.handOver())
   const redisAddress =
     redis === null || redisBinding === null ? null : await listenForRedis(context, redis, redisBinding)
   await replica.start()
@@ -273,6 +273,7 @@ async function openDisk(
 ): Promise<{ disk: Disk; reserve: DiskReserve }> {
   const lock = await lockDirectory(directory, `${nodeId}, process ${process.pid}`)
   parts.add('lock', () => lock.release())
+  await adoptRestored(directory)
   await freeSpace(directory)
   const disk = new NodeDisk(directory)
   const reserve = await DiskReserve.open({
@@ -337,6 +338,14 @@ async function openReplica(
     log: log.child({ part: 'peers' }),
     onError: (error) => onFatal(asError(error)),
   })
+  const founding = new Founder({
+    backup: config.backup,
+    node: restoredNode(config, nodeId),
+    clock: systemClock,
+    log: log.child({ part: 'restore' }),
+    onFinished: onFatal,
+  })
+  parts.add('restore', () => founding.stop())
   const replica = new Replica(
     {
       identity,
@@ -353,6 +362,7 @@ async function openReplica(
       onFatal,
       onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
       marker: markerOf(config, nodeId),
+      founding,
     },
     { ...replicaOptions(config, nodeId, node, space), commandVersion: COMMAND_VERSION },
   )
@@ -394,15 +404,20 @@ function replicaOptions(
 }
 
 async function listen(
-  { node, parts }: StartContext,
+  { log, node, parts }: StartContext,
   http: HttpListeners,
   isTls: boolean,
+  handOverLog: () => Promise<boolean>,
 ): Promise<{ publicUrl: string; privateUrl: string; opsUrl: string | null }> {
   const scheme = isTls ? 'https' : 'http'
   // The listeners are closed in reverse order, so that health checks work until the end.
   const opsAt =
     http.ops === null || node.opsBinding === null ? null : await openListener(parts, 'ops', node.opsBinding, http.ops)
   const privateAt = await openListener(parts, 'private', node.privateBinding, http.private)
+  // When applications can no longer write, but the archiver can still read.
+  parts.add('archive', async () => {
+    if (!(await handOverLog())) log.warn({}, 'the node stops before the archiver has stored its last writes')
+  })
   const publicAt = await openListener(parts, 'public', node.publicBinding, http.public)
   return {
     publicUrl: `${scheme}://${publicAt}`,

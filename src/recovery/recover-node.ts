@@ -110,7 +110,7 @@ async function recoverData({ directory, nodeId, raftAddress }: RestoredNode, isC
       await state.apply(must(entries, 'the log continues where the state ends'))
     }
     // Other nodes may have acknowledged writes that this one does not have.
-    const change = { action: 'cluster.recover', target: newClusterId, details: {} }
+    const change = { action: 'cluster.recover', target: newClusterId, details: { former_cluster_id: plan.clusterId } }
     const meta = await skipRevisions(state, { identity, raftAddress }, change)
     if (remains !== null) {
       // An earlier repair may have been interrupted just before it finished.

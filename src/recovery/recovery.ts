@@ -4,7 +4,8 @@
 // repair:  the same for a lone node when something would be lost, so that an operator has to confirm it.
 // recover: chooses one node after the quorum was lost, and turns it into a new cluster.
 // restore: fills an empty directory from a backup. A drill does this to check the backup.
-// replay:  makes a backup of an earlier point in time from an archived log.
+// replay:  does the same with an archived log, or makes a backup of an earlier point in time from it.
+// found:   restores by itself where a new, empty cluster would start.
 export { freeSpace, isCuredByStart, openData } from './open-data.ts'
 export { isSound, repairNode } from './repair-node.ts'
 export type { Repair } from './repair-node.ts'
@@ -14,6 +15,9 @@ export type { DiskReport } from './choose-survivor.ts'
 export { describeDisk, recoverNode } from './recover-node.ts'
 export type { Recovery } from './recover-node.ts'
 export { restoreNode, restoredNode } from './restore-node.ts'
+export type { RestoreOptions } from './restore-node.ts'
+export { restoreFromLog } from './restore-from-log.ts'
+export { Founder, RestoreFinished, adoptRestored } from './founder.ts'
 export { drillRestore } from './restore-drill.ts'
 export { planReplay } from './replay-plan.ts'
 export type { RestorePoint } from './replay-plan.ts'

@@ -1,14 +1,15 @@
-// Applies an archived log to its base, and turns the result into an ordinary backup. See docs/architecture/log-archive.md.
+// Applies an archived log to its base. The result can become an ordinary backup. See docs/architecture/log-archive.md.
 import { mkdtemp, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { ArchiveError } from '../archive/archive.ts'
 import { decompressed } from '../archive/compression.ts'
 import { IncomingBackup } from '../archive/incoming-backup.ts'
-import { objectName } from '../archive/log-catalog.ts'
+import { objectName, severalAtOnce } from '../archive/log-catalog.ts'
 import type { LogObject } from '../archive/log-catalog.ts'
 import type { LogPage } from '../archive/log-page.ts'
 import { assert, must } from '../base/assert.ts'
+import { timeText } from '../base/time-text.ts'
 import { wholeState } from '../cache/whole-state.ts'
 import { encodeContentHead, encodeManifest, encodePiece } from '../contract/backup-stream.ts'
 import type { BackupManifest } from '../contract/backup-stream.ts'
@@ -25,51 +26,49 @@ import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { openState } from './node-files.ts'
 import { namingDamage, readSegment } from './replay-plan.ts'
 import type { ReplayPlan } from './replay-plan.ts'
-import { restoreBlobs } from './restore-node.ts'
+import { countFiles, restoreBlobs } from './restore-node.ts'
+import type { RestoreOptions } from './restore-node.ts'
 
 const CHUNK_BYTES = 256 * 1024
-const SEGMENTS_AHEAD = 4
+/** Small segments are read further ahead, because each request takes a while. */
+const SEGMENTS_AHEAD = { min: 4, max: 16 }
+const AHEAD_BYTES = 32 * 2 ** 20
+
+export class WrongResult extends ArchiveError {}
 
 /** Calls `use` with the backup, and the keys of files whose content it lacks. Temporary files are below `directory`. */
 export async function replayLog<Result>(
   plan: ReplayPlan,
-  { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
-  use: (backup: IncomingBackup, facts: { readonly lostFiles: string[]; readonly sizeBytes: number }) => Promise<Result>,
+  options: RestoreOptions & { readonly directory: string; readonly signal: AbortSignal },
+  use: (
+    backup: IncomingBackup,
+    facts: { readonly lostFiles: readonly string[]; readonly sizeBytes: number },
+  ) => Promise<Result>,
 ): Promise<Result> {
-  let reading: LogObject | undefined
-  const read = async (object: LogObject) => {
-    reading = object
-    return decompressed(addAbortSignal(signal, await plan.folder.read(objectName(object))))
-  }
-  const scratch = await mkdtemp(path.join(directory, 'insi-replay-'))
+  const scratch = await mkdtemp(path.join(options.directory, 'insi-replay-'))
   let state: StateMachine | undefined
   let snapshot: StreamedSnapshot | undefined
   try {
-    const base = await IncomingBackup.begin(await read(plan.base))
-    assertReadable(base.manifest)
     state = await openState(scratch)
     const files = await BlobFiles.open(scratch)
-    const incoming = await state.beginInstall()
-    await incoming.receive(restoreBlobs(base.frames(), files))
-    await incoming.commit({ ...base.manifest, membership: { members: [] } })
-    await applyLog(state, plan, signal)
+    const base = await installBase(state, files, plan, options)
+    await applyLog(state, plan, options)
     await finishCommits(state)
-    const lostFiles = await fetchFiles(state, files, plan.objects, read)
-    reading = undefined
+    await fetchFiles(state, files, plan, options)
+    const { lostFiles } = await countFiles(state.reader, files)
+    options.onProgress?.('writing the result')
     const noCache = new ReplaceableMemoryStore().current().snapshot()
     snapshot = await state.openSnapshot(await wholeState(state.loaded.store.snapshot(), noCache, new Set()))
     const manifest = {
-      ...base.manifest,
-      commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : base.manifest.commandVersion,
-      createdAt: new Date(Number.isFinite(plan.timeMs) ? plan.timeMs : state.timeMs).toISOString(),
+      ...base,
+      commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : base.commandVersion,
+      createdAt: timeText(Number.isFinite(plan.through) ? state.timeMs : plan.reachedMs),
       index: snapshot.index,
       term: snapshot.term,
       lostValueCount: state.reader.lostValueCount,
     }
-    const backup = await IncomingBackup.begin(backupOf(manifest, snapshot, files, signal))
+    const backup = await IncomingBackup.begin(backupOf(manifest, snapshot, files, options.signal))
     return await use(backup, { lostFiles, sizeBytes: state.contentBytes })
-  } catch (error) {
-    throw reading ? namingDamage(reading, error) : error
   } finally {
     await snapshot?.close()
     await state?.close()
@@ -77,9 +76,52 @@ export async function replayLog<Result>(
   }
 }
 
-async function applyLog(state: StateMachine, plan: ReplayPlan, signal: AbortSignal): Promise<void> {
-  for await (const page of pagesOf(plan)) {
-    signal.throwIfAborted()
+/** Calls `use` with the content of an object, and names the object if it is damaged. */
+async function reading<Result>(
+  { folder }: ReplayPlan,
+  object: LogObject,
+  { signal }: RestoreOptions,
+  use: (bytes: AsyncIterable<Buffer>) => Promise<Result>,
+): Promise<Result> {
+  const stream = await folder.read(objectName(object))
+  try {
+    return await use(decompressed(signal ? addAbortSignal(signal, stream) : stream))
+  } catch (error) {
+    throw namingDamage(object, error)
+  } finally {
+    stream.destroy()
+  }
+}
+
+export function installBase(
+  state: StateMachine,
+  files: BlobFiles,
+  plan: ReplayPlan,
+  options: RestoreOptions,
+): Promise<BackupManifest> {
+  return reading(plan, plan.base, options, async (bytes) => {
+    const base = await IncomingBackup.begin(bytes)
+    assertReadable(base.manifest)
+    const incoming = await state.beginInstall()
+    await incoming.receive(restoreBlobs(base, files, options))
+    await incoming.commit({ ...base.manifest, membership: { members: [] } })
+    return base.manifest
+  })
+}
+
+/** Continues where `state` is. Throws WrongResult if it then has other data than the cluster had. */
+export async function applyLog(
+  state: StateMachine,
+  plan: ReplayPlan,
+  { onProgress, signal }: RestoreOptions,
+): Promise<void> {
+  const { base, folder, segments } = plan
+  const last =
+    segments.find(({ through, timeMs }) => through >= plan.through || timeMs >= plan.timeMs) ?? segments.at(-1)
+  const missing = segments.filter(({ through }) => through > state.appliedIndex)
+  for await (const page of pagesOf(folder, missing)) {
+    signal?.throwIfAborted()
+    onProgress?.(`${state.appliedIndex - base.through} of ${(last ?? base).through - base.through} log entries applied`)
     const entries = page.entries().filter(({ index }) => index > state.appliedIndex)
     const end = entries.findIndex(({ data, index, kind }) =>
       plan.timeMs === Infinity
@@ -90,25 +132,34 @@ async function applyLog(state: StateMachine, plan: ReplayPlan, signal: AbortSign
     while (entries.length > 0) entries.splice(0, (await state.apply(entries)).length)
     const { index, stateHash } = state.loaded.applied
     if (index === page.through && page.stateHash !== null && page.stateHash !== stateHash) {
-      throw new ArchiveError(
-        `at entry ${index}, the archived log leads to other data than the cluster had. Use a time before ${new Date(state.timeMs).toISOString()}, or a backup`,
+      throw new WrongResult(
+        `at entry ${index}, the archived log leads to other data than the cluster had. Use a time before ${timeText(state.timeMs)}, or a backup`,
       )
     }
     if (end !== -1) return
   }
 }
 
-async function* pagesOf({ folder, segments }: ReplayPlan): AsyncGenerator<LogPage> {
-  for (let at = 0; at < segments.length; at += SEGMENTS_AHEAD) {
-    const reading = segments.slice(at, at + SEGMENTS_AHEAD).map((segment) => readSegment(folder, segment))
-    // An error only counts if its segment is needed.
-    await Promise.allSettled(reading)
-    for (const pages of reading) yield* await pages
+async function* pagesOf(folder: ReplayPlan['folder'], segments: readonly LogObject[]): AsyncGenerator<LogPage> {
+  const ahead: Promise<LogPage[]>[] = []
+  let [next, count] = [0, SEGMENTS_AHEAD.min]
+  while (next < segments.length || ahead.length > 0) {
+    for (const segment of segments.slice(next, next + Math.max(0, count - ahead.length))) {
+      const pages = readSegment(folder, segment)
+      // An error only counts if its segment is needed.
+      pages.catch(() => {})
+      ahead.push(pages)
+      next += 1
+    }
+    const pages = await must(ahead.shift(), 'a segment is being read')
+    const fitting = Math.floor(AHEAD_BYTES / pages.reduce((sum, { bytes }) => sum + bytes.length, 0))
+    count = Math.max(SEGMENTS_AHEAD.min, Math.min(SEGMENTS_AHEAD.max, fitting))
+    yield* pages
   }
 }
 
 /** Finishes the large commits that were decided, as a new leader would. A backup leaves out the others. */
-async function finishCommits(state: StateMachine): Promise<void> {
+export async function finishCommits(state: StateMachine): Promise<void> {
   const { locks } = state.loaded.tables
   for (const entityId of locks.entityIds()) {
     while (locks.get(entityId).phase === 'applying') {
@@ -122,27 +173,37 @@ async function finishCommits(state: StateMachine): Promise<void> {
   }
 }
 
-/** Adds the content that was uploaded after the base. Returns the keys of blobs without content. */
-async function fetchFiles(
+/** Adds the content that was uploaded after the base, as far as the archive has it. */
+export async function fetchFiles(
   state: StateMachine,
   files: BlobFiles,
-  objects: readonly LogObject[],
-  read: (object: LogObject) => Promise<AsyncIterable<Buffer>>,
-): Promise<string[]> {
-  const archived = new Map(objects.map((object) => [object.kind, object]))
-  const lost: string[] = []
+  plan: ReplayPlan,
+  options: RestoreOptions,
+): Promise<void> {
+  const archived = new Map(plan.objects.map((object) => [object.kind, object]))
+  const missing = new Map<LogObject, Uint8Array>()
   for await (const { blob } of allBlobs(state.reader)) {
     const name = contentNameOf(blob.contentId)
     const [present, object] = [await files.open(name), archived.get(name)]
     if (present !== undefined) await present.close()
-    else if (object === undefined) lost.push(String(blob.key))
-    else {
-      const writer = new ContentWriter(await files.create(name))
-      for await (const chunk of await read(object)) await writer.add(chunk)
-      if (!(await writer.finish()).equals(blob.sha256)) throw snapshotCorrupt('a file has the wrong hash')
-    }
+    else if (object !== undefined) missing.set(object, blob.sha256)
   }
-  return lost
+  let count = 0
+  await severalAtOnce([...missing], ([object, sha256]) =>
+    reading(plan, object, options, async (bytes) => {
+      options.onProgress?.(`${count++} of ${missing.size} files read`)
+      const writer = new ContentWriter(await files.create(object.kind))
+      try {
+        for await (const chunk of bytes) await writer.add(chunk)
+      } catch (error) {
+        await writer.discard()
+        throw error
+      }
+      if ((await writer.finish()).equals(sha256)) return
+      await files.remove(object.kind)
+      throw snapshotCorrupt('a file has the wrong hash')
+    }),
+  )
 }
 
 async function* backupOf(

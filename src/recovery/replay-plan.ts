@@ -1,60 +1,136 @@
 // Finds the part of an archived log that leads to a point in time, or says why there is none.
-import { ArchiveError } from '../archive/archive.ts'
+import { ArchiveError, byAge } from '../archive/archive.ts'
 import type { Archive } from '../archive/archive.ts'
 import { decompressed } from '../archive/compression.ts'
-import { matches, openLocation } from '../archive/location.ts'
-import { LAG_MS_MAX, LOG_FOLDER, listLog, objectName, periodsOf } from '../archive/log-catalog.ts'
+import { IDLE_MS_MAX, chooseHead, lineOf, readHistory } from '../archive/history.ts'
+import type { StoredCluster } from '../archive/history.ts'
+import { manifestOf, openDirectory } from '../archive/location.ts'
+import type { Source } from '../archive/location.ts'
+import { LAG_MS_MAX, LOG_FOLDER, followLog, objectName, periodsOf } from '../archive/log-catalog.ts'
 import type { LogObject, Period } from '../archive/log-catalog.ts'
 import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
+import { must } from '../base/assert.ts'
 import { delay, systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
+import { timeText } from '../base/time-text.ts'
 import { VALUES_DELETED } from '../services/core/audit-note.ts'
 import type { AuditNote } from '../services/core/audit-note.ts'
 import { decodeCommand } from '../state/commands/command-codec.ts'
 
 /** How long to wait for a point that is about to be archived. */
-const WAIT_MS_MAX = 20_000
+const WAIT_MS_MAX = IDLE_MS_MAX + 10_000
 const POLL_MS = 500
 
-/** A time, or the moment before a record of the audit log. */
-export type RestorePoint = { readonly timeMs: number } | { readonly beforeId: number }
+/** The end of the archive, a time, or the moment before a record of the audit log. */
+export type RestorePoint = 'latest' | { readonly timeMs: number } | { readonly beforeId: number }
 
 export interface ReplayPlan {
   readonly folder: Archive
   readonly objects: readonly LogObject[]
   readonly base: LogObject
   readonly segments: readonly LogObject[]
-  /** Entries beyond either limit are not applied. One of them is infinite. */
+  /** Entries beyond either limit are not applied. At least one of them is infinite. */
   readonly through: number
   readonly timeMs: number
+  /** The time of the result, unless `through` limits it. */
+  readonly reachedMs: number
 }
 
-/** Throws ArchiveError. */
-export async function planReplay(place: string, cluster: string | null, point: RestorePoint): Promise<ReplayPlan> {
-  const location = await openLocation(place)
-  if (location.type === 'stdio' || location.name !== null)
-    throw new ArchiveError(`${place} is not a directory. Give the directory that contains the backups`)
-  const folder = location.archive.folder(LOG_FOLDER)
+/** For a point that no log has. */
+export interface BackupPlan extends Source {
+  readonly reachedMs: number
+}
+
+/** Without `cluster`, follows the only line of history. Throws ArchiveError. */
+export async function planReplay(
+  location: string,
+  cluster: string | null,
+  point: RestorePoint,
+): Promise<ReplayPlan | BackupPlan> {
+  const archive = await openDirectory(location)
+  const folder = archive.folder(LOG_FOLDER)
+  const find = async () => {
+    const history = await readHistory(archive, cluster)
+    return { history, head: chooseHead(history, { location, cluster, owner: null }) }
+  }
+  let { head, history } = await find()
+  if (point !== 'latest' && (await waitFor(folder, head, point))) ({ head, history } = await find())
+  if (point === 'latest' || 'timeMs' in point) return planFromLine(archive, history, head, point)
+  const line = lineOf(history, head)
+  const periods = line.flatMap((one) => one.periods)
+  return planAt(folder, line, 'through', await indexBefore(folder, periods, point.beforeId))
+}
+
+/** Waits if the point is about to be archived. Returns whether it has waited. */
+async function waitFor(folder: Archive, head: StoredCluster, point: Exclude<RestorePoint, 'latest'>): Promise<boolean> {
   const [measure, wanted] =
     'timeMs' in point ? (['timeMs', point.timeMs] as const) : (['through', point.beforeId] as const)
   const endMs = systemClock.nowMs() + WAIT_MS_MAX
-  for (;;) {
-    const objects = (await listLog(folder)).filter((object) => cluster === null || matches(object, cluster))
-    const periods = periodsOf(objects, onlyCluster(objects, place))
-    const [end, nowMs] = [periods.at(-1)?.end, systemClock.nowMs()]
+  for (let { objects } = head; ; objects = await followLog(folder, head.cluster, objects)) {
+    const [end, nowMs] = [periodsOf(objects, head.cluster).at(-1)?.end, systemClock.nowMs()]
     const isComing = end !== undefined && end[measure] < wanted && nowMs - end.timeMs < LAG_MS_MAX
-    if (isComing && nowMs < endMs && (measure === 'through' || wanted < endMs)) {
-      await delay(systemClock, POLL_MS)
-      continue
-    }
-    const limit = measure === 'timeMs' ? wanted : await indexBefore(folder, periods, wanted)
-    const period = periods.findLast((one) => one.bases[0][measure] <= limit && limit <= one.end[measure])
-    const base = period?.bases.findLast((one) => one[measure] <= limit)
-    if (period === undefined || base === undefined) throw notCovered(periods, measure, limit)
-    const segments = period.segments.filter(({ after, through }) => through > Math.max(after, base.through))
-    return { folder, objects, base, segments, through: Infinity, timeMs: Infinity, [measure]: limit }
+    if (!isComing || nowMs >= endMs || (measure === 'timeMs' && wanted >= endMs)) return objects !== head.objects
+    await delay(systemClock, POLL_MS)
   }
+}
+
+/** Finds a point in the line of history that ends with `head`. Throws ArchiveError. */
+export async function planFromLine(
+  archive: Archive,
+  history: readonly StoredCluster[],
+  head: StoredCluster,
+  point: 'latest' | { readonly timeMs: number },
+): Promise<ReplayPlan | BackupPlan> {
+  const folder = archive.folder(LOG_FOLDER)
+  const line = lineOf(history, head)
+  const fromBackup = ({ createdAt, name }: StoredCluster['backups'][number]): BackupPlan => ({
+    name,
+    open: () => archive.read(name),
+    reachedMs: Date.parse(createdAt),
+  })
+  if (point !== 'latest') {
+    if (line.some(({ periods }) => periods.length > 0)) return planAt(folder, line, 'timeMs', point.timeMs)
+    const backups = line.flatMap((one) => one.backups).sort(byAge)
+    const earlier = backups.findLast(({ createdAt }) => Date.parse(createdAt) <= point.timeMs)
+    if (earlier) return fromBackup(earlier)
+    throw new ArchiveError(`there is no archived log, and no backup from before ${timeText(point.timeMs)}`)
+  }
+  const [period, backup] = [head.periods.at(-1), head.backups.at(-1)]
+  // The time of a backup is from one machine's clock, so only its index proves that it has more.
+  const mayBeNewer = period && backup && Date.parse(backup.createdAt) > period.end.timeMs
+  if (period && !(mayBeNewer && (await manifestOf(fromBackup(backup))).index > period.end.through)) {
+    const base = must(period.bases.at(-1), 'a period has a base')
+    return { ...planWith(folder, head, period, base), reachedMs: Math.max(period.end.timeMs, base.timeMs) }
+  }
+  if (backup) return fromBackup(backup)
+  // It was lost before its first full copy was stored, so it can only be restored as it began.
+  const parent = line.find(({ cluster }) => cluster === head.parent)
+  if (parent === undefined) throw notCovered([], 'timeMs', 0)
+  return planFromLine(archive, history, parent, head.askedMs === null ? 'latest' : { timeMs: head.askedMs })
+}
+
+function planAt(
+  folder: Archive,
+  line: readonly StoredCluster[],
+  measure: 'through' | 'timeMs',
+  limit: number,
+): ReplayPlan {
+  for (const one of line) {
+    const period = one.periods.findLast(({ bases, end }) => bases[0][measure] <= limit && limit <= end[measure])
+    const base = period?.bases.findLast((object) => object[measure] <= limit)
+    if (period && base) return { ...planWith(folder, one, period, base), reachedMs: limit, [measure]: limit }
+  }
+  throw notCovered(
+    line.flatMap(({ periods }) => periods),
+    measure,
+    limit,
+  )
+}
+
+function planWith(folder: Archive, { objects }: StoredCluster, period: Period, base: LogObject) {
+  const segments = period.segments.filter(({ after, through }) => through > Math.max(after, base.through))
+  return { folder, objects, base, segments, through: Infinity, timeMs: Infinity }
 }
 
 export async function readSegment(folder: Archive, segment: LogObject): Promise<LogPage[]> {
@@ -73,15 +149,6 @@ export function namingDamage(object: LogObject, error: unknown): unknown {
   return new ArchiveError(
     `${LOG_FOLDER}/${objectName(object)} is damaged. Move it away and try again, to see what can be restored without it`,
     { cause: error },
-  )
-}
-
-function onlyCluster(objects: readonly LogObject[], place: string): string {
-  const [cluster, ...others] = new Set(objects.map((object) => object.cluster))
-  if (cluster === undefined) throw new ArchiveError(`${place} has no archived log of this cluster`)
-  if (others.length === 0) return cluster
-  throw new ArchiveError(
-    `${place} has the logs of several clusters: ${[cluster, ...others].join(', ')}. Select one with --cluster`,
   )
 }
 
@@ -120,9 +187,10 @@ async function* recordsIn(folder: Archive, periods: readonly Period[], after: nu
 }
 
 function notCovered(periods: readonly Period[], measure: 'through' | 'timeMs', wanted: number): ArchiveError {
-  const before = periods.findLast(({ end }) => end[measure] <= wanted)?.end
-  const after = periods.find(({ bases }) => bases[0][measure] > wanted)?.bases[0]
-  const nearest = [before, after].flatMap((object) => (object ? `--at ${new Date(object.timeMs).toISOString()}` : []))
+  const sorted = periods.toSorted((a, b) => a.end[measure] - b.end[measure])
+  const before = sorted.findLast(({ end }) => end[measure] <= wanted)?.end
+  const after = sorted.find(({ bases }) => bases[0][measure] > wanted)?.bases[0]
+  const nearest = [before, after].flatMap((object) => (object ? `--at ${timeText(object.timeMs)}` : []))
   if (nearest.length === 0) return new ArchiveError('the archived log has no full copy of the data to start from')
   const where = before && after ? 'in a gap' : before ? 'after the end' : 'before the beginning'
   return new ArchiveError(

@@ -7,11 +7,11 @@ import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
+import { timeText } from '../base/time-text.ts'
 import type { Config } from '../config/config.ts'
 import { decodeContentHead } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
-import type { Frame } from '../contract/frames.ts'
 import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 import {
   IDENTITY_PATH,
@@ -59,6 +59,17 @@ export interface Restored extends RestoredFiles {
   readonly memberId: string
   /** The last index of the restored state in the new cluster. */
   readonly index: number
+  /** Where the data is from. */
+  readonly manifest: BackupManifest
+}
+
+export interface RestoreOptions {
+  /** The time that someone has asked for, for the audit log. */
+  readonly askedMs?: number | undefined
+  /** Whatever the directory contains is from an earlier attempt. */
+  readonly isReplaceable?: boolean
+  readonly onProgress?: (text: string) => void
+  readonly signal?: AbortSignal
 }
 
 /** The node that will be the only member of the new cluster. */
@@ -81,22 +92,42 @@ export function restoredNode(config: Config, nodeId: string): RestoredNode {
  * the node is running or already has data, or if the backup is incomplete. Can be repeated if it was interrupted. Until it has succeeded,
  * no node can start with the directory.
  */
-export async function restoreNode(node: RestoredNode, backup: IncomingBackup): Promise<Restored> {
+export async function restoreNode(
+  node: RestoredNode,
+  backup: IncomingBackup,
+  options: RestoreOptions = {},
+): Promise<Restored> {
   const { nodeId, directory } = node
-  assertReadable(backup.manifest)
+  const { manifest } = backup
+  assertReadable(manifest)
   return whileLocked(directory, `the restore of ${nodeId}`, async (disk) => {
-    await makeRoom(disk, directory)
-    const restored = await fill(disk, node, backup)
-    await endRestore(disk)
-    return restored
+    await clearDirectory(disk, directory, options)
+    return beginCluster(disk, node, options, async (skip) => {
+      const state = await openState(directory)
+      try {
+        const files = await BlobFiles.open(directory)
+        const incoming = await state.beginInstall()
+        await incoming.receive(restoreBlobs(backup, files, options))
+        const nowMs = systemClock.nowMs()
+        const { meta, note } = skip(manifest, nowMs)
+        await incoming.commitRestored(meta, nowMs, note)
+        return { ...(await countFiles(state.reader, files)), manifest, meta }
+      } finally {
+        await state.close()
+      }
+    })
   })
 }
 
 /** Deletes the remains of an interrupted restore, but nothing else. */
-async function makeRoom(disk: NodeDisk, directory: string): Promise<void> {
+export async function clearDirectory(
+  disk: NodeDisk,
+  directory: string,
+  { isReplaceable }: RestoreOptions,
+): Promise<void> {
   const present = new Set(await readdir(directory))
   const data = NODE_DATA.filter((name) => present.has(name))
-  if (data.length > 0 && !(await isRestoreUnfinished(disk))) {
+  if (data.length > 0 && !isReplaceable && !(await isRestoreUnfinished(disk))) {
     throw new InsiError(
       'RESTORE_REFUSED',
       `${directory} is not empty. It contains a node's data: ${data.join(', ')}. A backup can only be restored to an empty data ` +
@@ -107,33 +138,33 @@ async function makeRoom(disk: NodeDisk, directory: string): Promise<void> {
   for (const name of data) await rm(path.join(directory, name), { recursive: true, force: true })
 }
 
-async function fill(disk: NodeDisk, node: RestoredNode, backup: IncomingBackup): Promise<Restored> {
-  const { directory, nodeId, raftAddress } = node
+/** Where the data of another cluster continues in the new one, and the audit record of that. */
+type Skip = (from: BackupManifest, nowMs: number) => { readonly meta: SnapshotMeta; readonly note: Buffer }
+
+/** Makes the node the only member of a new cluster, whose log continues after the state that `fill` writes. */
+export async function beginCluster(
+  disk: NodeDisk,
+  node: RestoredNode,
+  { askedMs }: RestoreOptions,
+  fill: (skip: Skip) => Promise<RestoredFiles & { readonly manifest: BackupManifest; readonly meta: SnapshotMeta }>,
+): Promise<Restored> {
+  const { nodeId, raftAddress } = node
   const identity = await NodeIdentity.open({ disk, nodeId, random: systemRandom, isRestoring: true })
-  const nowMs = systemClock.nowMs()
-  const meta = restoredMeta({ identity, raftAddress }, backup.manifest, nowMs)
-  const state = await openState(directory)
-  let found: RestoredFiles
-  try {
-    const files = await BlobFiles.open(directory)
-    const incoming = await state.beginInstall()
-    await incoming.receive(restoreBlobs(backup.frames(), files))
-    await incoming.commitRestored(meta, nowMs, noteOf(node, backup.manifest))
-    found = await countFiles(state.reader, files)
-  } finally {
-    await state.close()
-  }
-  // The node becomes the only member of a new cluster whose log continues after `meta`.
+  const { meta, ...found } = await fill((from, nowMs) => ({
+    meta: restoredMeta({ identity, raftAddress }, from, nowMs),
+    note: noteOf(node, from, askedMs),
+  }))
+  const clusterId = systemRandom.uuid()
   const log = await openLog(disk, { create: true })
   try {
     log.resetTo(meta)
     await log.flush({ term: meta.term, votedFor: null })
-    const clusterId = systemRandom.uuid()
     await identity.setClusterId(clusterId)
-    return { ...found, clusterId, memberId: identity.memberId, index: meta.index }
   } finally {
     await log.close()
   }
+  await endRestore(disk)
+  return { ...found, clusterId, memberId: identity.memberId, index: meta.index }
 }
 
 /**
@@ -159,7 +190,11 @@ export function restoredMeta(
 }
 
 /** Writes all content to `files`, and returns the other frames. Leaves out content that was already damaged when the backup was made. */
-export async function* restoreBlobs(frames: AsyncIterable<Frame>, files: BlobFiles): AsyncGenerator<Buffer> {
+export async function* restoreBlobs(
+  backup: Pick<IncomingBackup, 'frames' | 'sizeBytes'>,
+  files: BlobFiles,
+  { onProgress, signal }: RestoreOptions = {},
+): AsyncGenerator<Buffer> {
   let writer: ContentWriter | undefined
   let head: ContentHead | undefined
   const finish = async (): Promise<void> => {
@@ -169,7 +204,9 @@ export async function* restoreBlobs(frames: AsyncIterable<Frame>, files: BlobFil
     writer = undefined
   }
   try {
-    for await (const { bytes, payload, typeCode } of frames) {
+    for await (const { bytes, payload, typeCode } of backup.frames()) {
+      signal?.throwIfAborted()
+      onProgress?.(`${Math.floor(backup.sizeBytes / 2 ** 20)} MiB of data read`)
       if (typeCode === FRAME_TYPES.piece) {
         await writer?.add(payload)
         continue
@@ -187,7 +224,7 @@ export async function* restoreBlobs(frames: AsyncIterable<Frame>, files: BlobFil
 }
 
 /** Counts the restored blobs, and finds those whose content was not in the backup. */
-async function countFiles(reader: StateReader, files: BlobFiles): Promise<RestoredFiles> {
+export async function countFiles(reader: StateReader, files: BlobFiles): Promise<RestoredFiles> {
   const lostFiles: string[] = []
   let fileCount = 0
   for await (const { blob } of allBlobs(reader)) {
@@ -199,12 +236,12 @@ async function countFiles(reader: StateReader, files: BlobFiles): Promise<Restor
   return { fileCount, lostFiles }
 }
 
-function noteOf({ nodeId }: RestoredNode, { clusterId, createdAt, index }: BackupManifest): Buffer {
+function noteOf({ nodeId }: RestoredNode, { clusterId, createdAt, index }: BackupManifest, askedMs?: number): Buffer {
   const change = {
     action: 'cluster.restore',
     entity: null,
     target: clusterId,
-    details: { created_at: createdAt, index },
+    details: { created_at: createdAt, index, ...(askedMs !== undefined && { asked_for: timeText(askedMs) }) },
   }
   return encodeAuditNote({ ...change, by: null, address: null, requestId: null, nodeId })
 }

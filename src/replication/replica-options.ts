@@ -87,6 +87,15 @@ export interface ReplicaDeps {
    */
   readonly onRepaired?: (mayBeOnlyCopy: boolean) => Promise<string | null>
   readonly marker: IdentityMarker
+  readonly founding?: Founding
+}
+
+/** Has the last word before a node creates an empty cluster. */
+export interface Founding {
+  /** Why the node must wait, or null. Asked again and again for as long as nothing else speaks against a new cluster. */
+  obstacle(signal: AbortSignal): Promise<string | null>
+  /** The node has a cluster now. */
+  discard(): Promise<void>
 }
 
 /**

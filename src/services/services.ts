@@ -209,7 +209,7 @@ export function createServices(given: ServicesDeps) {
     audit,
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
-    logFeed: new LogFeed({ ...shared, blobs }),
+    logFeed: new LogFeed({ ...shared, blobs, cluster }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () => overviewOf({ ...reports, cluster, operations, usage, history }),

@@ -326,6 +326,22 @@ backup:
   location:
     type: string
     default: ''
+  restore:
+    type: string
+    default: ''
+  restoreFrom:
+    type: string
+    default: ''
+  restoreCluster:
+    type: string
+    default: ''
+  encryption:
+    existingSecret:
+      type: string
+      default: ''
+    key:
+      type: string
+      default: key
   env:
     type: array of object
     default: '[]'
@@ -460,11 +476,13 @@ objectPatches:
     ConfigMap-identity?: object
     ConfigMap-status?: object
     CronJob-backup?: object
+    Deployment-archive?: object
     Deployment-reconciler?: object
     Ingress?: object
     Job-secret?: object
     NetworkPolicy?: object
     NetworkPolicy-reconciler?: object
+    NetworkPolicy-restore?: object
     Pod-test?: object
     PodDisruptionBudget?: object
     PodDisruptionBudget-reconciler?: object

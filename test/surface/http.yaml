@@ -2543,6 +2543,8 @@ routes:
     fields:
       after: integer
       archived_ms: integer
+      archived_index: integer
+      local: boolean
     status: '200'
     response: not JSON
     errors:

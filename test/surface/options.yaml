@@ -245,6 +245,33 @@ cluster.yaml:
       - allowedOrigins
       - allowed_origins
     environment: INSI_EVENTS_ALLOWED_ORIGINS
+  backup.location:
+    type: text
+    spellings:
+      - location
+    environment: INSI_BACKUP_LOCATION
+  backup.restore:
+    type: text
+    spellings:
+      - restore
+    environment: INSI_BACKUP_RESTORE
+  backup.restoreFrom:
+    type: text
+    spellings:
+      - restoreFrom
+      - restore_from
+    environment: INSI_BACKUP_RESTORE_FROM
+  backup.restoreCluster:
+    type: text
+    spellings:
+      - restoreCluster
+      - restore_cluster
+    environment: INSI_BACKUP_RESTORE_CLUSTER
+  backup.owner:
+    type: text
+    spellings:
+      - owner
+    environment: INSI_BACKUP_OWNER
   audit.retain:
     type: duration, at least 1000 ms
     default: '7776000000'

@@ -21,6 +21,14 @@
 {{- if and .Values.backup.archiveLog (not .Values.backup.enabled) -}}
 {{- fail "backup.archiveLog stores the log next to the backups: set backup.enabled too." -}}
 {{- end -}}
+{{- with .Values.backup -}}
+{{- if and .restore (ne .restore "never") (not (or .location .existingClaim .restoreFrom)) -}}
+{{- fail "backup.restore needs something to restore from: set backup.location, backup.existingClaim or backup.restoreFrom." -}}
+{{- end -}}
+{{- if and .restoreFrom (not .restore) -}}
+{{- fail "backup.restoreFrom says where to restore from, but not what: set backup.restore to latest, or to a time." -}}
+{{- end -}}
+{{- end -}}
 {{- if and .Values.backup.location .Values.backup.existingClaim -}}
 {{- fail "backup.location and backup.existingClaim are two places for backups: set only one of them." -}}
 {{- end -}}

@@ -49,6 +49,11 @@ exec insic --config /etc/insi/cluster.yaml --root cluster archive {{ include "in
       {{- include (index $ 2) . | nindent 6 }}
   env:
     {{- include "insi.clientEnvironment" . | nindent 4 }}
+    {{- include "insi.restore.access" . | nindent 4 }}
+    {{- if eq (index $ 1) "archive" }}
+    - name: INSI_ARCHIVE_LINGER_MS
+      value: {{ mul (add (int .Values.pod.terminationGracePeriodSeconds) 15) 1000 | quote }}
+    {{- end }}
     {{- with .Values.backup.env }}
     {{- include "insi.env" . | nindent 4 }}
     {{- end }}
@@ -175,6 +180,8 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
+      # If everything is deleted at once, the archiver outlasts the nodes, and then stores their last writes.
+      terminationGracePeriodSeconds: {{ add (int .Values.pod.terminationGracePeriodSeconds) 30 }}
       {{- include "insi.pod" . | nindent 6 }}
       containers:
         {{- include "insi.backup.container" (list . "archive" "insi.backup.archive") | nindent 8 }}

@@ -108,6 +108,24 @@ spec:
             matchLabels:
               {{- include "insi.selector" (list . "reconciler") | nindent 14 }}
     {{- end }}
+{{- if include "insi.restore.usesS3" . }}
+---
+# The first node reads the backup location before it creates a cluster. The chart does not know where the storage is.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "insi.fullname" . }}-restore
+  namespace: {{ .Release.Namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list . "server") | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      statefulset.kubernetes.io/pod-name: {{ include "insi.fullname" . }}-0
+  policyTypes: [Egress]
+  egress:
+    - {}
+{{- end }}
 {{- end }}
 {{- end -}}
 

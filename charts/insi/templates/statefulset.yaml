@@ -73,9 +73,16 @@ spec:
             - name: INSI_IDENTITY_MARKER_FILE
               value: /run/insi/identity/clusterId
             {{- end }}
+            {{- with include "insi.restore.environment" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- with .Values.pod.env }}
             {{- include "insi.env" . | nindent 12 }}
             {{- end }}
+          {{- if and (include "insi.restore.usesS3" .) .Values.backup.envFrom }}
+          envFrom:
+            {{- toYaml .Values.backup.envFrom | nindent 12 }}
+          {{- end }}
           ports:
             {{- range $name, $port := include "insi.ports" . | fromYaml }}
             - name: {{ $name }}
@@ -138,6 +145,11 @@ spec:
             {{- end }}
             - name: tmp
               mountPath: /tmp
+            {{- if include "insi.restore.usesClaim" . }}
+            - name: backup-location
+              mountPath: /run/insi/backups
+              readOnly: true
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - name: tls
               mountPath: /run/insi/tls
@@ -157,6 +169,11 @@ spec:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        {{- if include "insi.restore.usesClaim" . }}
+        - name: backup-location
+          persistentVolumeClaim:
+            claimName: {{ .Values.backup.existingClaim | toYaml }}
+        {{- end }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:

@@ -7,6 +7,7 @@ import { formatAddress, parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { TIME_EXAMPLES, parseTime } from '../../base/time-text.ts'
 import { OFFERS_COMMAND, SHELLS, completionScript, offersFor } from '../../cli/completion.ts'
 import type { CompletedProgram, ShellName } from '../../cli/completion.ts'
 import { flag, BOOLEANS } from '../../cli/flags.ts'
@@ -44,7 +45,7 @@ interface Flags {
   readonly ready?: boolean
   readonly confirm?: string
   readonly cluster?: string
-  readonly at?: number
+  readonly at?: number | 'latest'
   readonly before?: number
   readonly maxAge?: number
   readonly directory?: string
@@ -121,9 +122,10 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .option('--log-format <format>', 'auto, json or pretty', settingOf('logging.format', '--log-format'))
     .addOption(new Option('--supervised').hideHelp())
     .action(async (flags: Flags) => setExitCode(await runServer(flags, program)))
-  const at = new Option('--at <time>', 'use the archived log up to this time, such as 2026-11-23T09:15:00Z').argParser(
-    parseTime,
-  )
+  const at = new Option(
+    '--at <time>',
+    'use the archived log up to its end (latest), or a time such as 2026-11-23T09:15:00Z',
+  ).argParser(parsePoint)
   const before = new Option('--before <id>', 'use the archived log, and stop just before this audit record')
     .argParser(parseId)
     .conflicts('at')
@@ -171,7 +173,7 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     .option('--cluster <id>', CLUSTER)
     .addOption(at)
     .addOption(before)
-    .option('--directory <path>', TEMPORARY, parsePath)
+    .option('--directory <path>', 'has no effect, because a restore needs no temporary files', parsePath)
     .action(exitWith(runRestore))
   program
     .command('replay')
@@ -324,12 +326,10 @@ function parsePath(text: string): string {
   }
 }
 
-function parseTime(text: string): number {
-  const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
-  const timeMs = Date.parse(text)
-  // Date.parse() takes February 30 for a day in March.
-  if (day !== undefined && !Number.isNaN(timeMs) && new Date(day).toISOString().startsWith(day)) return timeMs
-  throw new InvalidArgumentError('Use a time with its zone, such as 2026-11-23T09:15:00Z or 2026-11-23T10:15:00+01:00.')
+function parsePoint(text: string): number | 'latest' {
+  const point = text === 'latest' ? text : parseTime(text)
+  if (point !== null) return point
+  throw new InvalidArgumentError(`Use latest, or ${TIME_EXAMPLES}.`)
 }
 
 function parseId(text: string): number {

@@ -6,15 +6,25 @@ import { ArchiveError } from '../../archive/archive.ts'
 import { compressor, decompressed } from '../../archive/compression.ts'
 import { encrypted } from '../../archive/encryption.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
-import { openLocation, openSource } from '../../archive/location.ts'
+import { laterWrites, openLocation, openSource } from '../../archive/location.ts'
+import { must } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { UnusableKey } from '../../config/backup-keys.ts'
-import { restoreNode, restoredNode, drillRestore, planReplay, replayLog } from '../../recovery/recovery.ts'
+import {
+  restoreFromLog,
+  restoreNode,
+  restoredNode,
+  drillRestore,
+  planReplay,
+  replayLog,
+} from '../../recovery/recovery.ts'
 import type { RestorePoint } from '../../recovery/recovery.ts'
 import { stopRequested } from '../program.ts'
 import { complain, nextSteps } from './stopped-node.ts'
 import type { StoppedNode } from './stopped-node.ts'
+
+const PROGRESS_MS = 10_000
 
 /**
  * `source` is the location as entered by the user. `cluster` is needed if it has backups of several clusters. Returns the exit code, which is
@@ -23,26 +33,28 @@ import type { StoppedNode } from './stopped-node.ts'
 export async function restore(stopped: StoppedNode, source: string, flags: SourceFlags): Promise<number> {
   const target = restoredNode(stopped.loaded.config, stopped.nodeId)
   const point = pointOf(flags)
-  const use = async (backup: IncomingBackup) => ({ backup, restored: await restoreNode(target, backup) })
+  const cluster = flags.cluster ?? null
   try {
-    const found = point === null ? await openSource(source, flags.cluster ?? null) : { name: 'the archived log', point }
-    const { backup, restored } = await ('point' in found
-      ? replayLog(await planReplay(source, flags.cluster ?? null, found.point), scratchOf(flags), use)
-      : use(await IncomingBackup.begin(decompressed(await found.open()))))
-    const { manifest } = backup
+    const found = await (point === null ? openSource(source, cluster) : planReplay(source, cluster, point))
+    const options = { askedMs: typeof flags.at === 'number' ? flags.at : undefined, onProgress: progressPrinter() }
+    const backup = 'open' in found ? await IncomingBackup.begin(decompressed(await found.open())) : null
+    const restored = await ('open' in found
+      ? restoreNode(target, must(backup, 'it was opened'), options)
+      : restoreFromLog(target, found, options))
+    const { manifest } = restored
+    const later = point === null ? await laterWrites(source, manifest) : null
     const reason = 'or the original cluster will keep running next to the new one'
     process.stdout
-      .write(`Backup:     ${found.name}, from cluster ${manifest.clusterId}, created ${manifest.createdAt} by release ${manifest.insiVersion}
+      .write(`Backup:     ${'open' in found ? found.name : 'the archived log'}, from cluster ${manifest.clusterId}, created ${manifest.createdAt} by release ${manifest.insiVersion}
 Entry:      ${manifest.index} in the original cluster, ${restored.index} in the new one
-Records:    ${backup.recordCount}
-
+${backup ? `Records:    ${backup.recordCount}\n` : ''}${later === null ? '' : `Later:      ${later}, and an empty data directory\n`}
 ${nextSteps(stopped, restored.clusterId, reason)}
 Tenant keys still work. The root key, and tokens that were signed with tenant keys, depend on the instance secret in the configuration.
 Writes that were acknowledged after ${manifest.createdAt} are not in the backup.
 API keys that were deleted or replaced since then work again. Delete leaked ones again.
 `)
     if (restored.lostFiles.length > 0)
-      process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles, point !== null)}.\n`)
+      process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles, backup === null)}.\n`)
     return 0
   } catch (error) {
     return complain(stopped, 'restored', error, adviceOn(error, source))
@@ -53,12 +65,22 @@ interface SourceFlags {
   readonly cluster?: string
   readonly directory?: string
   /** In milliseconds since the epoch. */
-  readonly at?: number
+  readonly at?: number | 'latest'
   readonly before?: number
 }
 
 function pointOf({ at, before }: SourceFlags): RestorePoint | null {
+  if (at === 'latest') return at
   return at === undefined ? (before === undefined ? null : { beforeId: before }) : { timeMs: at }
+}
+
+function progressPrinter(): (text: string) => void {
+  let dueMs = systemClock.monotonicMs() + PROGRESS_MS
+  return (text) => {
+    if (systemClock.monotonicMs() < dueMs) return
+    dueMs = systemClock.monotonicMs() + PROGRESS_MS
+    process.stderr.write(`Progress:   ${text}\n`)
+  }
 }
 
 /** Where temporary files go, and a signal that leaves time to remove them. */
@@ -76,21 +98,20 @@ export async function replay(source: string, destination: string, flags: SourceF
     if (target.type === 'stdio' || target.name === null)
       throw new ArchiveError(`${destination} is not the name of a file`)
     const { archive, name } = target
-    await replayLog(
-      await planReplay(source, flags.cluster ?? null, point),
-      scratchOf(flags),
-      async (backup, { lostFiles, sizeBytes }) => {
-        await archive.write(
-          name,
-          (file) => pipeline(backup.bytes(), compressor(), encrypted, file),
-          async () => sizeBytes,
-        )
-        process.stdout.write(
-          `Backup:  ${name}\nTime:    ${backup.manifest.createdAt}\nEntry:   ${backup.manifest.index}\n`,
-        )
-        if (lostFiles.length > 0) process.stdout.write(`Warning: ${lostFilesText(lostFiles, true)}.\n`)
-      },
-    )
+    const store = async (backup: IncomingBackup, { lostFiles = [] as readonly string[], sizeBytes = 0 } = {}) => {
+      await archive.write(
+        name,
+        (file) => pipeline(backup.bytes(), compressor(), encrypted, file),
+        async () => sizeBytes,
+      )
+      process.stdout.write(
+        `Backup:  ${name}\nTime:    ${backup.manifest.createdAt}\nEntry:   ${backup.manifest.index}\n`,
+      )
+      if (lostFiles.length > 0) process.stdout.write(`Warning: ${lostFilesText(lostFiles, true)}.\n`)
+    }
+    const plan = await planReplay(source, flags.cluster ?? null, point)
+    if ('open' in plan) await store(await IncomingBackup.begin(decompressed(await plan.open())))
+    else await replayLog(plan, { ...scratchOf(flags), onProgress: progressPrinter() }, store)
     return 0
   } catch (error) {
     process.stderr.write(`insid: ${messageOf(error)}\n`)

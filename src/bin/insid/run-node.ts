@@ -85,6 +85,10 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
         nodeLog.info({}, 'stopped')
         return 0
       }
+      if (ending instanceof (await import('../../recovery/recovery.ts')).RestoreFinished) {
+        await running.stop()
+        continue
+      }
       if (!(await stopFailed(ending, running, config, nodeLog))) return 1
       damage = ending
       const pauseMs = Math.min(RESTART_PAUSE_MS_MAX, RESTART_PAUSE_MS_MIN * 2 ** restartCount)

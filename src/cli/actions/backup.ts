@@ -3,19 +3,23 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
 import { finished, pipeline } from 'node:stream/promises'
-import { ArchiveError, backupName, parseBackupName } from '../../archive/archive.ts'
+import { admit } from '../../archive/admission.ts'
+import type { Applicant } from '../../archive/admission.ts'
+import { ArchiveError, backupName, parseBackupName, shortClusterId } from '../../archive/archive.ts'
 import type { Archive, StoredBackup } from '../../archive/archive.ts'
-import { compressor, decompressed } from '../../archive/compression.ts'
+import { compressor } from '../../archive/compression.ts'
 import { ciphers, decrypted, encrypted } from '../../archive/encryption.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
-import { newestBackup, openLocation, openSource, removeSurplus } from '../../archive/location.ts'
+import { laterWrites, manifestOf, newestBackup, openLocation, openSource } from '../../archive/location.ts'
 import type { Location, Source } from '../../archive/location.ts'
 import { LOG_FOLDER, listLog, periodsOf } from '../../archive/log-catalog.ts'
+import { removeSurplus } from '../../archive/retention.ts'
 import { systemClock } from '../../base/clock.ts'
-import { durationText } from '../../base/duration-text.ts'
+import { durationText } from '../../base/time-text.ts'
 import { messageOf, InsiError } from '../../base/errors.ts'
 import { Cluster } from '../../client/cluster.ts'
 import type { ClientError } from '../../client/errors.ts'
+import { Insight } from '../../client/insight.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
@@ -55,6 +59,11 @@ export async function backup(context: CommandContext): Promise<void> {
   const signal = context.interruption()
   const made = await tellBackupFailure(async () => {
     await ciphers()
+    const applicant = applicantOf(context)
+    if (applicant.owner !== null && location.type === 'archive') {
+      const cluster = shortClusterId((await new Cluster(context.http()).status()).clusterId ?? '')
+      await admit(location.archive, { ...applicant, cluster }, systemClock.nowMs())
+    }
     const body = await new Cluster(context.http()).backup({ signal })
     return store(body, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
   })
@@ -63,6 +72,22 @@ export async function backup(context: CommandContext): Promise<void> {
   const lines = linesOf(result)
   if (location.type === 'stdio') for (const line of lines) context.output.complain(line)
   else context.result(lines, jsonOf(result))
+}
+
+/** Who wants to write to a location. The audit log knows where the cluster's data is from. */
+export function applicantOf(context: CommandContext): Omit<Applicant, 'cluster'> {
+  const read = async (action: string) => (await new Insight(context.http()).audit({ action, limit: 100 })).records
+  return {
+    owner: context.environment['INSI_BACKUP_OWNER'] || null,
+    origins: async () =>
+      [...(await read('cluster.restore')), ...(await read('cluster.recover'))]
+        .sort((a, b) => b.id - a.id)
+        .map(({ details: { asked_for: asked, former_cluster_id: former }, target, time }) => ({
+          fromClusterId: typeof former === 'string' ? former : (target ?? ''),
+          timeMs: Date.parse(time),
+          askedMs: typeof asked === 'string' ? Date.parse(asked) : null,
+        })),
+  }
 }
 
 /** The size of the cluster's data, or 0 if it is unknown. */
@@ -261,12 +286,10 @@ export async function restoreFromBackup(context: CommandContext): Promise<void> 
     () => openSource(argument(context, 1), textFlag(context, 'cluster') ?? null),
     NOT_RESTORED,
   )
-  // A missing key is then reported as such, and not as a failed upload.
-  if (source.name !== STDIO) await timeOf(source)
-  await confirmRestore(
-    context,
-    async () => `the backup from ${await timeOf(source)}. Everything written since then is lost`,
-  )
+  const manifest = source.name === STDIO ? null : await tellBackupFailure(() => manifestOf(source), NOT_RESTORED)
+  const later = manifest && (await laterWrites(argument(context, 1), manifest))
+  if (later) context.output.complain({ text: `Note: ${later}.`, color: 'yellow' })
+  await confirmRestore(context, `the backup from ${manifest?.createdAt}. Everything written since then is lost`)
   await restoreFrom(context, source)
 }
 
@@ -296,8 +319,8 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
   return restored.name
 }
 
-/** Asks before a restore in place. `describe` says what replaces the data. */
-export async function confirmRestore(context: CommandContext, describe: () => Promise<string>): Promise<void> {
+/** Asks before a restore in place.  */
+export async function confirmRestore(context: CommandContext, replacement: string): Promise<void> {
   const { flags, input, output } = context
   if (textFlag(context, 'as') !== undefined || flags.yes === true) return
   const [entity, isPiped] = [argument(context, 0), argument(context, 1) === STDIO]
@@ -309,19 +332,8 @@ export async function confirmRestore(context: CommandContext, describe: () => Pr
       `Error: this would replace the data of ${entity}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
     ])
   }
-  output.complain(`This replaces the data of ${entity} with ${await describe()}. Type yes to confirm:`)
+  output.complain(`This replaces the data of ${entity} with ${replacement}. Type yes to confirm:`)
   if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${NOT_RESTORED}.`])
-}
-
-function timeOf(source: Source): Promise<string> {
-  return tellBackupFailure(async () => {
-    const file = await source.open()
-    try {
-      return (await IncomingBackup.begin(decompressed(file))).manifest.createdAt
-    } finally {
-      file.destroy()
-    }
-  }, NOT_RESTORED)
 }
 
 function restoredLines(restored: RestoredEntity): Line[] {

@@ -1,7 +1,7 @@
 // The commands for values and the cache. They share all except `bump`, and only the wording differs.
 import { writeFile } from 'node:fs/promises'
 import { must } from '../../base/assert.ts'
-import { durationText } from '../../base/duration-text.ts'
+import { durationText } from '../../base/time-text.ts'
 import { InsiError } from '../../base/errors.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { bytesOf, valueFields } from '../../client/bytes.ts'

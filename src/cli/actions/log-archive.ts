@@ -7,9 +7,11 @@ import path from 'node:path'
 import { isSea } from 'node:sea'
 import { shortClusterId } from '../../archive/archive.ts'
 import type { Archive } from '../../archive/archive.ts'
+import { ciphers } from '../../archive/encryption.ts'
 import { openSource } from '../../archive/location.ts'
 import { LogArchiver } from '../../archive/log-archiver.ts'
-import { LAG_MS_MAX, LOG_FOLDER, listLog, periodsOf } from '../../archive/log-catalog.ts'
+import { LAG_MS_MAX, LOG_FOLDER, followLog, periodsOf } from '../../archive/log-catalog.ts'
+import type { LogObject } from '../../archive/log-catalog.ts'
 import { readPages } from '../../archive/log-page.ts'
 import { must } from '../../base/assert.ts'
 import { delay, systemClock } from '../../base/clock.ts'
@@ -17,13 +19,22 @@ import { shellQuoted } from '../../base/shell-quoted.ts'
 import { Cluster } from '../../client/cluster.ts'
 import { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
+import type { HttpClient } from '../../client/transport/http.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { textFlag } from '../arguments.ts'
 import { singleLine } from '../columns.ts'
 import { CommandFailure, argument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
-import { NOT_RESTORED, archiveAt, confirmRestore, estimateBytes, restoreFrom, restoreFromBackup } from './backup.ts'
+import {
+  NOT_RESTORED,
+  applicantOf,
+  archiveAt,
+  confirmRestore,
+  estimateBytes,
+  restoreFrom,
+  restoreFromBackup,
+} from './backup.ts'
 
 const ERROR_INTERVAL_MS = 10_000
 /** Then another node is asked. */
@@ -32,19 +43,35 @@ const PAGE_TIMEOUT_MS = 3_000
 const WAIT_MS_MAX = 20_000
 const POLL_MS = 250
 
+/** What is known of the archived log so far. */
+interface Listing {
+  readonly folder: Archive
+  objects: readonly LogObject[]
+}
+
 export async function archiveLog(context: CommandContext): Promise<void> {
   const archive = await archiveAt(argument(context, 0), 'nothing was archived')
+  await ciphers().catch((error: Error) => Promise.reject(new CommandFailure([`Error: ${error.message}`])))
   const http = context.http()
+  const nodes = new Map<string, HttpClient>()
   const failure = new AbortController()
   const stopping = AbortSignal.any([context.interruption(), failure.signal])
   let quietUntilMs = 0
   await new LogArchiver({
+    ...applicantOf(context),
+    lingerMs: Number(context.environment['INSI_ARCHIVE_LINGER_MS']) || 0,
     archive,
     clock: systemClock,
     signal: stopping,
     source: {
       // A signal that lives as long as the process would keep memory for every request.
-      page: (after, archivedMs) => http.open(CLUSTER.log, { after, archivedMs }, { timeoutMs: PAGE_TIMEOUT_MS }),
+      async page(position, nodeId) {
+        if (nodeId === undefined) return http.open(CLUSTER.log, position, { timeoutMs: PAGE_TIMEOUT_MS })
+        const node = nodes.get(nodeId) ?? (await context.nodeClient(nodeId))
+        nodes.set(nodeId, node)
+        return node.open(CLUSTER.log, { ...position, local: true }, { timeoutMs: PAGE_TIMEOUT_MS })
+      },
+      nodeIds: async () => (await new Cluster(http).status()).members.map(({ nodeId }) => nodeId),
       file: ({ contentId, sizeBytes }) => http.open(CLUSTER.logFile, { contentId, sizeBytes }),
       base: (signal) => http.open(CLUSTER.logBase, {}, { signal }),
       estimateBytes: () => estimateBytes(context),
@@ -68,18 +95,18 @@ export async function restoreEntity(context: CommandContext): Promise<void> {
   )
   if (point.length === 0) return restoreFromBackup(context)
   const place = argument(context, 1)
-  const folder = (await archiveAt(place, NOT_RESTORED)).folder(LOG_FOLDER)
-  await confirmRestore(context, async () => 'its earlier data. What was written since then remains only in the archive')
+  const log: Listing = { folder: (await archiveAt(place, NOT_RESTORED)).folder(LOG_FOLDER), objects: [] }
+  await confirmRestore(context, 'its earlier data. What was written since then remains only in the archive')
   const live = shortClusterId((await new Cluster(context.http()).status()).clusterId ?? '')
   const directory = await mkdtemp(path.join(tmpdir(), 'insi-restore-'))
   try {
     const file = path.join(directory, 'replayed.insi')
     const replay = (cluster: string, words: readonly string[]) =>
-      runInsid(['replay', ...words, `--cluster=${cluster}`, '--', place, file], context.interruption())
+      runInsid(['replay', ...words, `--cluster=${cluster}`, '--', place, file], context)
     const isInPlace = textFlag(context, 'as') === undefined
     if (isInPlace) {
       // Only a replay shows that no object is damaged.
-      const now = new Date(await requireArchived(context, folder, 'timeMs')).toISOString()
+      const now = new Date(await requireArchived(context, log)).toISOString()
       const { failure, warning } = await replay(live, [`--at=${now}`])
       const problem = failure ?? warning
       if (problem !== undefined)
@@ -89,12 +116,12 @@ export async function restoreEntity(context: CommandContext): Promise<void> {
     const { failure, warning } = await replay(textFlag(context, 'cluster') ?? live, point)
     if (failure !== undefined) throw new CommandFailure([`Error: ${NOT_RESTORED}: ${failure}`])
     if (warning !== undefined) context.output.complain({ text: `Warning: ${warning}.`, color: 'yellow' })
-    const safeMs = isInPlace ? await requireArchived(context, folder, 'through') : null
+    const safeMs = isInPlace ? await requireArchived(context, log) : null
     const name = await restoreFrom(context, await openSource(file, null))
     if (safeMs === null) return
     // The restore has succeeded, whatever happens here.
     await showWayBack(context, name, place)
-    await requireArchived(context, folder, 'through', safeMs).catch(() => {
+    await requireArchived(context, log, safeMs).catch(() => {
       const text = `Warning: the archive has not kept up with the restore. Check the archiver now, or replaced writes after ${new Date(safeMs).toISOString()} may be lost.`
       context.output.complain({ text, color: 'yellow' })
     })
@@ -110,20 +137,18 @@ const noWayBack = (problem: string, advice: string): CommandFailure =>
   ])
 
 /** Waits until the archive has reached the present, without a gap since `sinceMs`. Returns the time at which it ends. */
-async function requireArchived(
-  context: CommandContext,
-  folder: Archive,
-  measure: 'through' | 'timeMs',
-  sinceMs = Infinity,
-): Promise<number> {
+async function requireArchived(context: CommandContext, log: Listing, sinceMs = Infinity): Promise<number> {
   const now = must((await readPages(await context.http().open(CLUSTER.log, {})))[0], 'there is a page')
-  const endMs = systemClock.monotonicMs() + WAIT_MS_MAX
+  const cluster = shortClusterId(now.clusterId)
   const signal = context.interruption()
-  for (;;) {
-    const periods = periodsOf(await listLog(folder), shortClusterId(now.clusterId))
-    const end = periods.findLast(({ bases }) => bases[0].timeMs <= sinceMs)?.end
-    if (end !== undefined && end[measure] >= now[measure]) return end.timeMs
-    if (now.timeMs - (end?.timeMs ?? 0) > LAG_MS_MAX || systemClock.monotonicMs() > endMs)
+  for (let endMs: number | undefined; ;) {
+    log.objects = await followLog(log.folder, cluster, log.objects)
+    // The first listing can take long.
+    endMs ??= systemClock.monotonicMs() + WAIT_MS_MAX
+    const end = periodsOf(log.objects, cluster).findLast(({ bases }) => bases[0].timeMs <= sinceMs)?.end
+    const isStopped = now.timeMs - (end?.timeMs ?? 0) > LAG_MS_MAX
+    if (end !== undefined && !isStopped && end.through >= now.through) return end.timeMs
+    if (isStopped || systemClock.monotonicMs() > endMs)
       throw noWayBack(
         'the archive lacks the latest writes',
         'Make sure that insic cluster archive is running with this location',
@@ -151,14 +176,22 @@ async function showWayBack(context: CommandContext, entity: string, place: strin
 }
 
 /** Only insid can apply log entries. It is installed next to insic. */
-function runInsid(words: readonly string[], signal: AbortSignal): Promise<{ failure?: string; warning?: string }> {
+function runInsid(words: readonly string[], context: CommandContext): Promise<{ failure?: string; warning?: string }> {
   const own = isSea() ? null : path.parse(realpathSync(process.argv[1] ?? ''))
   const program = own === null ? 'insid' : path.join(own.dir, `insid${own.ext}`)
   return new Promise((resolve) => {
-    execFile(process.execPath, [program, ...words], { signal }, (error, printed, said) => {
-      if (error !== null) return resolve({ failure: /^(?:insid|error): (.*)/m.exec(said)?.[1] ?? error.message })
-      const warning = /^Warning: (.*)\./ms.exec(printed)?.[1]
-      resolve(warning === undefined ? {} : { warning: singleLine(warning) })
-    })
+    const { stderr } = execFile(
+      process.execPath,
+      [program, ...words],
+      { signal: context.interruption() },
+      (error, printed, said) => {
+        if (error !== null) return resolve({ failure: /^(?:insid|error): (.*)/m.exec(said)?.[1] ?? error.message })
+        const warning = /^Warning: (.*)\./ms.exec(printed)?.[1]
+        resolve(warning === undefined ? {} : { warning: singleLine(warning) })
+      },
+    )
+    stderr?.on('data', (text: string) =>
+      text.match(/^Progress: .*/gm)?.forEach((line) => context.output.complain(line)),
+    )
   })
 }

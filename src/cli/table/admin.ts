@@ -103,7 +103,7 @@ export const KEY_COMMANDS = commandsOf('root', {
     ],
     flags: [
       flag('--as <name>', 'Restore it as a new entity with this name.'),
-      flag('--at <time>', 'Restore this time from the archived log, such as 2026-11-23T09:15:00Z.'),
+      flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
       flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
       flag('--into <uuid>', 'Key UUID of the entity to replace, if it differs from the one in the backup.'),
       flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),

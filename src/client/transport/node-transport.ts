@@ -3,6 +3,7 @@
 import type * as Http from 'node:http'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import type * as Https from 'node:https'
+import type { LookupFunction } from 'node:net'
 import { addAbortSignal, pipeline } from 'node:stream'
 import type { Readable } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
@@ -55,6 +56,7 @@ export class NodeTransport implements Transport {
     if (agent === undefined) {
       agent = new module.Agent({
         keepAlive: true,
+        lookup: (...words) => this.#lookup(...words),
         proxyEnv: this.#options.proxyEnv,
         maxSockets: exchange.isStream === true ? Number.POSITIVE_INFINITY : SOCKETS_PER_ORIGIN_MAX,
         ...(isTls ? { rejectUnauthorized: this.#options.skipVerify !== true } : {}),
@@ -67,6 +69,22 @@ export class NodeTransport implements Transport {
     // Without this, Node.js would determine a server name even without TLS, which takes a tenth of an insic command's time.
     const options = { method, headers: { ...headers }, agent, ...(isTls ? {} : { servername: '' }) }
     return module.request(url, options)
+  }
+
+  /**
+   * If a name no longer resolves, uses the address of a connection to it that is still open. Kubernetes deletes the names of pods while
+   * they are stopping.
+   */
+  #lookup(...[host, options, done]: Parameters<LookupFunction>): void {
+    process.getBuiltinModule('node:dns').lookup(host, options, (error, ...found) => {
+      const pools = error ? [...this.#agents.values()].flatMap((agent) => [agent.sockets, agent.freeSockets]) : []
+      const address = pools
+        .flatMap((pool) => Object.entries(pool).flatMap(([name, all]) => (name.startsWith(`${host}:`) && all) || []))
+        .find((socket) => !socket.destroyed && socket.remoteAddress !== undefined)?.remoteAddress
+      if (address === undefined) return done(error, ...found)
+      const family = address.includes(':') ? 6 : 4
+      done(null, options.all === true ? [{ address, family }] : address, family)
+    })
   }
 }
 

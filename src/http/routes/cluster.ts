@@ -40,8 +40,8 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
     'cluster.backup': (ctx) => sendBackup(ctx, deps, 'backup'),
     'cluster.logBase': (ctx) => sendBackup(ctx, deps, 'base'),
     'cluster.log': async (ctx) => {
-      const { after, archivedMs } = parseInput(readFields(ctx), CLUSTER.log)
-      const page = await logFeed.page(after, archivedMs)
+      const { local, ...position } = parseInput(readFields(ctx), CLUSTER.log)
+      const page = await logFeed.page({ ...position, isLocal: local })
       ctx.res.writeHead(200, binaryHeaders(ctx)).end(page)
     },
     'cluster.logFile': async (ctx) => {

@@ -231,9 +231,9 @@ export async function hasData(disk: Disk): Promise<boolean> {
 }
 
 /** Durably records that the data directory is being restored from a backup. No node can start with it until endRestore() is called. */
-export async function beginRestore(disk: Disk): Promise<void> {
+export async function beginRestore(disk: Disk, progress: object = {}): Promise<void> {
   await disk.makeDirectory('')
-  await disk.writeFileAtomic(RESTORING_PATH, Buffer.from('{}\n'))
+  await disk.writeFileAtomic(RESTORING_PATH, Buffer.from(`${JSON.stringify(progress)}\n`))
 }
 
 /** Call this when the data directory is complete. */
@@ -245,6 +245,11 @@ export async function endRestore(disk: Disk): Promise<void> {
 /** Whether a restore was started but not finished. */
 export async function isRestoreUnfinished(disk: Disk): Promise<boolean> {
   return (await disk.readFile(RESTORING_PATH)) !== undefined
+}
+
+/** The `progress` of a restore that was not finished. */
+export async function unfinishedRestore(disk: Disk): Promise<unknown> {
+  return parse((await disk.readFile(RESTORING_PATH)) ?? Buffer.alloc(0))
 }
 
 async function assertNotRestoring(disk: Disk, nodeId: string): Promise<void> {

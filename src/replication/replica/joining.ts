@@ -19,7 +19,7 @@ const REMINDER_INTERVAL_MS = 10_000
 
 export interface JoiningDeps extends Pick<
   ReplicaDeps,
-  'clock' | 'identity' | 'log' | 'logger' | 'random' | 'marker' | 'options' | 'transport'
+  'clock' | 'founding' | 'identity' | 'log' | 'logger' | 'random' | 'marker' | 'options' | 'transport'
 > {
   readonly requests: PeerRequests
   readonly signal: AbortSignal
@@ -84,6 +84,7 @@ export class Joining {
   async run(): Promise<string> {
     const { identity, log, logger, options, random } = this.#deps
     const joined = await this.#findCluster()
+    await this.#deps.founding?.discard()
     const clusterId = joined ?? random.uuid()
     if (joined === null) await writeFirstEntry(log, identity, options.raftAddress)
     else await clearFirstEntry(log)
@@ -105,8 +106,11 @@ export class Joining {
       signal.throwIfAborted()
       const decision = await this.#decide(answers)
       signal.throwIfAborted()
-      if (decision.type === 'bootstrap') return null
-      if (decision.type === 'wait') {
+      if (decision.type === 'bootstrap') {
+        const obstacle = (await this.#deps.founding?.obstacle(signal)) ?? null
+        if (obstacle === null) return null
+        this.#remind(obstacle)
+      } else if (decision.type === 'wait') {
         this.#remind(decision.reason)
       } else {
         const outcome = await askToJoin(this.#deps, decision)
@@ -146,8 +150,10 @@ export class Joining {
     const { clock, logger } = this.#deps
     this.#obstacle = reason
     const nowMs = clock.monotonicMs()
-    if (reason === this.#reminder.reason && nowMs < this.#reminder.nextMs) return
-    this.#reminder = { reason, nextMs: nowMs + REMINDER_INTERVAL_MS }
+    // Progress is no new reason.
+    const kind = reason.replace(/: \d.*/, '')
+    if (kind === this.#reminder.reason && nowMs < this.#reminder.nextMs) return
+    this.#reminder = { reason: kind, nextMs: nowMs + REMINDER_INTERVAL_MS }
     logger.warn({ reason }, 'waiting for a cluster')
   }
 

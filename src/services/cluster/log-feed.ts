@@ -1,18 +1,33 @@
-// Gives committed log entries to the program that archives them. The node never waits for that program.
+// Gives committed log entries to the program that archives them. Only a node that stops waits for that program.
 import { encodePage } from '../../archive/log-page.ts'
 import type { LogEntry } from '../../archive/log-page.ts'
-import { must } from '../../base/assert.ts'
+import { delay } from '../../base/clock.ts'
+import { insiError } from '../../contract/errors.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../../state/commands/command-codec.ts'
 import { directOf } from '../../state/commands/commands.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
 import { contentNameOf } from '../blobs/blob-storage.ts'
 import type { BlobService } from '../blobs/blobs.ts'
 import type { Parts } from '../core/parts.ts'
+import type { ClusterService } from './cluster.ts'
 
 const PAGE_ENTRIES_MAX = 4_096
 const PAGE_BYTES_MAX = 2 ** 20
+/** An archiver asks every node once a second. */
+const ARCHIVER_SILENCE_MS = 5_000
+const STOP_MS_MAX = 5_000
+const STOP_POLL_MS = 20
 
-export interface LogFeedDeps extends Parts<'replicator'> {
+export interface PageRequest {
+  readonly after: number | null
+  readonly archivedMs: number | null
+  readonly archivedIndex: number | null
+  /** Only what this node has applied, which needs no leader. */
+  readonly isLocal: boolean
+}
+
+export interface LogFeedDeps extends Parts<'clock' | 'replicator'> {
+  readonly cluster: Pick<ClusterService, 'isLeaving'>
   /** The entries [from, to), as far as they fit. Undefined if the log does not have them. */
   readonly appliedEntries?: (from: number, to: number, sizeBytesMax: number) => readonly LogEntry[] | undefined
   readonly snapshots: Pick<StateMachine, 'loaded'>
@@ -25,31 +40,63 @@ export class LogFeed {
   /** When this node last lacked entries that it was asked for. */
   gapMs = 0
   readonly #deps: LogFeedDeps
+  /** The last entry that is stored, and the monotonic time of that report. */
+  #archived = { index: 0, atMs: -Infinity }
+  #isStopping = false
 
   constructor(deps: LogFeedDeps) {
     this.#deps = deps
   }
 
   /** The next entries after `wanted`. If this node does not have them, the page is empty and begins at the end of the log. */
-  async page(wanted: number | null, archivedMs: number | null): Promise<Buffer> {
-    const { blobs, replicator, snapshots } = this.#deps
+  async page({ after: wanted, archivedIndex, archivedMs, isLocal }: PageRequest): Promise<Buffer> {
+    const { blobs, clock, cluster, replicator, snapshots } = this.#deps
     // A time in the future would hide that the archiver has stopped.
     this.archivedMs = Math.min(archivedMs ?? this.archivedMs, replicator.wallTimeMs ?? Infinity)
-    blobs.delayRemovals()
+    if (archivedIndex !== null)
+      this.#archived = { index: Math.max(archivedIndex, this.#archived.index), atMs: clock.monotonicMs() }
     // The same clock as in the entries. That of this machine may be wrong.
     const askedMs = replicator.clusterTimeMs ?? 0
-    await replicator.readBarrier()
+    if (!isLocal) {
+      blobs.delayRemovals()
+      await replicator.readBarrier()
+    }
+    const { clusterId, quarantined } = replicator.status()
+    if (clusterId === null || quarantined !== null) throw insiError('NO_LEADER')
     const { index, stateHash } = snapshots.loaded.applied
     const first = (wanted ?? index) + 1
     const entries =
-      this.#deps.appliedEntries?.(first, Math.min(index + 1, first + PAGE_ENTRIES_MAX), PAGE_BYTES_MAX) ?? []
+      first > index
+        ? []
+        : (this.#deps.appliedEntries?.(first, Math.min(index + 1, first + PAGE_ENTRIES_MAX), PAGE_BYTES_MAX) ?? [])
     const after = entries.length > 0 ? first - 1 : index
     const through = after + entries.length
-    if (after >= first) this.gapMs = replicator.wallTimeMs ?? askedMs
-    const end =
-      through === index ? { timeMs: askedMs, stateHash } : { timeMs: timeBeforeLast(entries), stateHash: null }
-    const clusterId = must(replicator.status().clusterId, 'a node that serves reads has a cluster')
-    return encodePage({ clusterId, after, through, ...end, files: entries.flatMap(filesOf) }, entries)
+    if (after >= first && !isLocal) this.gapMs = replicator.wallTimeMs ?? askedMs
+    const end = {
+      timeMs: through === index && !isLocal ? askedMs : timeBeforeLast(entries),
+      stateHash: through === index ? stateHash : null,
+    }
+    const ending = this.#isStopping ? 'stopping' : cluster.isLeaving ? 'leaving' : undefined
+    return encodePage({ clusterId, after, through, ...end, ending, files: entries.flatMap(filesOf) }, entries)
+  }
+
+  /**
+   * Call this when the node takes no more writes. If there is an archiver, waits a moment until it has stored those that this node has
+   * acknowledged, because the disks of all nodes may be deleted next. Returns false if it has not.
+   */
+  async handOver(): Promise<boolean> {
+    const { clock, replicator, snapshots } = this.#deps
+    const startedMs = clock.monotonicMs()
+    if (startedMs - this.#archived.atMs > ARCHIVER_SILENCE_MS) return true
+    this.#isStopping = true
+    // The leader can acknowledge a write before this node has applied it.
+    const wait = new AbortController()
+    await Promise.race([replicator.readBarrier(), delay(clock, STOP_MS_MAX / 5, wait.signal)]).catch(() => {})
+    wait.abort()
+    const { index } = snapshots.loaded.applied
+    while (this.#archived.index < index && clock.monotonicMs() - startedMs < STOP_MS_MAX)
+      await delay(clock, STOP_POLL_MS)
+    return this.#archived.index >= index
   }
 }
 

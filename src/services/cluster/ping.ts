@@ -1,5 +1,5 @@
 // The response to a ping: information about the node and the caller's key.
-import { durationText } from '../../base/duration-text.ts'
+import { durationText } from '../../base/time-text.ts'
 import type { PING } from '../../contract/entity-routes.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import type { StateReader } from '../../state/state-reader.ts'

@@ -34,8 +34,12 @@ beforeAll(async () => {
     archive: new DirectoryArchive(place),
     clock: { ...systemClock, monotonicMs: () => elapsedMs },
     signal: stopping.signal,
+    lingerMs: 0,
+    owner: null,
+    origins: async () => [],
     source: {
-      page(after) {
+      nodeIds: async () => [],
+      page({ after }) {
         fetchedIndex = after ?? 0
         return open(`/cluster/log${after === undefined ? '' : `?after=${after}`}`)
       },

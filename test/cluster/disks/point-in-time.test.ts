@@ -8,6 +8,7 @@ import { encodePage } from '../../../src/archive/log-page.ts'
 import { must } from '../../../src/base/assert.ts'
 import { drillRestore, planReplay, replayLog } from '../../../src/recovery/recovery.ts'
 import { readSegment } from '../../../src/recovery/replay-plan.ts'
+import type { ReplayPlan } from '../../../src/recovery/replay-plan.ts'
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts'
 import { directOf } from '../../../src/state/commands/commands.ts'
 import { RedisClient } from '../../support/connections/redis-client.ts'
@@ -62,6 +63,8 @@ const lastFlush = () =>
   )
 const copyAt = async (...point: string[]) =>
   redis(/insi_\S+/.exec(await root('entity', 'restore', 'shop', place, ...point, '--as', 'copy'))?.[0] ?? '')
+
+const planOfFlush = async () => (await planReplay(place, null, { beforeId: Number(flushId) })) as ReplayPlan
 
 async function expectFiles(on: ProcessCluster): Promise<void> {
   for (const [name, content] of Object.entries(FILES))
@@ -164,9 +167,23 @@ test(
 )
 
 test(
+  'a restore from a backup says that the log has more, and latest has that',
+  async () => {
+    await root('cluster', 'backup', place)
+    await (await redis(shop)).send('SET', 'after the backup', 1)
+    await archivedUntil(Date.now())
+    expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
+      /later writes, up to 20.*--at latest/,
+    )
+    expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
+  },
+  TIMEOUT_MS,
+)
+
+test(
   'a point inside a large commit has all of it or nothing',
   async () => {
-    const plan = await planReplay(place, null, { beforeId: Number(flushId) })
+    const plan = await planOfFlush()
     const pages = await Promise.all(plan.segments.map((segment) => readSegment(folder(), segment)))
     const commands = pages
       .flat()
@@ -192,12 +209,10 @@ test(
 test(
   'a wrong point, a damaged segment and a wrong hash are refused',
   async () => {
-    await expect(
-      copyAt('--before', String((await planReplay(place, null, { beforeId: Number(flushId) })).through)),
-    ).rejects.toThrow('not the ID of a record')
+    await expect(copyAt('--before', String((await planOfFlush()).through))).rejects.toThrow('not the ID of a record')
     await expect(copyAt('--at', '2020-01-01T00:00:00Z')).rejects.toThrow('before the beginning')
     await expect(copyAt('--at', '2020-01-01 00:00')).rejects.toThrow('with its zone')
-    const segment = must((await planReplay(place, null, { beforeId: Number(flushId) })).segments[0], 'there is one')
+    const segment = must((await planOfFlush()).segments[0], 'there is one')
     const name = path.join(place, 'log', objectName(segment))
     const [intact, pages] = [await readFile(name), await readSegment(folder(), segment)]
     await writeFile(name, intact.subarray(0, -20))
@@ -220,7 +235,7 @@ test(
 test(
   'a damaged object is named, and prevents a restore in place that would need it for the way back',
   async () => {
-    const { base, objects, segments } = await planReplay(place, null, { beforeId: Number(flushId) })
+    const { base, objects, segments } = await planOfFlush()
     for (const [object, flag] of [
       [base, '--as=copy'],
       [objects.find(({ timeMs }) => timeMs === 0), '--as=copy'],

@@ -634,6 +634,8 @@ spec:
     spec:
       serviceAccountName: insi
       automountServiceAccountToken: false
+      # If everything is deleted at once, the archiver outlasts the nodes, and then stores their last writes.
+      terminationGracePeriodSeconds: 120
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -672,6 +674,10 @@ spec:
               value: /run/insi/tls/tls.key
             - name: INSI_CLIENT_SKIP_VERIFY
               value: 'true'
+            - name: INSI_BACKUP_OWNER
+              value: "insi/insi"
+            - name: INSI_ARCHIVE_LINGER_MS
+              value: "105000"
           resources:
             limits:
               cpu: "1"
@@ -1272,6 +1278,8 @@ spec:
                   value: /run/insi/tls/tls.key
                 - name: INSI_CLIENT_SKIP_VERIFY
                   value: 'true'
+                - name: INSI_BACKUP_OWNER
+                  value: "insi/insi"
               resources:
                 limits:
                   cpu: "1"
@@ -1323,6 +1331,8 @@ spec:
                   value: /run/insi/tls/tls.key
                 - name: INSI_CLIENT_SKIP_VERIFY
                   value: 'true'
+                - name: INSI_BACKUP_OWNER
+                  value: "insi/insi"
               resources:
                 limits:
                   cpu: "1"

@@ -101,6 +101,30 @@ spec:
               app.kubernetes.io/instance: insi
               app.kubernetes.io/component: reconciler
 ---
+# Source: insi/templates/networkpolicy.yaml
+# The first node reads the backup location before it creates a cluster. The chart does not know where the storage is.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: insi-restore
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: server
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+    team: blue
+spec:
+  podSelector:
+    matchLabels:
+      statefulset.kubernetes.io/pod-name: insi-0
+  policyTypes: [Egress]
+  egress:
+    - {}
+---
 # Source: insi/templates/reconciler.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -625,6 +649,8 @@ spec:
     spec:
       serviceAccountName: insi
       automountServiceAccountToken: false
+      # If everything is deleted at once, the archiver outlasts the nodes, and then stores their last writes.
+      terminationGracePeriodSeconds: 120
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -665,6 +691,10 @@ spec:
                   name: given
                   key: previousInstanceSecret
                   optional: true
+            - name: INSI_BACKUP_OWNER
+              value: "insi/insi"
+            - name: INSI_ARCHIVE_LINGER_MS
+              value: "105000"
           envFrom:
             - secretRef:
                 name: s3
@@ -943,6 +973,21 @@ spec:
               {
                 "name": "INSI_IDENTITY_MARKER_FILE",
                 "value": "/run/insi/identity/clusterId"
+              },
+              {
+                "name": "INSI_BACKUP_OWNER",
+                "value": "insi/insi"
+              },
+              {
+                "name": "INSI_BACKUP_LOCATION",
+                "value": "s3://backups/insi/"
+              }
+            ],
+            "envFrom": [
+              {
+                "secretRef": {
+                  "name": "s3"
+                }
               }
             ],
             "image": "registry.example.org/insi@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
@@ -1248,6 +1293,8 @@ spec:
                       name: given
                       key: previousInstanceSecret
                       optional: true
+                - name: INSI_BACKUP_OWNER
+                  value: "insi/insi"
               envFrom:
                 - secretRef:
                     name: s3
@@ -1294,6 +1341,8 @@ spec:
                       name: given
                       key: previousInstanceSecret
                       optional: true
+                - name: INSI_BACKUP_OWNER
+                  value: "insi/insi"
               envFrom:
                 - secretRef:
                     name: s3

@@ -5,7 +5,7 @@ import path from 'node:path'
 import { text } from 'node:stream/consumers'
 import { finished } from 'node:stream/promises'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
-import { removeSurplus } from '../../../src/archive/location.ts'
+import { removeSurplus } from '../../../src/archive/retention.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 
 const NAME = 'insi-0ea36cf1-20261123T091500Z.insi'

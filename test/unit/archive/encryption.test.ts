@@ -34,14 +34,17 @@ test('what was stored before there was a key still opens', async () => {
   expect((await through(decrypted, KEY, await through(encrypted, null, CONTENT))).equals(CONTENT)).toBe(true)
 })
 
-test.each(['utf8', 'utf16le'] as const)('the file from age-keygen works as Windows saves it in %s', async (encoding) => {
-  const stored = await through(encrypted, KEY, CONTENT)
-  const directory = await mkdtemp(path.join(tmpdir(), 'insi-key-'))
-  const file = (process.env['INSI_BACKUP_KEY_FILE'] = path.join(directory, 'key.txt'))
-  await writeFile(file, `\uFEFF# created: today\r\n# public key: age1…\r\n${KEY}\r\n`, encoding)
-  expect((await through(decrypted, null, stored)).equals(CONTENT)).toBe(true)
-  await rm(directory, { recursive: true })
-})
+test.each(['utf8', 'utf16le'] as const)(
+  'the file from age-keygen works as Windows saves it in %s',
+  async (encoding) => {
+    const stored = await through(encrypted, KEY, CONTENT)
+    const directory = await mkdtemp(path.join(tmpdir(), 'insi-key-'))
+    const file = (process.env['INSI_BACKUP_KEY_FILE'] = path.join(directory, 'key.txt'))
+    await writeFile(file, `\uFEFF# created: today\r\n# public key: age1…\r\n${KEY}\r\n`, encoding)
+    expect((await through(decrypted, null, stored)).equals(CONTENT)).toBe(true)
+    await rm(directory, { recursive: true })
+  },
+)
 
 test.each(['', '# nothing', 'a password', KEY.slice(0, -1)])('nothing is stored with the key %#', async (keys) => {
   const message = await through(encrypted, keys, CONTENT).then(() => '', String)

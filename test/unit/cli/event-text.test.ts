@@ -1,5 +1,5 @@
 // The format of event data in the output of insic, which scripts rely on.
-import { durationText } from '../../../src/base/duration-text.ts'
+import { durationText } from '../../../src/base/time-text.ts'
 import { renderEventData } from '../../../src/cli/actions/events.ts'
 
 test.each([

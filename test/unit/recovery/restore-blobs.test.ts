@@ -22,7 +22,7 @@ test('closes and removes the file that it was writing when the backup turned out
       throw snapshotCorrupt('it is damaged')
     }
     const restore = async (): Promise<void> => {
-      for await (const _ of restoreBlobs(frames(), files));
+      for await (const _ of restoreBlobs({ frames, sizeBytes: 0 }, files));
     }
     await expect(restore()).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' })
     expect(await readdir(path.join(root, 'blob-content'))).toEqual([])

@@ -1,4 +1,4 @@
-import { durationText } from '../../../src/base/duration-text.ts'
+import { durationText } from '../../../src/base/time-text.ts'
 import { normalizedName } from '../../../src/services/cluster/ping.ts'
 
 test.each([
