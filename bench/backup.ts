@@ -1,6 +1,9 @@
 // `npm run bench -- --backup`: how fast a backup is, how much it slows down writes, and how long verifying and restoring it take.
-import { execFile } from 'node:child_process'
+// `--restore`: how long it takes to restore an encrypted archive.
+import { generateIdentity } from 'age-encryption'
+import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -15,6 +18,7 @@ const WRITERS = 4
 const QUIET_MS = 8_000
 const RSS_INTERVAL_MS = 50
 const MIB = 2 ** 20
+const ARCHIVED = { valueCount: 2 ** 30 / VALUE_BYTES, writeCount: 1_000_000, writeBytes: 100 }
 
 interface Made {
   readonly stream_size_bytes: number
@@ -67,14 +71,14 @@ class WriteLoad {
   }
 }
 
-async function fill(target: Target): Promise<void> {
+async function fill(target: Target, count = VALUE_COUNT, sizeBytes = VALUE_BYTES, prefix = 'key'): Promise<void> {
   const agent = new WritingAgent(64)
   let next = 0
   await Promise.all(
     Array.from({ length: 64 }, async () => {
-      while (next < VALUE_COUNT) {
+      while (next < count) {
         const number = next++
-        await agent.set(target, `key${number}`, randomBytes(VALUE_BYTES / 2).toString('hex'))
+        await agent.set(target, prefix + number, randomBytes(sizeBytes / 2).toString('hex'))
         if (number % 50_000 === 0) process.stderr.write(`${number} values\n`)
       }
     }),
@@ -122,6 +126,43 @@ export async function measureBackup(): Promise<void> {
     )
   } finally {
     if (!isStopped) await target.stop()
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
+
+/** Prints one line; see docs/PERFORMANCE.md. */
+export async function measureRestore(): Promise<void> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-'))
+  const target = await startInsi(1, folder, true)
+  const [config, location] = [['--config', path.join(folder, 'cluster.yaml')], `${folder}/backups/`]
+  process.env['INSI_BACKUP_KEY'] = await generateIdentity()
+  try {
+    await fill(target, ARCHIVED.valueCount)
+    const words = [path.join(ROOT, 'src/bin/insic.ts'), ...config, '--root', 'cluster', 'archive', location]
+    const archiver = spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'pipe'] })
+    const ended = once(archiver, 'close')
+    try {
+      await new Promise<void>((resolve) =>
+        archiver.stderr.on('data', (line: Buffer) => {
+          process.stderr.write(line)
+          if (line.includes('full copy')) resolve()
+        }),
+      )
+      await fill(target, ARCHIVED.writeCount, ARCHIVED.writeBytes, 'later')
+    } finally {
+      await target.stop()
+      archiver.kill()
+      await ended
+    }
+    const began = performance.now()
+    const home = ['--home', path.join(folder, 'restored')]
+    process.stderr.write(
+      await run('insid.ts', ['restore', '--as', 'node0', ...config, ...home, '--at=latest', location]),
+    )
+    console.log(
+      `1 GiB and ${ARCHIVED.writeCount} later writes: restored in ${((performance.now() - began) / 1_000).toFixed(0)} s`,
+    )
+  } finally {
     rmSync(folder, { recursive: true, force: true })
   }
 }

@@ -1,6 +1,6 @@
 // `npm run bench`: reads the options, and starts the benchmark that they name.
 import { measureBacklog } from './backlog.ts'
-import { measureBackup } from './backup.ts'
+import { measureBackup, measureRestore } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
 import { measureCalls } from './calls.ts'
 import { compareWith } from './compare.ts'
@@ -40,6 +40,7 @@ To measure something else instead:
   --noisy          latency of one tenant while another one abuses its connections, or sends the most expensive requests.
                    With --only TEXT, only the rows that contain TEXT
   --backup         backup and restore of 300,000 values under load
+  --restore        restore of an encrypted archive with 1 GiB and a million later writes
   --blobs          uploads and downloads of 64 MB, and memory during an upload of 5 GB
   --memory         memory, speed and startup time with many values
   --backlog N      time and peak memory to list and drain N BullMQ jobs and a tenth as many, compared with Valkey
@@ -66,6 +67,7 @@ const options = parseCommandLine(
     quick: { type: 'boolean', default: false },
     backlog: { type: 'string' },
     backup: { type: 'boolean', default: false },
+    restore: { type: 'boolean', default: false },
     blobs: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
     collections: { type: 'boolean', default: false },
@@ -97,6 +99,7 @@ async function main(): Promise<void> {
     return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })
   if (options.backlog !== undefined) return measureBacklog(wholeNumber('backlog', options.backlog, 1_000, HELP))
   if (options.backup) return measureBackup()
+  if (options.restore) return measureRestore()
   if (options.blobs) return measureBlobs(runCount)
   if (options.calls) return measureCalls()
   if (options.memory) return measureMemory(wholeNumber('keys', options.keys, 1_000, HELP), insiRequests, seconds)
