@@ -234,6 +234,21 @@ export const ENTITY_ENSURE = route('write', ROOT, {
       'How long the key that `api_key` replaces remains valid, in milliseconds. If absent or 0, all previous ones stop working at once.',
     ),
     optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
+    optionalField(
+      'revoked',
+      'switch',
+      'While true, none of the keys and tokens of the entity work. If absent, it stays as it is.',
+    ),
+    optionalField(
+      'known_key',
+      'secret',
+      'The generated key that the application has. If it is the own key of the entity, it is returned, and can sign tokens even after a restore with another instance secret.',
+    ),
+    optionalField(
+      'owner',
+      'member',
+      'Up to 512 characters without spaces, which `admin/insight/entities` shows. If absent, it stays as it is.',
+    ),
   ],
   output: object({
     name: named('key_name', string('myapp')),

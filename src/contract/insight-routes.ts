@@ -30,6 +30,10 @@ export const ENTITY = object({
   status: choice('active', 'deleting', 'restoring'),
   /** True if the chart, the configuration or admin/api/ensure has declared it. */
   declared: optional(boolean()),
+  /** What admin/api/ensure has stored, or else empty. Only for declared entities. */
+  owner: optional(string('')),
+  /** True if its keys do not work. */
+  revoked: optional(boolean()),
   /** While the entity is being deleted, this is the usage of the remaining data. */
   usage: object({ usage: USAGE, limits: named('max_limits', object(STORAGE_LIMITS)) }),
 })

@@ -54,8 +54,10 @@ const PROBLEM = {
   runbook: string('InsiDiskStalled'),
   cure: string('Check the volume'),
 } as const
+/** Whose requests were refused in the last five minutes. Earlier releases leave this out. */
+const REFUSED = optional(listOf(object({ entity: string('myapp'), reason: string('disk') })))
 /** The problems that a node has detected in itself. */
-export const NODE_PROBLEMS = object({ nodeId: string('node0'), problems: listOf(object(PROBLEM)) })
+export const NODE_PROBLEMS = object({ nodeId: string('node0'), problems: listOf(object(PROBLEM)), refused: REFUSED })
 export type NodeProblems = ValueOf<typeof NODE_PROBLEMS>
 
 const USED = {
@@ -72,6 +74,9 @@ export const OVERVIEW = route('node', ROOT, {
     version: string('1.0.0'),
     cluster: nullable(CLUSTER_STATUS),
     problems: listOf(object({ nodeId: string('node0'), ...PROBLEM })),
+    refused: REFUSED,
+    /** The latest time that the archive can restore. Absent until the archiver has reported one to this node. */
+    archivedUntil: optional(time),
     operations: OPERATION_RATES,
     entities: object({
       active: count(),
@@ -90,7 +95,7 @@ export const OVERVIEW = route('node', ROOT, {
     history: listOf(object({ time, type: string('leader'), term: count(2), text: string('node0 leads') })),
   }),
   meaning:
-    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, `operations` per second, total ' +
+    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the entities whose requests were `refused` in the last five minutes, the end of the archived log, `operations` per second, total ' +
     'usage, the entities with the most requests and then those that use the most bytes, and the leadership and membership changes since this node started.',
 })
 export type Overview = ValueOf<typeof OVERVIEW.output>

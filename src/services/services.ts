@@ -173,6 +173,7 @@ export function createServices(given: ServicesDeps) {
   const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
   const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
+  const logFeed = new LogFeed({ ...shared, blobs, cluster })
   const events = new EventService({ ...loggingAs('events'), ...eventLimits(config) })
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
@@ -209,10 +210,10 @@ export function createServices(given: ServicesDeps) {
     audit,
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
-    logFeed: new LogFeed({ ...shared, blobs, cluster }),
+    logFeed,
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
-    overview: () => overviewOf({ ...reports, cluster, operations, usage, history }),
+    overview: () => overviewOf({ ...reports, cluster, operations, usage, history, logFeed }),
     ping: createPing(shared),
     health,
     /** The node starts and stops it. */

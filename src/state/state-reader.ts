@@ -373,6 +373,17 @@ export class StateReader {
     return this.#current().tables.entities.committedKey(keyUuid)
   }
 
+  /** Whether the entity's keys must not be accepted, although they exist. */
+  isRevoked(entityId: EntityId): boolean {
+    return this.#current().tables.entities.isRevoked(entityId)
+  }
+
+  /** Like key(), but also undefined while its entity is revoked. */
+  usableKey(keyUuid: string): KeyRecord | undefined {
+    const key = this.key(keyUuid)
+    return key === undefined || this.isRevoked(key.entityId) ? undefined : key
+  }
+
   /** The active entities with this name. */
   entitiesNamed(name: string): EntityRecord[] {
     return this.#current().tables.entities.committedEntitiesNamed(name)

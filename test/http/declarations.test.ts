@@ -7,6 +7,7 @@ import { createServices } from '../../src/services/services.ts'
 import { ROOT_REQUESTER } from '../../src/services/core/idempotency.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
+import { loseTokenSecret } from '../support/nodes/lost-token-secret.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { run } from '../unit/cli/run.ts'
 
@@ -216,6 +217,59 @@ test('a guessable key is neither accepted nor declared once other machines can c
   })
   const weak = declarations.ensure({ name: 'shop', id: null, limits: {}, apiKey: 'secret' }, ROOT_REQUESTER)
   await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
+})
+
+test('after a restore with another instance secret, a known key is returned and signs tokens again', async () => {
+  const { key } = await root.entities.ensure('shop')
+  const { key: other } = await root.entities.ensure('blog')
+  const token = await root.withKey(key).keys.createToken({ permissions: ['read'] })
+  await loseTokenSecret(node.http)
+  for (const knownKey of [other, `${key.slice(0, 30)}${'A'.repeat(key.length - 30)}`])
+    expect([key, knownKey]).not.toContain((await root.entities.ensure('shop', { knownKey })).key)
+  expect(await entityOf(token)).toBe('AUTHENTICATION_FAILED')
+  expect((await root.entities.ensure('shop', { knownKey: key })).key).toBe(key)
+  const { appliedIndex } = node.http.state.reader
+  expect([await entityOf(token), (await root.entities.ensure('shop')).key]).toEqual(['shop', key])
+  expect(node.http.state.reader.appliedIndex).toBe(appliedIndex)
+  await root.withKey(key).keys.rotate(key, { overlapMs: 0 })
+  expect(await Promise.all([key, token].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'AUTHENTICATION_FAILED'])
+})
+
+test("an owner is not among root's keys, and does not pass to a new entity with the name", async () => {
+  const { key } = await root.entities.ensure('shop', { owner: 'team' })
+  const redis = await node.connect(ROOT_KEY)
+  expect([await root.values.iterate(''), await root.values.databases(''), await redis.send('KEYS', '*')]).toEqual([
+    [],
+    [],
+    [],
+  ])
+  await redis.send('FLUSHALL')
+  expect(await root.insight.entity(key)).toMatchObject({ owner: 'team' })
+  await root.entities.delete(key)
+  expect(await root.insight.entity((await root.entities.ensure('shop')).key)).toMatchObject({ owner: '' })
+})
+
+test('while an entity is revoked, none of its keys, tokens and connections work', async () => {
+  const { key } = await root.entities.ensure('shop')
+  const { key: other } = await root.entities.ensure('blog')
+  await root.entities.ensure('shop', { apiKey: STRONG })
+  const { aliases, keys, values } = root.withKey(key)
+  const { key: restricted } = await keys.create('reader', { permissions: ['read'] })
+  const all = [key, STRONG, restricted, await aliases.add(), await keys.createToken({ permissions: ['read'] })]
+  await values.set('k', 'v')
+  const [watch, redis] = [await values.watch(''), await node.connect(key)]
+  const watched = watch[Symbol.asyncIterator]()
+    .next()
+    .catch((error: unknown) => error)
+  expect(await root.entities.ensure('shop', { revoked: true })).toMatchObject({ outcome: 'updated' })
+  await root.entities.ensure('shop')
+  expect(await Promise.all([other, ...all].map(entityOf))).toEqual(['blog', ...all.map(() => 'AUTHENTICATION_FAILED')])
+  expect(await watched).toBeInstanceOf(Error)
+  expect(await redis.send('GET', 'k').catch(() => 'closed')).not.toBe('v')
+  await root.entities.ensure('shop', { revoked: false })
+  expect([await values.get('k'), ...(await Promise.all(all.map(entityOf)))]).toEqual(['v', ...all.map(() => 'shop')])
+  const { records } = await root.insight.audit({ limit: 2 })
+  expect(records.map(({ action }) => action)).toEqual(['entity.reinstate', 'entity.revoke'])
 })
 
 test('the first request with a key of the configuration waits for its entity', async () => {

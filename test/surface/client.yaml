@@ -700,6 +700,7 @@ insi-client:
     flushProtection?: boolean | null
     id?: string | null
     keyOverlapMs?: number | null
+    knownKey?: string | null
     limits?:
       'null': 'null'
       '':
@@ -709,6 +710,8 @@ insi-client:
         subscribers?: number | null
         dataRequestsPerSecond?: number | null
         eventRequestsPerSecond?: number | null
+    owner?: string | null
+    revoked?: boolean | null
   KeyInfo:
     permissions: readonly string[] | null
     spaces: readonly string[] | null
@@ -2147,6 +2150,8 @@ insi/client:
       - deleting
       - restoring
     declared?: boolean
+    owner?: string
+    revoked?: boolean
     key: string
     dataScopeUuid: string
     usage:

@@ -1726,6 +1726,9 @@ routes:
       flush_protection: boolean
       key_overlap_ms: integer
       id: string
+      revoked: boolean
+      known_key: string or null
+      owner: string
     Idempotency-Key: accepted
     status: '200'
     response:
@@ -1858,6 +1861,8 @@ routes:
           - deleting
           - restoring
         declared?: boolean
+        owner?: string
+        revoked?: boolean
         usage:
           usage:
             bytes_on_disk: integer
@@ -1901,6 +1906,8 @@ routes:
               - deleting
               - restoring
             declared?: boolean
+            owner?: string
+            revoked?: boolean
             usage:
               usage:
                 bytes_on_disk: integer
@@ -1937,6 +1944,8 @@ routes:
           - deleting
           - restoring
         declared?: boolean
+        owner?: string
+        revoked?: boolean
         usage:
           usage:
             bytes_on_disk: integer
@@ -2705,6 +2714,11 @@ routes:
           since: string or null
           runbook: string
           cure: string
+      refused?:
+        array of:
+          entity: string
+          reason: string
+      archived_until?: string
       operations:
         op_vs: number
         op_cache: number

@@ -74,6 +74,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
   return [
     { text: 'Entity Details:', color: 'cyan' },
     `  Name:            ${singleLine(found.name)}`,
+    ...(found.revoked === true ? ['  Revoked:         none of its keys work'] : []),
     `  Root API Key:    ${shown(found.token)}`,
     `  Key UUID:        ${found.keyUuid}`,
     `  Data Scope UUID: ${found.scopeUuid}`,

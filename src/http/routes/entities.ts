@@ -51,6 +51,9 @@ export function entityHandlers(deps: HttpDeps): Handlers {
         cacheDatabases: cacheDatabases ?? undefined,
         flushProtection: more.flushProtection ?? undefined,
         keyOverlapMs: more.keyOverlapMs ?? undefined,
+        revoked: more.revoked ?? undefined,
+        owner: more.owner ?? undefined,
+        knownKey: more.knownKey || undefined,
       }
       return declarations.ensure(
         { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },

@@ -134,7 +134,7 @@ export class Authenticator {
     if (id !== undefined) return id
     const content = parseToken(tokenOrId)
     if (content === undefined) throw insiError('INVALID_TARGET_KEY')
-    if (!this.#isGenuine(tokenOrId, content)) throw insiError('API_KEY_NOT_FOUND')
+    if (!this.#deps.secret.isGenuine(tokenOrId, content)) throw insiError('API_KEY_NOT_FOUND')
     return content
   }
 
@@ -150,7 +150,7 @@ export class Authenticator {
     const id = parseKeyId(tokenOrId) ?? this.#chosen(tokenOrId)
     if (id !== undefined) return this.#lookUp(id)
     const content = parseToken(tokenOrId)
-    return content !== undefined && this.#isGenuine(tokenOrId, content) ? this.#lookUp(content) : undefined
+    return content !== undefined && this.#deps.secret.isGenuine(tokenOrId, content) ? this.#lookUp(content) : undefined
   }
 
   /**
@@ -199,7 +199,7 @@ export class Authenticator {
     const { lease, secret } = this.#deps
     if (!lease.isHeld()) await lease.take()
     const found = await verifySignedToken(token, {
-      secretOf: (content) => secret.codec?.make(content),
+      secretsOf: (content) => secret.tokensOf(content),
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
@@ -219,7 +219,7 @@ export class Authenticator {
 
   #callerOf({ content, signed }: CheckedToken): Caller | undefined {
     const resolved = this.#lookUp(content)
-    if (resolved === undefined) return undefined
+    if (resolved === undefined || this.#deps.reader.isRevoked(resolved.entity.entityId)) return undefined
     const { entity, key } = resolved
     const { clock } = this.#deps
     const leftMs = signed === null ? null : signed.expiresAtMs - this.#signersTimeMs()
@@ -253,7 +253,8 @@ export class Authenticator {
   #check(presented: string): CheckedToken | undefined {
     const token = ownCopyOf(presented)
     const content = parseToken(token)
-    if (content !== undefined) return this.#isGenuine(token, content) ? this.#remember(token, content, null) : undefined
+    if (content !== undefined)
+      return this.#deps.secret.isGenuine(token, content) ? this.#remember(token, content, null) : undefined
     const key = this.#chosen(token)
     if (key?.name === GUESSABLE_KEY_NAME && this.#isReachable) {
       const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
@@ -274,13 +275,6 @@ export class Authenticator {
     const checked = { content, signed, untilMs, isChosen: key !== undefined && isChosen(key) }
     this.#checked.set(token, checked)
     return checked
-  }
-
-  /** A token is genuine if it was derived from the cluster's secret, or from an earlier one if its digest is still stored. */
-  #isGenuine(token: string, { keyUuid }: TokenContent): boolean {
-    const digest = this.#deps.reader.key(keyUuid)?.tokenDigest
-    if (digest !== undefined && timingSafeEqual(tokenDigest(token), digest)) return true
-    return this.#deps.secret.codec?.isAuthentic(token) === true
   }
 }
 

@@ -51,8 +51,8 @@ export interface SignedToken {
 }
 
 export interface SignedTokenOptions {
-  /** The token of the key, which is the secret. Undefined if the key is unknown. */
-  readonly secretOf: (content: TokenContent) => string | undefined
+  /** The tokens of the key, which are the possible secrets. */
+  readonly secretsOf: (content: TokenContent) => Iterable<string>
   readonly nowMs: number
 }
 
@@ -64,7 +64,7 @@ export function isSignedToken(token: string): boolean {
 /** Resolves with undefined if the signature is invalid. Otherwise, a refusal says what is wrong with the token. */
 export async function verifySignedToken(
   token: string,
-  { nowMs, secretOf }: SignedTokenOptions,
+  { nowMs, secretsOf }: SignedTokenOptions,
 ): Promise<SignedToken | undefined> {
   // Loaded on demand, because only some applications use signed tokens.
   const { compactVerify, decodeProtectedHeader } = await import('jose')
@@ -72,10 +72,13 @@ export async function verifySignedToken(
   let claims: unknown
   try {
     content = parseKeyId(decodeProtectedHeader(token).kid ?? '')
-    const secret = content === undefined ? undefined : secretOf(content)
-    if (content === undefined || secret === undefined) return undefined
-    const { payload } = await compactVerify(token, Buffer.from(secret), { algorithms: ['HS256'] })
-    claims = JSON.parse(Buffer.from(payload).toString())
+    if (content === undefined) return undefined
+    for (const secret of secretsOf(content)) {
+      const verified = await compactVerify(token, Buffer.from(secret), { algorithms: ['HS256'] }).catch(() => undefined)
+      if (verified === undefined) continue
+      claims = JSON.parse(Buffer.from(verified.payload).toString())
+      break
+    }
   } catch {
     return undefined
   }

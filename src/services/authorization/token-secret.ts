@@ -4,9 +4,12 @@
 //   for each instance secret: nonce 12 | encrypted secret 32 | tag 16          AES-256-GCM, key derived from the instance secret
 //
 // If no instance secret can decrypt it, for example after a restore to another cluster, the next key gets a new secret. Existing tokens
-// remain valid, because their digests are stored.
-import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
+// remain valid, because their digests are stored. They can be shown and sign tokens again once they have been noted (see keep()).
+import { createCipheriv, createDecipheriv, hkdfSync, timingSafeEqual } from 'node:crypto'
 import { insiError } from '../../contract/errors.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import { changeNote, noteOf } from '../core/entity-notes.ts'
+import type { NotedKey } from '../core/entity-notes.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
@@ -16,8 +19,8 @@ const SEAL_INFO = 'insi key secret 1'
 const EARLIER_MAC_KEY_INFO = 'insi token mac 1'
 const SECRET_BYTES = 32
 const NONCE_BYTES = 12
-const TAG_OFFSET = NONCE_BYTES + SECRET_BYTES
-const SEAL_BYTES = TAG_OFFSET + 16
+const TAG_BYTES = 16
+const SEAL_BYTES = NONCE_BYTES + SECRET_BYTES + TAG_BYTES
 const ATTEMPTS_MAX = 10
 const NONE = Buffer.alloc(0)
 
@@ -68,7 +71,52 @@ export class TokenSecret {
   issuedToken(codec: TokenCodec, content: TokenContent): string {
     const digest = this.#deps.reader.key(content.keyUuid)?.tokenDigest ?? NONE
     const candidates = [codec, ...this.#earlierCodecs].map((one) => one.make(content))
-    return candidates.find((token) => tokenDigest(token).equals(digest)) ?? codec.make(content)
+    const isIssued = (token: string): boolean => tokenDigest(token).equals(digest)
+    return candidates.find(isIssued) ?? this.tokensOf(content).find(isIssued) ?? codec.make(content)
+  }
+
+  /** Whether a token was derived from the cluster's secret, or from an earlier one and its digest is still stored. */
+  isGenuine(token: string, { keyUuid }: TokenContent): boolean {
+    const [digest, stored] = [tokenDigest(token), this.#deps.reader.key(keyUuid)?.tokenDigest]
+    if (stored?.length === digest.length && timingSafeEqual(digest, stored)) return true
+    if (this.codec?.isAuthentic(token) === true) return true
+    return this.#noted(keyUuid).some((one) => one.digest === digest.toString('base64'))
+  }
+
+  /** All tokens of a key that this node can recreate. */
+  *tokensOf(content: TokenContent): Generator<string, void> {
+    const { codec } = this
+    if (codec === undefined) return
+    yield codec.make(content)
+    for (const { sealed } of this.#noted(content.keyUuid)) {
+      const token = opened(Buffer.from(sealed, 'base64'), codec.sealKey)
+      if (token !== undefined) yield token.toString()
+    }
+  }
+
+  /**
+   * Makes sure that a genuine token of the entity's own key can sign tokens now, and stays valid with the next secret. That takes a note
+   * only if the secret has changed since the key was created.
+   */
+  async keep(codec: TokenCodec, entity: EntityRecord, token: string): Promise<void> {
+    const { keyUuid } = entity
+    const { random, reader } = this.#deps
+    const digest = tokenDigest(token).toString('base64')
+    const isStored =
+      tokenDigest(token).equals(reader.key(keyUuid)?.tokenDigest ?? NONE) ||
+      this.#noted(keyUuid).some((one) => one.digest === digest)
+    const content = { kind: 'entity', keyUuid } as const
+    if (isStored && (codec.make(content) === token || this.tokensOf(content).some((one) => one === token))) return
+    const others = noteOf(this.#deps, entity).keys.filter((one) => one.digest !== digest && reader.key(one.keyUuid))
+    const sealed = seal(Buffer.from(token), codec.sealKey, random.bytes(NONCE_BYTES)).toString('base64')
+    await changeNote(this.#deps, entity, { keys: [...others, { keyUuid, digest, sealed }] })
+  }
+
+  #noted(keyUuid: string): NotedKey[] {
+    const { reader } = this.#deps
+    const key = reader.key(keyUuid)
+    const entity = key?.kind === 'entity' ? reader.entity(key.entityId) : undefined
+    return entity === undefined ? [] : noteOf(this.#deps, entity).keys.filter((one) => one.keyUuid === keyUuid)
   }
 
   /**
@@ -120,8 +168,8 @@ function seal(secret: Buffer, key: Buffer, nonce: Uint8Array): Buffer {
 function opened(one: Buffer, key: Buffer): Buffer | undefined {
   try {
     const decipher = createDecipheriv(CIPHER, key, one.subarray(0, NONCE_BYTES))
-    decipher.setAuthTag(one.subarray(TAG_OFFSET))
-    return Buffer.concat([decipher.update(one.subarray(NONCE_BYTES, TAG_OFFSET)), decipher.final()])
+    decipher.setAuthTag(one.subarray(-TAG_BYTES))
+    return Buffer.concat([decipher.update(one.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
   } catch {
     return undefined
   }

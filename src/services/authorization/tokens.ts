@@ -23,6 +23,7 @@ const MAC_OFFSET = KIND_OFFSET + 1
 const TOKEN_BYTES = MAC_OFFSET + MAC_BYTES
 const MAC_KEY_INFO = 'insi token mac 2'
 const SESSION_KEY_INFO = 'insi console session 1'
+const SEAL_KEY_INFO = 'insi noted key 1'
 const DERIVED_KEY_BYTES = 32
 const KIND_CODES: Readonly<Record<KeyKind, number>> = { entity: 1, alias: 2, key: 3 }
 
@@ -34,6 +35,8 @@ export interface TokenContent {
 export class TokenCodec {
   /** Encrypts console sessions. */
   readonly sessionKey: Buffer
+  /** Encrypts tokens that were derived from another secret. */
+  readonly sealKey: Buffer
   readonly #macKey: Buffer
 
   constructor(secret: Uint8Array, macKeyInfo = MAC_KEY_INFO) {
@@ -41,6 +44,7 @@ export class TokenCodec {
       Buffer.from(hkdfSync('sha256', secret, Buffer.alloc(0), info, DERIVED_KEY_BYTES))
     this.#macKey = derive(macKeyInfo)
     this.sessionKey = derive(SESSION_KEY_INFO)
+    this.sealKey = derive(SEAL_KEY_INFO)
   }
 
   /** Creates a key's token. */

@@ -154,7 +154,7 @@ export class BlobService {
   /** A download can take hours. It must end when its API key is deleted, but not when the token in its link expires. */
   async *#whileKeyExists({ kind, presentedKeyUuid }: Caller, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
-      if (kind !== 'root' && this.#deps.reader.key(presentedKeyUuid) === undefined)
+      if (kind !== 'root' && this.#deps.reader.usableKey(presentedKeyUuid) === undefined)
         throw insiError('AUTHENTICATION_FAILED')
       yield chunk
     }

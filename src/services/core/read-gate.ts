@@ -161,7 +161,7 @@ export class ReadGate {
   requireAccess(caller: Caller): void {
     const { reader } = this.#deps
     if (caller.kind === 'root') return
-    const key = reader.key(caller.presentedKeyUuid)
+    const key = reader.usableKey(caller.presentedKeyUuid)
     if (key === undefined || reader.entity(key.entityId)?.status !== 'active') {
       throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
     }

@@ -10,12 +10,16 @@ import { KEY_UUID } from '../../contract/key-shapes.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
 import { bitsOfDatabases } from '../../state/database-keys.ts'
-import { GUESSABLE_KEY_NAME } from '../../state/tables/entity-table.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import { GUESSABLE_KEY_NAME, revocationOf } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
-import { tokenDigest } from '../authorization/tokens.ts'
+import { parseToken, tokenDigest } from '../authorization/tokens.ts'
+import type { TokenCodec } from '../authorization/tokens.ts'
+import { changeNote } from '../core/entity-notes.ts'
 import { isRepeated, newUuid, once } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
@@ -33,6 +37,23 @@ export interface WantedEntity {
   readonly flushProtection?: boolean | undefined
   /** How long the previous chosen key stays valid. */
   readonly keyOverlapMs?: number | undefined
+}
+
+/** What only a request can declare. Undefined leaves it as it is. */
+interface EnsuredEntity extends WantedEntity {
+  readonly revoked?: boolean | undefined
+  readonly owner?: string | undefined
+  /** The generated key that the application has. */
+  readonly knownKey?: string | undefined
+}
+
+const NO_RIGHTS = {
+  permissions: [],
+  spaces: [],
+  keyPrefixes: null,
+  topics: null,
+  maxUploadBytes: null,
+  uploadTypes: null,
 }
 
 interface DeclarationsDeps extends CommonParts {
@@ -130,23 +151,73 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return { entity, outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const) }
   }
 
+  /** Resolves with whether this has changed anything. */
+  async function setRevoked(entity: EntityRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
+    if (reader.isRevoked(entity.entityId) === isRevoked) return false
+    const root = { timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID }
+    const [keyUuid, { name }] = [revocationOf(entity), entity]
+    if (isRevoked) {
+      // Root can only have so many keys, so those of deleted entities make room.
+      for (const old of reader.entity(ROOT_ENTITY_ID)?.otherKeyUuids ?? []) {
+        const key = reader.key(old)
+        const isNeeded = key?.kind !== 'key' || reader.entitiesNamed(key.name).some((one) => revocationOf(one) === old)
+        if (!isNeeded) await proposer.submit({ type: 'key.delete', ...root, keyUuid: old })
+      }
+      const grant = { rules: [NO_RIGHTS], requestsPerSecond: null }
+      await proposer.apply({
+        type: 'key.create',
+        ...root,
+        keyUuid,
+        name,
+        grant,
+        tokenDigest: Buffer.alloc(0),
+        ttlMs: 0,
+      })
+    } else await proposer.submit({ type: 'key.delete', ...root, keyUuid })
+    await audit?.note({
+      action: isRevoked ? 'entity.revoke' : 'entity.reinstate',
+      entity: name,
+      target: null,
+      details: {},
+    })
+    return true
+  }
+
+  /** A restore with another instance secret leaves only the digest of the entity's key, so the application's copy is preferred. */
+  async function generatedKey(codec: TokenCodec, entity: EntityRecord, knownKey = ''): Promise<string> {
+    const content = { kind: 'entity', keyUuid: entity.keyUuid } as const
+    const known = parseToken(knownKey)
+    const isValid = known?.kind === 'entity' && known.keyUuid === entity.keyUuid && secret.isGenuine(knownKey, known)
+    const key = isValid ? knownKey : secret.issuedToken(codec, content)
+    await secret.keep(codec, entity, key)
+    return key
+  }
+
   return {
     apply,
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
-    async ensure(wanted: WantedEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    async ensure(wanted: EnsuredEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
       }
       requireNotConfigured(wanted)
       const codec = await secret.needed()
-      const { entity, outcome } = await apply(wanted, requester)
+      const { entity, outcome: applied } = await apply(wanted, requester)
       const { keyUuid, name } = entity
-      const key = wanted.apiKey ?? secret.issuedToken(secret.codec ?? codec, { kind: 'entity', keyUuid })
+      const { apiKey, flushProtection, knownKey, owner, revoked } = wanted
+      const hasSwitched = revoked !== undefined && (await setRevoked(entity, revoked, requester))
+      const outcome = hasSwitched && applied === 'unchanged' ? 'updated' : applied
+      const key = apiKey ?? (await generatedKey(secret.codec ?? codec, entity, knownKey))
+      if (owner !== undefined) {
+        // A note is written as a whole, so this node must have applied the previous change.
+        await replicator.readBarrier()
+        await changeNote(deps, entity, { owner })
+      }
       // An earlier request may have made the change a moment ago.
       const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
-      if ((wanted.apiKey !== undefined || wanted.flushProtection !== undefined) && isRecent) await revocations.settle()
+      if ([apiKey, flushProtection, revoked].some((one) => one !== undefined) && isRecent) await revocations.settle()
       return { name, key, id: keyUuid, outcome }
     },
   }

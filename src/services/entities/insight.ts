@@ -7,6 +7,7 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
+import { noteOf } from '../core/entity-notes.ts'
 import { aliasTokens } from './api-keys.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 
@@ -20,7 +21,11 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       scopeUuid,
       keyUuid,
       status,
-      ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && { declared: true }),
+      ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && {
+        declared: true,
+        owner: noteOf({ clock, reader }, entity).owner,
+      }),
+      ...(reader.isRevoked(entityId) && { revoked: true }),
       usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
     }
   }

@@ -312,7 +312,7 @@ export class EventHub {
       for (const subscriber of all) {
         const { request } = subscriber
         // The reader does not return the keys of entities that are being deleted. Root's key is not in the state.
-        const key = entityId === ROOT_ENTITY_ID ? { entityId } : reader.key(request.keyUuid)
+        const key = entityId === ROOT_ENTITY_ID ? { entityId } : reader.usableKey(request.keyUuid)
         if (key === undefined) subscriber.close(STREAM_ENDS.keyDeleted)
         else if (key.entityId !== entityId) subscriber.close(STREAM_ENDS.restored)
         else if (request.epoch < epoch) subscriber.close(STREAM_ENDS.shaken)

@@ -9,7 +9,7 @@ import type { Caller } from '../core/caller.ts'
 /** Why a stream of the caller must not start, or null if it may. Its API key may have been deleted since it was authenticated. */
 export function refusalOfStream(reader: StateReader, { entityId, kind, presentedKeyUuid }: Caller): StreamEnd | null {
   if (kind === 'root') return null
-  const key = reader.key(presentedKeyUuid)
+  const key = reader.usableKey(presentedKeyUuid)
   if (key === undefined) return STREAM_ENDS.keyDeleted
   // A restore gives the entity a new ID, and its keys then refer to that ID.
   return key.entityId === entityId ? null : STREAM_ENDS.restored

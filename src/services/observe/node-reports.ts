@@ -35,6 +35,7 @@ export function createReports(deps: ReportsDeps) {
   const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,
     problems: [...health.problems(), ...refusals.problems(), ...cachedQueues.problems()],
+    refused: refusals.current.map(({ reason, tenant }) => ({ entity: tenant, reason })),
   }))
   return {
     cachedQueues,

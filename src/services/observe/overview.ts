@@ -17,6 +17,7 @@ interface OverviewDeps {
   readonly operations: OperationsService
   readonly usage: UsageTotalsService
   readonly history: ClusterHistory
+  readonly logFeed: { readonly archivedMs: number }
   readonly problemsOfAll: NodeReports['problemsOfAll']
 }
 
@@ -24,6 +25,7 @@ interface OverviewDeps {
 export async function overviewOf({
   cluster,
   history,
+  logFeed: { archivedMs },
   operations,
   problemsOfAll,
   usage,
@@ -38,11 +40,15 @@ export async function overviewOf({
     problemsOfAll(),
   ])
   const { activeCount, deletingCount, sums, top } = totals
+  const refused = reports.flatMap((report) => report.refused ?? [])
   return {
     cluster: view,
     problems: [...reports, ...silentNodes(view, reports)].flatMap(({ nodeId, problems }) =>
       problems.map((problem) => ({ nodeId, ...problem })),
     ),
+    refused: [...new Map(refused.map((one) => [`${one.reason} ${one.entity}`, one])).values()],
+    // An archiver that has stored nothing yet reports 1.
+    ...(archivedMs > 1 && { archivedUntil: new Date(archivedMs).toISOString() }),
     operations: load.operations,
     entities: {
       active: activeCount,

@@ -97,10 +97,14 @@ export class Refusals {
     return [...this.#byReason.keys()].flatMap((reason) => [...this.#tenantsOf(reason).values()])
   }
 
+  get current(): readonly Readonly<Refused>[] {
+    return this.recent.filter(({ lastMs }) => this.#deps.clock.nowMs() - lastMs < SHOWN_MS)
+  }
+
   problems(): NodeProblems['problems'] {
-    return this.recent.flatMap(({ lastMs, reason, sinceMs, tenant }) => {
+    return this.current.flatMap(({ reason, sinceMs, tenant }) => {
       const { runbook, text: cause } = REASONS[reason]
-      if (runbook === null || this.#deps.clock.nowMs() - lastMs >= SHOWN_MS) return []
+      if (runbook === null) return []
       const text = `requests of ${tenant} were refused, because ${cause}`
       return { check: 'tenants', text, since: new Date(sinceMs).toISOString(), runbook, cure: CURES[runbook] }
     })

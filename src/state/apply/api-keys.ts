@@ -5,6 +5,7 @@ import { expiryOf, isExpired } from '../../base/expiry.ts'
 import { KEYS_PER_ENTITY_MAX, KEY_USE_RESOLUTION_MS } from '../../contract/limits.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import { revocationOf } from '../tables/entity-table.ts'
 import type { EntityRecord, KeyRecord } from '../tables/entity-table.ts'
 import type { EntryContext } from './entry-context.ts'
 
@@ -26,6 +27,12 @@ export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'
   const times = { createdAtMs: tx.timeMs, lastUsedAtMs: 0, expiresAtMs: expiryOf(ttlMs, tx.timeMs), ttlMs }
   entities.putKey(tx, { keyUuid, entityId, kind, name, grant, ...times, tokenDigest: Buffer.from(tokenDigest) })
   entities.putEntity(tx, withOthers(entity, [...entity.otherKeyUuids, keyUuid]))
+  const revoked = entities.entitiesNamed(name).find((one) => revocationOf(one) === keyUuid)
+  if (revoked !== undefined) {
+    // This ends its streams.
+    for (const one of [revoked.keyUuid, ...revoked.otherKeyUuids])
+      tx.changes.add({ type: 'key-deleted', entityId: revoked.entityId, keyUuid: one, isWholeEntity: false })
+  }
   return accepted(tx.index)
 }
 

@@ -77,6 +77,12 @@ export function isChosen({ kind, name }: KeyRecord): boolean {
 /** Whether it is a chosen key that has not been replaced. A replaced one expires. */
 export const isCurrentChosen = (key: KeyRecord): boolean => isChosen(key) && key.expiresAtMs === 0
 
+/**
+ * An entity is revoked while root has a key with this text in place of a UUID, and with the entity's name. No token can refer to that key.
+ * The text stays the same when the entity's keys are rotated or its data is restored.
+ */
+export const revocationOf = ({ createdAtMs, name }: EntityRecord): string => `revoked ${createdAtMs} ${name}`
+
 export const DEFAULT_SETTINGS = { cacheBits: DEFAULT_CACHE_BITS, isProtected: false, notifyBits: 0 }
 
 /** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
@@ -210,6 +216,13 @@ export class EntityTable {
     const key = this.#keys.getCommitted(keyUuid)
     if (key === undefined) return undefined
     return this.#entities.getCommitted(key.entityId)?.status === 'active' ? key : undefined
+  }
+
+  /** As seen by readers. */
+  isRevoked(entityId: EntityId): boolean {
+    if (this.#entities.getCommitted(ROOT_ENTITY_ID)?.otherKeyUuids.length === 0) return false
+    const entity = this.#entities.getCommitted(entityId)
+    return entity !== undefined && this.#keys.getCommitted(revocationOf(entity)) !== undefined
   }
 
   committedEntitiesNamed(name: string): EntityRecord[] {

@@ -1,0 +1,53 @@
+// What the cluster remembers about a declared entity beyond its record. A note is a value of root, which earlier releases store and
+// back up like any other.
+import { InsiError } from '../../base/errors.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import type { CommonParts } from './parts.ts'
+
+/** No database has keys that begin with this byte (see database-keys.ts), so clients can neither read nor flush notes. */
+const NOTE_MARK = 0xfd
+
+/** A key that cannot be verified or recreated from its record and the token secret alone. Both texts are in base64. */
+export interface NotedKey {
+  readonly keyUuid: string
+  readonly digest: string
+  /** The token, encrypted with the token secret of that time. */
+  readonly sealed: string
+}
+
+export interface EntityNote {
+  readonly owner: string
+  readonly keys: readonly NotedKey[]
+}
+
+const NO_NOTE: EntityNote = { owner: '', keys: [] }
+const keyOf = ({ name }: EntityRecord): Buffer => Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(name)])
+
+export function noteOf({ clock, reader }: Pick<CommonParts, 'clock' | 'reader'>, entity: EntityRecord): EntityNote {
+  try {
+    const found = reader.get('value', ROOT_ENTITY_ID, keyOf(entity), clock.nowMs())
+    const note = found && (JSON.parse(Buffer.from(found.value).toString()) as EntityNote & { createdAtMs: number })
+    // Otherwise, it is about another entity with the same name.
+    return note?.createdAtMs === entity.createdAtMs ? note : NO_NOTE
+  } catch (error) {
+    // No client could write a damaged note again.
+    if (error instanceof InsiError && error.code === 'VALUE_LOST') return NO_NOTE
+    throw error
+  }
+}
+
+/** Writes nothing if the note already has these members. */
+export async function changeNote(deps: CommonParts, entity: EntityRecord, change: Partial<EntityNote>): Promise<void> {
+  const before = { ...noteOf(deps, entity), createdAtMs: entity.createdAtMs }
+  const text = JSON.stringify({ ...before, ...change })
+  if (text === JSON.stringify(before)) return
+  const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: keyOf(entity) } as const
+  await deps.proposer.apply({
+    type: 'kv.set',
+    timeMs: deps.clock.nowMs(),
+    ...target,
+    value: Buffer.from(text),
+    ttlMs: 0,
+  })
+}
