@@ -75,13 +75,16 @@ const TENANT = {
     cacheDatabases: { type: ['array', 'null'], items: { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } },
     flushProtection: { type: ['boolean', 'null'] },
     keyOverlap: { type: ['string', 'null'], pattern: '^[0-9]{1,7}[smh]$' },
-    secret: { ...only(SECRET_NAME), type: ['object', 'null'] },
+    secret: { ...only({ ...SECRET_NAME, takeFrom: OBJECT_NAME }), type: ['object', 'null'] },
     existingSecret: {
       ...only({ ...SECRET_NAME, key: { type: 'string', pattern: '^[-._a-zA-Z0-9]+$' } }),
       type: ['string', 'object', 'null'],
       required: ['name'],
     },
     id: { type: ['string', 'null'] },
+    revoked: { type: ['boolean', 'null'] },
+    deleted: { type: ['boolean', 'null'] },
+    movedFrom: { ...OBJECT_NAME, type: ['string', 'null'] },
   }),
   type: ['object', 'null'],
 }
@@ -203,7 +206,7 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. Removing a tenant never deletes its data. See "Tenants" in docs/KUBERNETES.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. revoked: true stops all its keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/KUBERNETES.md.',
   ),
   defaultTenant: boolean(
     true,

@@ -150,6 +150,11 @@ export class Kube {
     return this.#applyData(name, data, `${FIELD_MANAGER}-heartbeat`)
   }
 
+  /** Like applyHeartbeat(), for other keys. Removes those of earlier calls that are not in `data`. */
+  applyFacts(name: string, data: ConfigMapData): Promise<void> {
+    return this.#applyData(name, data, `${FIELD_MANAGER}-facts`)
+  }
+
   /** Like applyConfigMap(), but leaves its keys alone. Removes the keys of earlier calls that are not in `data`. */
   async applyTenantStatus(name: string, data: ConfigMapData): Promise<void> {
     await this.#applyData(name, data, `${FIELD_MANAGER}-tenants`)
@@ -193,11 +198,11 @@ export class Kube {
     )
   }
 
-  /** When a CronJob last succeeded, or was created if it never has. Null if it does not exist. */
-  async readCronJobSuccess(name: string): Promise<Date | null> {
+  /** Jobs that were started from it by hand also count as its success. */
+  async readCronJob(name: string): Promise<{ createdAt: Date | undefined; succeededAt: Date | undefined }> {
     const { namespace } = this
     const job = await this.#found(`get cronjobs/${name}`, () => this.#batch.readNamespacedCronJob({ name, namespace }))
-    return job?.status?.lastSuccessfulTime ?? job?.metadata?.creationTimestamp ?? null
+    return { createdAt: job?.metadata?.creationTimestamp, succeededAt: job?.status?.lastSuccessfulTime }
   }
 
   /** Creates a free one if it does not exist. */

@@ -25,11 +25,15 @@ export async function observe({ clock, kube, names, raft }: ReconcilerDeps): Pro
   ])
   const pods = set === null ? [] : await kube.listPods(names.set, set.selector)
   const marked = identity?.[CLUSTER_ID_KEY]?.trim() ?? ''
+  const takenAtMs = clock.monotonicMs()
+  const view = await raft.view(pods)
+  const first = view === null ? pods.find(({ ordinal }) => ordinal === 0) : undefined
   const snapshot = {
-    takenAtMs: clock.monotonicMs(),
+    takenAtMs,
     set,
     pods,
-    raft: await raft.view(pods),
+    raft: view,
+    delay: first === undefined ? null : await raft.delayOf(first),
     markedClusterId: marked === '' ? null : marked,
   }
   return { snapshot, nodes, status, identity }

@@ -74,7 +74,7 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   const { raft, set } = snapshot
   const frozen = freezeOf(set)
   if (set === null || frozen !== null) return still('frozen', frozen ?? '')
-  if (raft === null) return still('blind', 'no leader responds')
+  if (raft === null) return still('blind', snapshot.delay ?? 'no leader responds')
   const { markedClusterId } = snapshot
   if (markedClusterId !== null && markedClusterId !== raft.clusterId) {
     const reason = `the nodes belong to the cluster ${raft.clusterId}, but this release belongs to ${markedClusterId}`

@@ -1,14 +1,13 @@
-// Reads the leader's view of the cluster, makes membership changes and declares tenants, using the same private routes as insic.
+// Reads the leader's view of the cluster, makes membership changes and sends other requests, using the same private routes as insic.
 import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { Cluster } from '../client/cluster.ts'
 import type { ClusterStep } from '../client/cluster.ts'
 import type { ClusterStatus, StepOutcome } from '../contract/cluster-view.ts'
-import { Entities } from '../client/entities.ts'
-import type { EnsuredEntity, EntityDeclaration } from '../client/entities.ts'
+import { OVERVIEW } from '../contract/node-routes.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import { NodeTransport } from '../client/transport/node-transport.ts'
-import type { EndpointOptions } from '../client/options.ts'
+import type { CallOptions, EndpointOptions } from '../client/options.ts'
 import { hostOf } from './render.ts'
 import type { Addressing } from './render.ts'
 import type { Action } from './plan.ts'
@@ -17,6 +16,8 @@ import type { PodView, RaftView } from './snapshot.ts'
 const STATUS_TIMEOUT_MS = 3_000
 /** Changes are answered only once they are committed. */
 const STEP_TIMEOUT_MS = 10_000
+/** A node without a leader looks for one before it answers. */
+const OVERVIEW_TIMEOUT_MS = 5_000
 const CONNECT_TIMEOUT_MS = 2_000
 
 export interface NodeCredentials {
@@ -81,14 +82,25 @@ export class RaftAccess {
   }
 
   /** Uses a separate connection, so that it can run during the other calls. Rejects if the request fails. */
-  async ensure(name: string, declaration: EntityDeclaration, pods: readonly PodView[]): Promise<EnsuredEntity> {
+  async aside<T>(
+    pods: readonly PodView[],
+    request: (http: HttpClient, options: CallOptions) => Promise<T>,
+  ): Promise<T> {
     const own = new RaftAccess(this.#options)
-    const options = { timeoutMs: STEP_TIMEOUT_MS }
-    const entity = await own
-      .#ask(pods, (http) => new Entities(http).ensure(name, declaration, options))
+    const answer = await own
+      .#ask(pods, (http) => request(http, { timeoutMs: STEP_TIMEOUT_MS }))
       .finally(() => own.close())
-    if (entity === null) throw new Error('no pod is running')
-    return entity
+    if (answer === null) throw new Error('no pod is running')
+    return answer
+  }
+
+  /** Why the node in this pod has no cluster yet, or how far its restore is. Null if it does not say. Never rejects. */
+  async delayOf(pod: PodView): Promise<string | null> {
+    const overview = await this.aside([pod], (http) =>
+      http.ask(OVERVIEW, {}, { timeoutMs: OVERVIEW_TIMEOUT_MS }),
+    ).catch(() => null)
+    const problem = overview?.problems.find(({ check, nodeId }) => check === 'member' && nodeId === overview.nodeId)
+    return problem === undefined ? null : `${overview?.nodeId}: ${problem.text}`
   }
 
   close(): void {

@@ -5,6 +5,7 @@ import { messageOf } from '../base/errors.ts'
 import { Applier } from './apply.ts'
 import type { ReconcilerDeps } from './deps.ts'
 import { Election } from './election.ts'
+import { Facts } from './facts.ts'
 import { Evidence, plan } from './plan.ts'
 import { watchFor } from './kube-watch.ts'
 import { observe } from './observe.ts'
@@ -22,7 +23,6 @@ const BUSY_MS = 1_000
 const FAILED_MIN_MS = 1_000
 /** The reconciler is not ready if no pass had complete information within this time. */
 const STALL_MS = 90_000
-const BACKUP_POLL_MS = 60_000
 const MS_PER_SECOND = 1_000
 
 /** `wanted`: the pod remains. `condemned`: it is removed permanently. `asleep`: all pods stop, but the membership does not change. */
@@ -42,6 +42,7 @@ export class Reconciler {
   readonly #applier: Applier
   readonly #election: Election
   readonly #tenants: Tenants
+  readonly #facts: Facts
   #evidence = Evidence.none
   #lastSuccessMs = Number.NEGATIVE_INFINITY
   #lastState = ''
@@ -56,6 +57,7 @@ export class Reconciler {
     this.#options = options
     this.#applier = new Applier(deps)
     this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
+    this.#facts = new Facts(deps)
     deps.denials.setListener(() => this.poke())
     this.#failing = new RepeatedFailure(deps, 'a pass failed')
     this.#leaderless = new RepeatedFailure(deps, 'there is no leader')
@@ -70,8 +72,9 @@ export class Reconciler {
     await Promise.all([
       this.#election.run(finished.signal, () => this.poke()),
       this.#watch(signal),
-      Promise.all([this.#loop(signal), this.#tenants.run(signal)]).finally(() => finished.abort()),
-      this.#followBackups(signal),
+      Promise.all([this.#loop(signal), this.#tenants.run(signal), this.#facts.run(signal)])
+        .then(() => (this.#election.isHolder ? this.#facts.withdraw() : undefined))
+        .finally(() => finished.abort()),
     ])
     this.#deps.raft.close()
   }
@@ -130,8 +133,12 @@ export class Reconciler {
       this.#deps.metrics.set('insi_reconciler_is_lease_holder', this.#election.isHolder ? 1 : 0)
       await this.#sleep(pauseMs, signal)
     }
-    this.#tenants.follow(null)
+    this.#standDown()
     if (this.#election.isHolder) await this.#reportUnchecked('the reconciler has stopped')
+  }
+
+  #standDown(): void {
+    for (const part of [this.#tenants, this.#facts]) part.follow(null)
   }
 
   /** Never rejects. If the status cannot be written, only its `checkedAt` shows that it is outdated. */
@@ -142,7 +149,7 @@ export class Reconciler {
   /** Another process has the lease, or access to the lease is denied. Resolves with the time until the next attempt. */
   async #standBy(): Promise<number> {
     const { denials, names } = this.#deps
-    this.#tenants.follow(null)
+    this.#standDown()
     // All reconcilers have the same Role, so none of them has the lease.
     const isDenied = denials.requests.some((request) => request.endsWith(` leases/${names.lease}`))
     if (isDenied) await this.#reportUnchecked('the reconciler is not allowed to use its lease')
@@ -155,11 +162,12 @@ export class Reconciler {
     const startedAtMs = clock.monotonicMs()
     try {
       const { observed, plan: intended } = await this.look().catch(async (error: unknown) => {
-        this.#tenants.follow(null)
+        this.#standDown()
         await this.#reportUnchecked('the reconciler cannot read from Kubernetes. Its log says why')
         throw error
       })
       this.#tenants.follow(['frozen', 'blind', 'foreign'].includes(intended.state) ? null : observed)
+      this.#facts.follow(observed)
       const planned = await this.#applier.apply(observed, intended)
       await this.#applier.reportChecked(observed)
       this.#failures = 0
@@ -221,27 +229,6 @@ export class Reconciler {
       watch(`configmaps/${names.nodes}`, `${core}/configmaps`, { fieldSelector: `metadata.name=${names.nodes}` }),
       watch('pods', `${core}/pods`, { labelSelector: selector }),
     ])
-  }
-
-  /**
-   * Keeps the metric for the alert on outdated backups up to date. Never rejects. If the job cannot be read, the metric keeps its value, so
-   * the backup appears to age.
-   */
-  async #followBackups(signal: AbortSignal): Promise<void> {
-    const { backupCronJob, clock, kube, metrics } = this.#deps
-    if (backupCronJob === null) return
-    const failing = new RepeatedFailure(this.#deps, 'cannot read the backup job')
-    while (!signal.aborted) {
-      try {
-        const succeededAt = await kube.readCronJobSuccess(backupCronJob)
-        const seconds = succeededAt === null ? 0 : succeededAt.getTime() / MS_PER_SECOND
-        metrics.set('insi_reconciler_backup_last_success_timestamp_seconds', seconds)
-        failing.succeeded()
-      } catch (error) {
-        failing.failed(messageOf(error))
-      }
-      await delay(clock, BACKUP_POLL_MS, signal).catch(() => undefined)
-    }
   }
 
   /** The label selector of the pods. Waits until the StatefulSet exists. Null if the signal aborts first. */

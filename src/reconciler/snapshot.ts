@@ -54,6 +54,8 @@ export interface Snapshot {
   readonly set: SetView | null
   readonly pods: readonly PodView[]
   readonly raft: RaftView | null
+  /** Without a leader, why the first pod has not created a cluster yet. */
+  readonly delay?: string | null
   /** The cluster that this release belongs to, if it is known. */
   readonly markedClusterId: string | null
 }

@@ -146,14 +146,14 @@ function findingsOf(snapshot: Snapshot, plan: MembershipPlan): MembershipFinding
 }
 
 /** The missing votes may belong to pods that were removed by scaling down. */
-function withoutLeader({ pods, set }: Snapshot, plan: MembershipPlan): MembershipFindings {
+function withoutLeader({ delay, pods, set }: Snapshot, plan: MembershipPlan): MembershipFindings {
   const isAsleep = set === null || set.replicas === 0
   const hint =
     isAsleep || pods.every((pod) => !pod.isRunning)
       ? ''
       : '. If you have scaled down, scale up again to get the missing votes back'
   const reason = isAsleep ? 'Asleep' : 'NoLeader'
-  const message = isAsleep ? plan.reason : `none of the nodes has a leader${hint}`
+  const message = isAsleep ? plan.reason : (delay ?? `none of the nodes has a leader${hint}`)
   return {
     Available: { status: 'False', reason, message },
     Progressing: { status: 'Unknown', reason, message },

@@ -5,12 +5,14 @@ import type { SecretName } from './kube.ts'
 /** The key of the list in the ConfigMap that has cluster.yaml. Nodes do not read it. */
 export const TENANT_LIST_KEY = 'tenants.json'
 
-export interface Tenant extends Omit<EntityDeclaration, 'apiKey'> {
+export interface Tenant extends Omit<EntityDeclaration, 'apiKey' | 'knownKey' | 'owner'> {
   readonly name: string
   /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
   readonly keyFrom?: (SecretName & { readonly key: string }) | null
-  /** The Secret to fill for the application. */
-  readonly secret?: SecretName
+  /** The Secret to fill for the application. `takeFrom` is another release that may have filled it before. */
+  readonly secret?: SecretName & { readonly takeFrom?: string }
+  /** The namespace that its data may have belonged to before. */
+  readonly movedFrom?: string
 }
 
 export interface TenantAddress {
@@ -24,6 +26,8 @@ export interface TenantAddress {
 export interface TenantList {
   readonly address: TenantAddress
   readonly tenants: readonly Tenant[]
+  /** Names. They are not in `tenants`, because earlier releases would create them. */
+  readonly deleted?: readonly string[]
 }
 
 /** Every field that a tenant's Secret can have. Those that it must not have now are undefined. */

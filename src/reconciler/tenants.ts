@@ -1,15 +1,21 @@
-// Creates and updates the tenants that the chart lists, fills their Secrets, and reports each in the status. Runs in a separate loop, so
+// Creates, updates and deletes the tenants that the chart lists, fills their Secrets, and reports each in the status. Runs in a separate loop, so
 // that a tenant never delays a membership change.
 import { delay } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
+import { Entities } from '../client/entities.ts'
+import type { EnsuredEntity, EntityDeclaration } from '../client/entities.ts'
 import { ClientError } from '../client/errors.ts'
+import { Insight } from '../client/insight.ts'
+import type { EntityInsight } from '../contract/insight-routes.ts'
 import type { ReconcilerDeps } from './deps.ts'
-import type { EventNote, SecretName } from './kube.ts'
+import { KubeFailure } from './kube.ts'
+import type { ConfigMapData, EventNote, SecretName } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import type { PodView } from './snapshot.ts'
 import { TENANT_LIST_KEY, secretFields } from './tenant-list.ts'
 import type { Tenant, TenantAddress, TenantList } from './tenant-list.ts'
+import { foreignData, foreignSecret, ownerOf } from './tenant-owner.ts'
 import { hasRoot } from './trusted-root.ts'
 
 const IDLE_MS = 30_000
@@ -17,12 +23,23 @@ const IDLE_MS = 30_000
 const FAILED_MIN_MS = 500
 const STATUS_PREFIX = 'tenant-'
 const READY = 'Ready'
+const REVOKED = 'Revoked'
+const DELETED = 'Deleted'
 const WAITING = 'waiting until all pods have been replaced'
+const APPLY_AGAIN = 'Once the namespace exists, run helm upgrade or apply the manifests again'
+/** What the chart accepts. */
+const TENANT_NAME = /^[a-zA-Z0-9]+([-_][a-zA-Z0-9]+)*$/
+
+/** A node runs an earlier release, which cannot do all that the list asks for. */
+class OlderNode extends Error {
+  override readonly message = 'a node runs an earlier version. Finish the upgrade'
+}
 
 export class Tenants {
   readonly #deps: ReconcilerDeps
   readonly #tell: (note: EventNote) => Promise<void>
   readonly #failing: RepeatedFailure
+  readonly #release: string
   /** The text of the list, which is empty without tenants. Null while nothing may be changed. */
   #list: string | null = null
   #pods: readonly PodView[] = []
@@ -33,6 +50,7 @@ export class Tenants {
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
     this.#deps = deps
     this.#tell = tell
+    this.#release = `${deps.names.set}.${deps.kube.namespace}`
     this.#failing = new RepeatedFailure(deps, 'a tenant is not ready')
   }
 
@@ -67,23 +85,25 @@ export class Tenants {
 
   /** Handles every tenant once. Rejects at the end if one is not ready. */
   async pass(): Promise<void> {
+    const { kube, names } = this.#deps
     const text = this.#list
     if (text === null) return
+    const list = text === '' ? null : (JSON.parse(text) as TenantList)
+    const before = (await kube.readConfigMap(names.status)) ?? {}
     const status: Record<string, string> = {}
     const problems: string[] = []
-    const list = text === '' ? null : (JSON.parse(text) as TenantList)
-    if (list !== null && (await this.#mustWait())) {
-      return this.#report(Object.fromEntries(list.tenants.map(({ name }) => [STATUS_PREFIX + name, WAITING])))
-    }
-    for (const tenant of list?.tenants ?? []) {
-      if (list === null || this.#list !== text) return
+    for (const [name, work] of await this.#workFor(list, before)) {
+      if (this.#list !== text) return
+      const key = STATUS_PREFIX + name
       try {
-        await this.#apply(tenant, list.address)
-        status[STATUS_PREFIX + tenant.name] = READY
+        status[key] = await work()
       } catch (error) {
-        const problem = problemOf(error, tenant)
-        const note = `${tenant.name}: ${problem}`
-        status[STATUS_PREFIX + tenant.name] = problem
+        if (error instanceof OlderNode && this.#isRolling) {
+          status[key] = before[key] ?? WAITING
+          continue
+        }
+        status[key] = problemOf(error, name)
+        const note = `${name}: ${status[key]}`
         problems.push(note)
         await this.#tell({ reason: 'TenantFailed', note, isWarning: true })
       }
@@ -92,38 +112,128 @@ export class Tenants {
     if (problems.length > 0) throw new Error(problems.join('; '))
   }
 
-  /** A pod that is being rolled back could not apply the cluster's first declaration, and would not start. */
-  async #mustWait(): Promise<boolean> {
-    const { kube, names } = this.#deps
-    if (!this.#isRolling) return false
-    const found = Object.entries((await kube.readConfigMap(names.status)) ?? {})
-    return !found.some(([key, text]) => key.startsWith(STATUS_PREFIX) && text === READY)
+  /** By name, what to do about each tenant in the list or in the cluster. Each function resolves with the status. */
+  async #workFor(list: TenantList | null, before: ConfigMapData): Promise<Map<string, () => Promise<string>>> {
+    const entities = await this.#declared()
+    const { deleted = [], tenants = [] } = list ?? {}
+    const work = new Map<string, () => Promise<string>>()
+    const byId = new Map([...entities.values()].map((entity) => [entity.keyUuid, entity]))
+    const renamed = new Set(tenants.map(({ id }) => byId.get(id?.toLowerCase() ?? '')?.name))
+    for (const [name, entity] of entities) {
+      if (TENANT_NAME.test(name) && !renamed.has(name)) work.set(name, () => this.#unlisted(entity))
+    }
+    for (const name of deleted) {
+      const wasListed = before[STATUS_PREFIX + name] === READY
+      work.set(name, () => this.#delete(renamed.has(name) ? undefined : entities.get(name), wasListed))
+    }
+    if (list !== null) {
+      for (const one of tenants) work.set(one.name, () => this.#apply(one, list.address, entities.get(one.name)))
+    }
+    // A pod that is being rolled back could not apply the cluster's first declaration, and would not start.
+    const isFirst = this.#isRolling && entities.size === 0
+    if (isFirst || [...entities.values()].some(({ owner }) => owner === undefined)) {
+      for (const name of work.keys()) work.set(name, () => Promise.reject(new OlderNode()))
+    }
+    return work
   }
 
-  async #apply(tenant: Tenant, address: TenantAddress): Promise<void> {
-    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret } = tenant
-    const { kube, raft, readCa } = this.#deps
-    const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
-    const declaration = { apiKey, cacheDatabases, flushProtection, id, keyOverlapMs, limits }
-    const { key, outcome } = await raft.ensure(name, declaration, this.#pods)
-    if (outcome !== 'unchanged') {
-      await this.#changed(outcome === 'created' ? 'TenantCreated' : 'TenantUpdated', name, `${outcome} the entity`)
+  /** By name. */
+  async #declared(): Promise<Map<string, EntityInsight>> {
+    const found = new Map<string, EntityInsight>()
+    for (let next: number | null = 0; next !== null;) {
+      const offset: number = next
+      const page = await this.#deps.raft.aside(this.#pods, (http, options) =>
+        new Insight(http).entities({ offset, ...options }),
+      )
+      for (const one of page.entities) if (one.declared === true && one.status === 'active') found.set(one.name, one)
+      next = page.nextOffset
     }
-    if (secret === undefined) return
-    const found = await kube.readSecret(secret)
-    if (found === null) throw new Error(`the Secret ${nameOf(secret)} does not exist. Run helm upgrade to create it`)
+    return found
+  }
+
+  async #apply(tenant: Tenant, address: TenantAddress, entity: EntityInsight | undefined): Promise<string> {
+    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret } = tenant
+    const { kube, readCa } = this.#deps
+    // Nothing that is wrong with its Secrets may prevent this.
+    if (tenant.revoked === true) {
+      await this.#ensure(name, { id, owner: entity?.owner || ownerOf(this.#release, tenant), revoked: true })
+      // Pods of an earlier release still accept its keys.
+      if (this.#isRolling) throw new OlderNode()
+      return REVOKED
+    }
+    const found = secret && (await this.#readSecret(secret))
+    if (secret && found === null)
+      throw new Error(`the Secret ${nameOf(secret)} does not exist. Run helm upgrade to create it`)
+    const owner = entity?.owner ?? ''
+    const refusal =
+      foreignSecret(this.#release, tenant, owner, found?.['url']) ?? foreignData(this.#release, tenant, owner)
+    if (refusal !== null) throw new Error(refusal)
+    const { key } = await this.#ensure(name, {
+      cacheDatabases,
+      flushProtection,
+      id,
+      keyOverlapMs,
+      limits,
+      apiKey: keyFrom && (await this.#chosenKey(keyFrom)),
+      knownKey: /^insi_[\w-]{1,64}$/.exec(found?.['password'] ?? '')?.[0],
+      owner: ownerOf(this.#release, tenant),
+      revoked: false,
+    })
+    if (secret === undefined) return READY
     const fields = secretFields(address, key, await readCa(), cacheDatabases)
-    if (Object.entries(fields).every(([field, value]) => found[field] === value)) return
+    if (Object.entries(fields).every(([field, value]) => found?.[field] === value)) return READY
     await kube.applySecret(secret, fields)
     await this.#changed('TenantSecretWritten', name, `wrote the Secret ${nameOf(secret)}`)
     if (fields['ca.crt'] !== undefined && !hasRoot(fields['ca.crt'])) {
       const note = `${name}: ca.crt has no root certificate. If your CA is private, add ca.crt to the TLS Secret`
       await this.#tell({ reason: 'TenantCaUnusable', note, isWarning: true })
     }
+    return READY
+  }
+
+  async #unlisted({ keyUuid, name, owner, revoked }: EntityInsight): Promise<string> {
+    // Otherwise, any namespace could have its data.
+    if (owner === '' && !this.#isRolling) await this.#ensure(name, { id: keyUuid, owner: ownerOf(this.#release) })
+    return `Unlisted: it has its data, and its keys ${revoked === true ? 'are revoked' : 'still work'}`
+  }
+
+  /** The name can stay in the list forever, so an entity that gets it later in another way is not deleted. */
+  async #delete(entity: EntityInsight | undefined, wasListed: boolean): Promise<string> {
+    if (entity === undefined) return DELETED
+    if (entity.owner === '' && !wasListed) {
+      throw new Error('it was not deleted, because the chart has not created it. Use insic --root api delete')
+    }
+    await this.#deps.raft.aside(this.#pods, (http, options) => new Entities(http).delete(entity.token, options))
+    await this.#changed('TenantDeleted', entity.name, 'deleted the entity')
+    return DELETED
+  }
+
+  async #ensure(name: string, declaration: EntityDeclaration): Promise<EnsuredEntity> {
+    const entity = await this.#deps.raft
+      .aside(this.#pods, (http, options) => new Entities(http).ensure(name, declaration, options))
+      .catch((error: unknown) => {
+        throw isFromOlderNode(error) ? new OlderNode() : error
+      })
+    const { outcome } = entity
+    if (outcome !== 'unchanged') {
+      await this.#changed(outcome === 'created' ? 'TenantCreated' : 'TenantUpdated', name, `${outcome} the entity`)
+    }
+    return entity
+  }
+
+  async #readSecret(secret: SecretName): Promise<Readonly<Record<string, string>> | null> {
+    try {
+      return await this.#deps.kube.readSecret(secret)
+    } catch (error) {
+      // A namespace that does not exist has no Role either, so Kubernetes answers the same for both.
+      if (!(error instanceof KubeFailure && error.isDenied)) throw error
+      const missing = `the namespace ${secret.namespace} does not exist, or lacks the Role to read the Secret ${secret.name}`
+      throw new Error(`${missing}. ${APPLY_AGAIN}`, { cause: error })
+    }
   }
 
   async #chosenKey(from: NonNullable<Tenant['keyFrom']>): Promise<string> {
-    const found = await this.#deps.kube.readSecret(from)
+    const found = await this.#readSecret(from)
     if (found === null) throw new Error(`the Secret ${nameOf(from)} does not exist. Create it with the key ${from.key}`)
     const apiKey = this.#deps.secretOf(found[from.key] ?? '')
     if (apiKey === '') throw new Error(`${from.key} is missing or empty in the Secret ${nameOf(from)}`)
@@ -146,9 +256,13 @@ export class Tenants {
 
 const nameOf = ({ name, namespace }: SecretName): string => `${namespace}/${name}`
 
-function problemOf(error: unknown, { name }: Tenant): string {
-  if (!(error instanceof ClientError)) return messageOf(error)
-  if (error.code === 'ENTITY_NOT_DECLARED') return `${error.message} in tenants.${name}.id`
-  const isOlder = error.facts.status === 404 && error.code !== 'ENTITY_NOT_FOUND'
-  return isOlder ? 'a node runs a version without declared tenants. Finish the upgrade' : error.message
+function isFromOlderNode(error: unknown): boolean {
+  if (!(error instanceof ClientError)) return false
+  if (error.code === 'INVALID_FIELD') return /"(known_key|owner|revoked)"/.test(error.message)
+  return error.facts.status === 404 && error.code !== 'ENTITY_NOT_FOUND'
+}
+
+function problemOf(error: unknown, name: string): string {
+  const isUndeclared = error instanceof ClientError && error.code === 'ENTITY_NOT_DECLARED'
+  return isUndeclared ? `${error.message} in tenants.${name}.id` : messageOf(error)
 }

@@ -133,10 +133,10 @@ test(
 )
 
 test(
-  'a tenant that is no longer listed disappears from the status',
+  'a tenant that is no longer listed says so in the status',
   async () => {
     await deploy()
-    await reported('blog', /^$/)
+    await reported('blog', /^Unlisted/)
     expect(await starts(3)).toBe(3)
   },
   TEST_TIMEOUT_MS,

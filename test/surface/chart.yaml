@@ -49,11 +49,15 @@ tenants:
       secret?:
         namespace?: string
         name?: string
+        takeFrom?: string
       existingSecret?:
         namespace?: string
         name: string
         key?: string
       id?: string or null
+      revoked?: boolean or null
+      deleted?: boolean or null
+      movedFrom?: string or null
   default: '{}'
 defaultTenant:
   type: boolean

@@ -1,9 +1,9 @@
-{{- /* The tenants as a JSON list, in the format that the reconciler reads (src/reconciler/tenant-list.ts). */ -}}
+{{- /* The tenants that are not deleted as a JSON list, in the format that the reconciler reads (src/reconciler/tenant-list.ts). */ -}}
 {{- define "insi.tenants" -}}
 {{- $limitNames := dict "disk" "diskBytes" "memory" "memoryBytes" -}}
 {{- $tenants := list -}}
 {{- range $name, $values := .Values.tenants -}}
-{{- if kindIs "map" $values -}}
+{{- if and (kindIs "map" $values) (not ($values | default dict).deleted) -}}
 {{- $limits := dict -}}
 {{- range $limit, $amount := $values.limits -}}
 {{- if not (kindIs "invalid" $amount) -}}
@@ -17,6 +17,8 @@
 {{- $_ := set $tenant "keyOverlapMs" (mul (regexFind "[0-9]+" . | atoi) (get (dict "s" 1000 "m" 60000 "h" 3600000) (trunc -1 .))) -}}
 {{- end -}}
 {{- with $values.id }}{{ $_ := set $tenant "id" . }}{{ end -}}
+{{- with $values.revoked }}{{ $_ := set $tenant "revoked" true }}{{ end -}}
+{{- with $values.movedFrom }}{{ $_ := set $tenant "movedFrom" . }}{{ end -}}
 {{- with $values.existingSecret -}}
 {{- $_ := set $tenant "keyFrom" (merge dict (ternary . (dict "name" .) (kindIs "map" .)) (dict "namespace" $.Release.Namespace "key" "password")) -}}
 {{- end -}}
@@ -27,10 +29,35 @@
 {{- $tenants = append $tenants $tenant -}}
 {{- end -}}
 {{- end -}}
-{{- if and (not $tenants) .Values.defaultTenant .Values.reconciler.enabled -}}
+{{- if and (not $tenants) (not (include "insi.deletedTenants" . | fromJsonArray)) .Values.defaultTenant .Values.reconciler.enabled -}}
 {{- $tenants = list (dict "name" "default" "secret" (dict "namespace" .Release.Namespace "name" (printf "%s-default" (include "insi.fullname" .)))) -}}
 {{- end -}}
 {{- toJson $tenants -}}
+{{- end -}}
+
+{{- /* Their names as a JSON list. */ -}}
+{{- define "insi.deletedTenants" -}}
+{{- $names := list -}}
+{{- range $name, $values := .Values.tenants -}}
+{{- if ($values | default dict).deleted }}{{ $names = append $names $name }}{{ end -}}
+{{- end -}}
+{{- toJson $names -}}
+{{- end -}}
+
+{{- /* Not empty if Helm sees that a namespace is missing or being deleted. Its objects would fail the whole release. Arguments: the root, the namespace. */ -}}
+{{- define "insi.lacksNamespace" -}}
+{{- $root := index . 0 -}}
+{{- $name := index . 1 -}}
+{{- /* A parent chart may create it during the installation. */ -}}
+{{- $isCreated := or (eq $name $root.Release.Namespace) (and $root.Release.IsInstall (not $root.Chart.IsRoot)) -}}
+{{- range $root.Values.extraObjects -}}
+{{- $object := tpl (kindIs "string" . | ternary . (toYaml .)) $root | fromYaml -}}
+{{- if and (eq (toString $object.kind) "Namespace") (eq (dig "metadata" "name" "" $object) $name) }}{{ $isCreated = true }}{{ end -}}
+{{- end -}}
+{{- if and (not $isCreated) (ne (lookup "v1" "Namespace" "" $name | dig "status" "phase" "") "Active") -}}
+{{- /* Without access to Kubernetes, nothing is found. With access, even an empty list has fields. */ -}}
+{{- if lookup "v1" "ServiceAccount" $root.Release.Namespace "" }}true{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* The tenants, and the addresses for their Secrets. */ -}}
@@ -40,12 +67,14 @@
 {{- $url := printf "http%s://%s.%s.svc.%s:%d" $s (include "insi.fullname" .) .Release.Namespace .Values.service.clusterDomain (int .Values.service.port) -}}
 {{- $address := dict "host" $host "port" .Values.service.port "url" $url -}}
 {{- if .Values.redis.enabled }}{{ $address = dict "host" $host "port" 6379 "url" $url "redisScheme" (printf "redis%s" $s) }}{{ end -}}
-{{- dict "address" $address "tenants" (include "insi.tenants" . | fromJsonArray) | toPrettyJson -}}
+{{- $list := dict "address" $address "tenants" (include "insi.tenants" . | fromJsonArray) -}}
+{{- with include "insi.deletedTenants" . | fromJsonArray }}{{ $_ := set $list "deleted" . }}{{ end -}}
+{{- toPrettyJson $list -}}
 {{- end -}}
 
 {{- define "insi.validateTenants" -}}
 {{- $tenants := include "insi.tenants" . | fromJsonArray -}}
-{{- if and $tenants (not .Values.reconciler.enabled) -}}
+{{- if and (or $tenants (include "insi.deletedTenants" . | fromJsonArray)) (not .Values.reconciler.enabled) -}}
 {{- fail "tenants are created by the reconciler: set reconciler.enabled=true, or remove them from the values." -}}
 {{- end -}}
 {{- $names := dict -}}

@@ -29,7 +29,7 @@ data:
         raftAdvertise: {{ $node }}.{{ $domain }}:7000
       {{- end }}
   {{- end }}
-  {{- if include "insi.tenants" . | fromJsonArray }}
+  {{- if or (include "insi.tenants" . | fromJsonArray) (include "insi.deletedTenants" . | fromJsonArray) }}
   # Only the reconciler reads this.
   tenants.json: |
     {{- include "insi.tenantList" . | nindent 4 }}

@@ -2,9 +2,12 @@
 {{- $rules := dict }}
 {{- range include "insi.tenants" . | fromJsonArray }}
 {{- with .keyFrom }}
+{{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
 {{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get")) }}
 {{- end }}
+{{- end }}
 {{- with .secret }}
+{{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
 {{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get" "patch")) }}
 ---
 # The address and the API key for an application. The reconciler writes its content.
@@ -16,6 +19,7 @@ metadata:
   labels:
     {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
 type: Opaque
+{{- end }}
 {{- end }}
 {{- end }}
 {{- /* Releases with the same name in different namespaces can have tenants in the same one. */}}

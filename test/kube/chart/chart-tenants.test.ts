@@ -60,6 +60,27 @@ test('Secrets are empty, and the reconciler can only read and fill those that ar
   })
 })
 
+test('a revoked tenant keeps its Secret, and a deleted one has only its name in the list', async () => {
+  const values = [...SHOP, 'tenants.shop.revoked=true', 'tenants.shop.movedFrom=pay', 'tenants.blog.deleted=true']
+  expect(await listOf(...values)).toMatchObject({
+    tenants: [{ name: 'shop', revoked: true, movedFrom: 'pay' }],
+    deleted: ['blog'],
+  })
+  expect((await objects('Secret', ...values)).map(({ metadata }) => metadata.name)).toEqual(['shop-insi'])
+  expect(await listOf('tenants.default.deleted=true')).toMatchObject({ tenants: [], deleted: ['default'] })
+})
+
+test('a copy in another namespace shares only the empty Secret with the release', async () => {
+  const rendered = await Promise.all(['insi', 'copy'].map((namespace) => render(SHOP, ['--namespace', namespace])))
+  const [first = [], second = []] = rendered.map((text) =>
+    parseAllDocuments(text).flatMap((document) => (document.toJS() as Manifest | null) ?? []),
+  )
+  const idOf = ({ kind, metadata }: Manifest): string => `${kind} ${metadata.namespace}/${metadata.name}`
+  const shared = second.filter((one) => first.map(idOf).includes(idOf(one)))
+  expect(shared.map(idOf)).toEqual(['Secret shop/shop-insi'])
+  expect(first).toContainEqual(shared[0])
+})
+
 test('a change of tenants restarts no pod', async () => {
   for (const kind of ['StatefulSet', 'Deployment']) expect(await objects(kind, ...SHOP)).toEqual(await objects(kind))
 })

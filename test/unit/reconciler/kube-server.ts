@@ -18,7 +18,7 @@ interface KubeObject {
 const VERBS: Readonly<Record<string, string>> = { POST: 'create', PATCH: 'patch' }
 
 export class KubeServer {
-  /** By resource and name, such as `configmaps/insi`. */
+  /** By resource and name, such as `configmaps/insi`. The namespace makes no difference. */
   readonly objects = new Map<string, KubeObject>()
   readonly events: { readonly reason: string; readonly note: string }[] = []
   /** Verb and object, such as `patch configmaps/insi` or `list pods`. */
@@ -72,7 +72,7 @@ export class KubeServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '', 'http://localhost')
-    const [resource = '', name] = url.pathname.split('/namespaces/shop/')[1]?.split('/') ?? []
+    const [resource = '', name] = url.pathname.split(/\/namespaces\/[^/]+\//)[1]?.split('/') ?? []
     const { method = '' } = request
     const isWatch = url.searchParams.has('watch')
     const verb = isWatch ? 'watch' : (VERBS[method] ?? (name === undefined ? 'list' : 'get'))

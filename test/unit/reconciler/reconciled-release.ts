@@ -54,8 +54,8 @@ export class ReconciledRelease {
   readonly copying = new Set<string>()
   /** The nodes whose container keeps crashing. Their pods are running all the same. */
   readonly crashing = new Set<string>()
-  /** Answers a request that declares an entity. */
-  ensure: (fields: Fields) => Promise<{ status: number; body: unknown }> = () =>
+  /** Answers the requests that are not about the members. */
+  admin: (url: string, text: string) => Promise<{ status: number; body: unknown }> = () =>
     Promise.resolve({ status: 404, body: {} })
   /** All actions in order: writes to Kubernetes and membership changes. */
   readonly effects: string[] = []
@@ -194,8 +194,8 @@ export class ReconciledRelease {
       response.writeHead(401, { 'content-type': 'application/json' }).end(JSON.stringify(refusal))
       return
     }
-    if (request.url?.endsWith('/admin/api/ensure') === true) {
-      const { status, body } = await this.ensure(fields)
+    if (request.url?.startsWith(PREFIX) === false) {
+      const { status, body } = await this.admin(request.url, text)
       response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
       return
     }

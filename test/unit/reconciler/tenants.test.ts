@@ -1,40 +1,68 @@
-// The reconciler declares the tenants in its list, fills their Secrets, and reports each one.
+// The reconciler declares the tenants in its list on a real node, fills their Secrets, and reports each one.
 import { must } from '../../../src/base/assert.ts'
 import { systemClock } from '../../../src/base/clock.ts'
+import { connect } from '../../../src/client/node-client.ts'
+import type { InsiClient } from '../../../src/client/node-client.ts'
+import { Facts } from '../../../src/reconciler/facts.ts'
 import { secretFields } from '../../../src/reconciler/tenant-list.ts'
 import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
 import { Tenants } from '../../../src/reconciler/tenants.ts'
 import { makeAuthority, makeCertificate } from '../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../support/eventually.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { loseTokenSecret } from '../../support/nodes/lost-token-secret.ts'
 import { ReconciledRelease, refusalOf } from './reconciled-release.ts'
 import type { Instance } from './reconciled-release.ts'
 
-const ADDRESS = { host: 'insi.shop', port: 6379, url: 'http://insi.shop:8080', redisScheme: 'redis' }
+const ADDRESS = { host: 'insi.shop', port: 6379, url: 'http://insi.shop.svc.local:8080', redisScheme: 'redis' }
 const KEY_FROM = { namespace: 'shop', name: 'given', key: 'key' }
-const tenant = (name: string): Tenant => ({ name, keyFrom: null, secret: { namespace: 'shop', name } })
+/** The release is in the namespace shop. */
+const tenant = (name: string, namespace = 'shop'): Tenant => ({ name, keyFrom: null, secret: { namespace, name } })
 
 let release: ReconciledRelease
 let instance: Instance
-let requests: Readonly<Record<string, unknown>>[]
+let node: HttpNode
+let root: InsiClient
 let told: string[]
 
 beforeEach(async () => {
   release = await ReconciledRelease.start()
   instance = release.begin(systemClock)
-  requests = []
+  node = await HttpNode.start()
+  const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.port(listener)}`
+  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
   told = []
-  release.ensure = (fields) => {
-    const outcome = requests.some((earlier) => earlier['key_name'] === fields['key_name']) ? 'unchanged' : 'created'
-    requests.push(fields)
-    const body = { key_name: fields['key_name'], key: fields['api_key'] ?? 'insi_generated', id: '1', outcome }
-    return Promise.resolve({ status: 200, body })
+  release.admin = async (url, text) => {
+    const answer = await node.call('private', url, { token: ROOT_KEY, ...(text !== '' && { body: JSON.parse(text) }) })
+    return { status: answer.status, body: answer.json() }
   }
   for (const name of ['shop', 'blog']) putSecret(name, {})
 })
 afterEach(async () => {
+  root.close()
   instance.close()
   await release.stop()
+  await node.stop()
 })
+
+const entityNames = async (): Promise<string[]> =>
+  (await root.insight.entities()).entities.flatMap((one) => (one.status === 'active' ? one.name : [])).toSorted()
+const password = async (name: string): Promise<string> => (await secret(name))?.['password'] ?? ''
+/** The value that the key reads, or the code of the error. */
+const read = (key: string): Promise<unknown> =>
+  root
+    .withKey(key)
+    .values.get('k')
+    .catch((error: { code: string }) => error.code)
+
+/** Creates the tenant shop with a value, and returns its key. */
+async function filledShop(shop = tenant('shop')): Promise<string> {
+  list(shop)
+  await pass()
+  const key = await password('shop')
+  await root.withKey(key).values.set('k', 'v')
+  return key
+}
 
 function putSecret(name: string, fields: Readonly<Record<string, string>>): void {
   const data = Object.entries(fields).map(([key, text]) => [key, Buffer.from(text).toString('base64')])
@@ -44,8 +72,10 @@ function putSecret(name: string, fields: Readonly<Record<string, string>>): void
 const secret = (name: string) => instance.kube.readSecret({ namespace: 'shop', name })
 const status = (name: string): string | undefined => release.kube.data('insi-status')[`tenant-${name}`]
 
-function list(...tenants: Tenant[]): void {
-  const data = { 'tenants.json': JSON.stringify({ address: ADDRESS, tenants }) }
+/** A name alone is a deleted tenant. */
+function list(...all: (Tenant | string)[]): void {
+  const [tenants, deleted] = ['object', 'string'].map((type) => all.filter((one) => typeof one === type))
+  const data = all.length === 0 ? {} : { 'tenants.json': JSON.stringify({ address: ADDRESS, tenants, deleted }) }
   release.kube.put('configmaps', 'v1', 'ConfigMap', 'insi', { data })
 }
 
@@ -72,7 +102,7 @@ async function running(body: () => Promise<unknown>): Promise<void> {
 test('only the first tenant of a cluster waits until all pods have been replaced', async () => {
   list(tenant('shop'))
   await pass(true)
-  expect([requests, status('shop')]).toEqual([[], expect.stringContaining('waiting')])
+  expect([await entityNames(), status('shop')]).toEqual([[], expect.stringContaining('waiting')])
   await pass()
   list(tenant('shop'), tenant('blog'))
   await pass(true)
@@ -82,19 +112,22 @@ test('only the first tenant of a cluster waits until all pods have been replaced
 test('a tenant gets its limits and its Secret, and after that nothing is written until the Secret is edited', async () => {
   list({ ...tenant('shop'), limits: { diskBytes: 1024 } })
   await pass()
-  expect(requests).toEqual([{ key_name: 'shop', api_key: null, limits: { bytes_on_disk: 1024 } }])
+  const key = await password('shop')
+  expect((await root.limits.of(key)).limits.diskBytes).toBe(1024)
+  const { appliedIndex } = node.state.reader
   const filled = {
     host: 'insi.shop',
     port: '6379',
-    password: 'insi_generated',
-    'redis-password': 'insi_generated',
-    uri: 'redis://:insi_generated@insi.shop:6379/0',
-    'cache-uri': 'redis://:insi_generated@insi.shop:6379/1',
-    url: 'http://insi.shop:8080',
+    password: key,
+    'redis-password': key,
+    uri: `redis://:${key}@insi.shop:6379/0`,
+    'cache-uri': `redis://:${key}@insi.shop:6379/1`,
+    url: ADDRESS.url,
   }
   expect([await secret('shop'), status('shop')]).toEqual([filled, 'Ready'])
   await pass()
   expect(release.kube.writes).toEqual(['patch secrets/shop', 'patch configmaps/insi-status'])
+  expect(node.state.reader.appliedIndex).toBe(appliedIndex)
   expect(told).toEqual(['TenantCreated', 'TenantSecretWritten'])
   putSecret('shop', { ...filled, password: 'edited' })
   await pass()
@@ -133,14 +166,15 @@ test('a Secret has no Redis URIs without Redis, and has ca.crt with TLS', () => 
 })
 
 function refuse(answer: { status: number; body: unknown }): void {
-  const { ensure } = release
-  release.ensure = (fields) => (fields['key_name'] === 'shop' ? Promise.resolve(answer) : ensure(fields))
+  const { admin } = release
+  release.admin = (url, text) => (text.includes('"key_name":"shop"') ? Promise.resolve(answer) : admin(url, text))
 }
 
 test.each<[string, () => unknown]>([
   ['the Secret shop/shop does not exist', () => release.kube.objects.delete('secrets/shop')],
   ['the Secret shop/given does not exist', () => release.kube.objects.delete('secrets/given')],
   ['key is missing or empty in the Secret shop/given', () => putSecret('given', { key: '\n' })],
+  ['the namespace shop does not exist', () => release.kube.denied.add('get secrets/shop')],
   ['patch secrets/shop: 403', () => release.kube.denied.add('patch secrets/shop')],
   ['tenants.shop.id', () => refuse(refusalOf('ENTITY_NOT_DECLARED', 'its ID is 1'))],
   ['Finish the upgrade', () => refuse({ ...refusalOf('NOT_FOUND', 'no such route'), status: 404 })],
@@ -156,11 +190,12 @@ test.each<[string, () => unknown]>([
 
 test('a tenant whose request hangs does not delay scaling', async () => {
   const [asked, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  const { ensure } = release
-  release.ensure = async (fields) => {
+  const { admin } = release
+  release.admin = async (url, text) => {
+    if (!url.endsWith('/ensure')) return admin(url, text)
     asked.resolve()
     await answer.promise
-    return ensure(fields)
+    return admin(url, text)
   }
   list(tenant('shop'))
   await running(async () => {
@@ -182,9 +217,174 @@ test('no tenant is changed while the reconciler is paused', async () => {
   list(tenant('shop'))
   await running(async () => {
     await eventually('it is paused', () => release.kube.data('insi-status')['checkedAt'])
-    expect(requests).toEqual([])
+    expect(await entityNames()).toEqual([])
     metadata['annotations'] = {}
     instance.reconciler.poke()
     await eventually('the tenant is ready', () => status('shop') === 'Ready' || undefined)
+  })
+})
+
+test('while pods of the previous release are being replaced, tenants keep their status', async () => {
+  await filledShop()
+  refuse({ ...refusalOf('INVALID_FIELD', 'Bad Request: "owner" is unknown'), status: 400 })
+  await pass(true)
+  expect([status('shop'), told.includes('TenantFailed')]).toEqual(['Ready', false])
+})
+
+describe('after a restore with another instance secret', () => {
+  test.each([
+    ['a generated key', tenant('shop')],
+    ['a chosen key', { ...tenant('shop'), keyFrom: KEY_FROM }],
+  ])('a Secret with %s stays as it is', async (_, shop) => {
+    putSecret('given', { key: 'chosen' })
+    const key = await filledShop(shop)
+    await loseTokenSecret(node)
+    told = []
+    await pass()
+    expect([await password('shop'), await read(key), told]).toEqual([key, 'v', []])
+  })
+
+  test('a lost Secret gets a new key, and both keys survive the next restore', async () => {
+    const old = await filledShop()
+    await loseTokenSecret(node)
+    putSecret('shop', {})
+    await pass()
+    const key = await password('shop')
+    await loseTokenSecret(node)
+    await pass()
+    expect([key === old, await password('shop'), await read(old), await read(key)]).toEqual([false, key, 'v', 'v'])
+  })
+})
+
+describe('a copy of another release', () => {
+  const PRODUCTION = { password: 'insi_production', url: 'https://insi.production.svc.cluster.local:8080' }
+
+  test('leaves its Secret alone, until the values say to take it', async () => {
+    putSecret('shop', PRODUCTION)
+    list(tenant('shop', 'app'))
+    await expect(pass()).rejects.toThrow('belongs to insi.production')
+    expect([await secret('shop'), status('shop')]).toEqual([PRODUCTION, expect.stringContaining('left alone')])
+    list({ name: 'shop', secret: { namespace: 'app', name: 'shop', takeFrom: 'insi.production' } })
+    await pass()
+    expect(await secret('shop')).toMatchObject({ url: ADDRESS.url })
+  })
+
+  test('does not fill its empty Secret, but fills those in its own namespace', async () => {
+    await root.entities.ensure('shop', { owner: 'insi.production,app' })
+    const { key } = await root.entities.ensure('blog', { owner: 'insi.production,production' })
+    list(tenant('shop', 'app'), tenant('blog'))
+    await expect(pass()).rejects.toThrow('belongs to insi.production')
+    expect([await secret('shop'), await password('blog')]).toEqual([{}, key])
+  })
+})
+
+test('a tenant is revoked even without its Secret, stays so when it is removed, and gets its key back', async () => {
+  const key = await filledShop()
+  release.kube.denied.add('get secrets/shop')
+  list({ ...tenant('shop'), revoked: true })
+  await pass()
+  expect([status('shop'), await read(key)]).toEqual(['Revoked', 'AUTHENTICATION_FAILED'])
+  list()
+  await pass()
+  expect([status('shop'), await read(key)]).toEqual([
+    expect.stringMatching(/^Unlisted.*revoked/),
+    'AUTHENTICATION_FAILED',
+  ])
+  release.kube.denied.clear()
+  list(tenant('shop'))
+  await pass()
+  expect([status('shop'), await password('shop'), await read(key)]).toEqual(['Ready', key, 'v'])
+})
+
+test.each<[string, Tenant]>([
+  ['a Secret', tenant('shop', 'other')],
+  ['a Secret next to the release', tenant('shop')],
+  ['a chosen key', { ...tenant('shop', 'pay'), keyFrom: { ...KEY_FROM, namespace: 'other' } }],
+])('the name of a removed tenant does not give its data to another namespace through %s', async (_, other) => {
+  putSecret('given', { key: 'chosen' })
+  await filledShop(tenant('shop', 'pay'))
+  list()
+  await pass()
+  expect(status('shop')).toMatch(/^Unlisted.*still work/)
+  putSecret('shop', {})
+  release.kube.put('configmaps', 'v1', 'ConfigMap', 'insi-status')
+  list({ ...other, movedFrom: 'elsewhere' })
+  await expect(pass()).rejects.toThrow('tenants.shop.movedFrom=pay')
+  expect([await secret('shop'), await read('chosen')]).toEqual([{}, 'AUTHENTICATION_FAILED'])
+  list({ ...other, movedFrom: 'pay' })
+  await pass()
+  list(other)
+  await pass()
+  expect(await read(await password('shop'))).toBe('v')
+})
+
+test('a tenant that an earlier release has left behind belongs to the namespace of the release', async () => {
+  await root.entities.ensure('shop')
+  await pass()
+  list(tenant('shop', 'other'))
+  await expect(pass()).rejects.toThrow('tenants.shop.movedFrom=shop')
+})
+
+test('a deleted tenant loses its data, and an entity that gets the name in another way does not', async () => {
+  const key = await filledShop()
+  list('shop')
+  await pass()
+  await pass()
+  expect([status('shop'), await read(key), await entityNames()]).toEqual(['Deleted', 'AUTHENTICATION_FAILED', []])
+  await root.entities.ensure('shop')
+  await expect(pass()).rejects.toThrow('was not deleted')
+  expect(await entityNames()).toEqual(['shop'])
+})
+
+test('deleting the former name of a renamed tenant keeps its data', async () => {
+  const key = await filledShop()
+  list('shop', { ...tenant('blog'), id: (await root.insight.entity(key)).keyUuid })
+  await pass()
+  expect([await entityNames(), await read(key)]).toEqual([['blog'], 'v'])
+})
+
+test('the status has the version, the backups, the restore and the tenants that are refused', async () => {
+  const [backedUpAt, archivedAt, restoredTo] = ['03', '02', '01'].map((day) => `2026-01-${day}T00:00:00.000Z`)
+  const key = await filledShop({ ...tenant('shop'), limits: { diskBytes: 1024, dataRequestsPerSecond: 1 } })
+  const write = (): Promise<number> =>
+    node
+      .call('public', '/db/api/v1/set', { token: key, body: { key: 'k', value: 'v'.repeat(2000) } })
+      .then(({ status: code }) => code)
+  await eventually('the quota refuses a write', async () => (await write()) !== 429 || undefined)
+  await eventually('the rate refuses a write', async () => (await write()) === 429 || undefined)
+  release.kube.put('cronjobs', 'batch/v1', 'CronJob', 'backup', { status: { lastSuccessfulTime: backedUpAt } })
+  node.services.logFeed.archivedMs = Date.parse(archivedAt ?? '')
+  const restore = { action: 'cluster.restore', entity: null, target: null, details: { created_at: restoredTo ?? '' } }
+  await node.services.audit.ownTrail(null).note(restore)
+  const report = async (): Promise<unknown> => {
+    const facts = new Facts({ ...instance.deps, backupCronJob: 'backup' })
+    facts.follow((await instance.reconciler.look()).observed)
+    await facts.readBackup()
+    await facts.report()
+    return release.kube.data('insi-status')
+  }
+  expect(await report()).toMatchObject({
+    version: '1.2.3',
+    formats: expect.stringContaining('a rollback to'),
+    lastBackup: backedUpAt,
+    archivedUntil: archivedAt,
+    restoredTo,
+    refusedTenants: 'shop (disk), shop (rate)',
+  })
+  const { admin } = release
+  const dropped = { status: 200, body: { records: [], next: null } }
+  release.admin = (url, text) => (url.includes('/audit') ? Promise.resolve(dropped) : admin(url, text))
+  expect(await report()).toMatchObject({ restoredTo })
+})
+
+test('without a cluster, the status says what the first node waits for', async () => {
+  const snapshot = release.world.snapshot.bind(release.world)
+  release.world.snapshot = (...given) => ({ ...snapshot(...given), raft: null })
+  const status0 = node.replicator.status.bind(node.replicator)
+  node.replicator.status = () => ({ ...status0(), role: 'joining', obstacle: 'restored 3 of 7 GiB' })
+  await instance.reconciler.pass()
+  expect(release.kube.data('insi-status')).toMatchObject({
+    Available: 'False',
+    reason: 'node0: the node is joining: restored 3 of 7 GiB',
   })
 })

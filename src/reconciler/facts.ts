@@ -1,0 +1,103 @@
+// Reports what no decision depends on: the version, the formats, backups, the last restore, and whose requests are refused. Runs in a
+// separate loop, so that it never delays a membership change.
+import { delay } from '../base/clock.ts'
+import { messageOf } from '../base/errors.ts'
+import { Insight } from '../client/insight.ts'
+import { rollbackText } from '../contract/cluster-view.ts'
+import { OVERVIEW } from '../contract/node-routes.ts'
+import type { ReconcilerDeps } from './deps.ts'
+import type { ConfigMapData } from './kube.ts'
+import type { Observation } from './observe.ts'
+import { RepeatedFailure } from './repeated-failure.ts'
+
+const POLL_MS = 30_000
+const MS_PER_SECOND = 1_000
+
+export class Facts {
+  readonly #deps: ReconcilerDeps
+  #observed: Observation | null = null
+  #lastBackup = ''
+  /** A restore creates a new cluster, so the audit log is searched only once for each. */
+  #restore: { readonly clusterId: string; readonly time: string } | null = null
+  #woken = new AbortController()
+
+  constructor(deps: ReconcilerDeps) {
+    this.#deps = deps
+  }
+
+  /** Call this after each look at the cluster, with null if the status must not be written. */
+  follow(observed: Observation | null): void {
+    const gist = (one: Observation | null): string => `${one?.snapshot.raft?.leader} ${one?.snapshot.set?.isRolling}`
+    if (gist(observed) !== gist(this.#observed)) this.#woken.abort()
+    this.#observed = observed
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', () => this.#woken.abort(), { once: true })
+    const steps = [
+      [() => this.readBackup(), new RepeatedFailure(this.#deps, 'cannot read the backup job')],
+      [() => this.report(), new RepeatedFailure(this.#deps, 'cannot report on the cluster')],
+    ] as const
+    while (!signal.aborted) {
+      this.#woken = new AbortController()
+      for (const [step, failing] of steps) {
+        await step().then(
+          () => failing.succeeded(),
+          (error: unknown) => failing.failed(messageOf(error)),
+        )
+      }
+      await delay(this.#deps.clock, POLL_MS, this.#woken.signal).catch(() => undefined)
+    }
+  }
+
+  /** Call this before stopping. After a rollback, no reconciler would update these keys. Never rejects. */
+  async withdraw(): Promise<void> {
+    const { kube, names } = this.#deps
+    const { restoredTo = '', version } = (await kube.readConfigMap(names.status).catch(() => null)) ?? {}
+    if (version !== undefined) await kube.applyFacts(names.status, { restoredTo }).catch(() => undefined)
+  }
+
+  /** If the job cannot be read, the metric keeps its value, so the backup appears to age. */
+  async readBackup(): Promise<void> {
+    const { backupCronJob, kube, metrics } = this.#deps
+    if (backupCronJob === null) return
+    const { createdAt, succeededAt } = await kube.readCronJob(backupCronJob)
+    const seconds = ((succeededAt ?? createdAt)?.getTime() ?? 0) / MS_PER_SECOND
+    metrics.set('insi_reconciler_backup_last_success_timestamp_seconds', seconds)
+    this.#lastBackup = succeededAt?.toISOString() ?? ''
+  }
+
+  /** Without a leader, the status keeps what was last known. */
+  async report(): Promise<void> {
+    const { kube, names, raft } = this.#deps
+    const clusterId = this.#observed?.snapshot.raft?.clusterId
+    if (this.#observed === null || clusterId === undefined) return
+    const { pods } = this.#observed.snapshot
+    const status = await kube.readConfigMap(names.status)
+    if (status === null) return
+    const overview = await raft.aside(pods, (http, options) => http.ask(OVERVIEW, {}, options))
+    if (this.#restore?.clusterId !== clusterId) {
+      const { records } = await raft.aside(pods, (http, options) =>
+        new Insight(http).audit({ action: 'cluster.restore', limit: 1 }, options),
+      )
+      // The audit log may have dropped the record since an earlier reconciler saw it.
+      const time = records[0]?.details['created_at'] ?? (this.#restore === null ? status['restoredTo'] : '')
+      this.#restore = { clusterId, time: typeof time === 'string' ? time : '' }
+    }
+    const { archivedUntil, cluster, refused = [], version } = overview
+    const data: ConfigMapData = {
+      version,
+      formats: cluster?.rollback === undefined ? '' : rollbackText(cluster.rollback),
+      lastBackup: this.#lastBackup,
+      // A node that has just started has not heard from the archiver yet.
+      archivedUntil: archivedUntil ?? status['archivedUntil'] ?? '',
+      restoredTo: this.#restore.time,
+      refusedTenants: refused
+        .map(({ entity, reason }) => `${entity} (${reason})`)
+        .toSorted()
+        .join(', '),
+    }
+    if (Object.entries(data).some(([key, text]) => status[key] !== text)) await kube.applyFacts(names.status, data)
+  }
+}

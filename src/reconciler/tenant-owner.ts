@@ -1,0 +1,45 @@
+// Decides who may have a tenant's data, and which release may write its Secret. The answer is stored with the entity, so it is part of
+// backups. Has no side effects.
+//
+//   owner:  release,namespace[,namespace]          release:  <StatefulSet>.<its namespace>
+import type { Tenant } from './tenant-list.ts'
+
+const namespaceOf = (release: string): string => release.slice(release.lastIndexOf('.') + 1)
+
+/** Without a tenant, the data belongs to the namespace of the release. */
+export function ownerOf(release: string, tenant?: Tenant): string {
+  const own = namespaceOf(release)
+  const [first = own, ...others] = [tenant?.secret, tenant?.keyFrom].flatMap((one) => one?.namespace ?? [])
+  // The release's namespace has the root key anyway, so a chosen key may always come from there.
+  return [release, first, ...others.filter((one) => one !== own && one !== first)].join()
+}
+
+/** Why the tenant's Secret must be left alone, or null. `url` is the one in the Secret, and `owner` is empty for a new tenant. */
+export function foreignSecret(release: string, { name, secret }: Tenant, owner: string, url = ''): string | null {
+  if (secret === undefined) return null
+  const [earlier = ''] = secret.namespace === namespaceOf(release) ? [] : owner.split(',')
+  // An empty Secret can belong to the release that this one is a copy of.
+  const writer = /^https?:\/\/([^./]+\.[^./]+)\.svc\./.exec(url)?.[1] ?? earlier
+  if (['', release, secret.takeFrom].includes(writer)) return null
+  return (
+    `the Secret ${secret.namespace}/${secret.name} was left alone, because it belongs to ${writer}. ` +
+    `If this release replaces that one, set tenants.${name}.secret.takeFrom=${writer}`
+  )
+}
+
+/** Why the tenant's data must not go to the namespaces in the values, or null. */
+export function foreignData(release: string, tenant: Tenant, owner: string): string | null {
+  const [earlier = '', first, ...others] = owner.split(',')
+  if (first === undefined) return null
+  const allowed = [first, ...others]
+  if (tenant.movedFrom === first) return null
+  // What belonged to the namespace of a release follows it into another one.
+  if (first === namespaceOf(earlier)) allowed.push(namespaceOf(release))
+  const wanted = ownerOf(release, tenant).split(',').slice(1)
+  const stranger = wanted.find((one) => !allowed.includes(one))
+  if (stranger === undefined) return null
+  return (
+    `its data belongs to the namespace ${first}. ` +
+    `To give it to ${stranger}, set tenants.${tenant.name}.movedFrom=${first}. Otherwise, choose another name`
+  )
+}
