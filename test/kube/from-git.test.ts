@@ -140,7 +140,7 @@ test(
     await reported(copy, 'reason', /set backup.restore to latest/)
     await apply(copy, 'replicaCount=1')
     const { clusterId = '' } = await reported(copy, 'restoredTo', /^20/)
-    await reported(copy, 'tenant-shop', /./)
+    await reported(copy, 'tenant-shop', /left alone/)
     expect(await missingJobs(await copy.field('service/insi', '.spec.clusterIP'))).toEqual([])
     await eventually(
       'its archiver is refused',
