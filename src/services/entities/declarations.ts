@@ -40,7 +40,7 @@ export interface WantedEntity {
 }
 
 /** What only a request can declare. Undefined leaves it as it is. */
-interface EnsuredEntity extends WantedEntity {
+export interface EnsureRequest extends WantedEntity {
   readonly revoked?: boolean | undefined
   readonly owner?: string | undefined
   /** The generated key that the application has. */
@@ -198,7 +198,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
-    async ensure(wanted: EnsuredEntity, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
       }
