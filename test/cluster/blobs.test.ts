@@ -7,13 +7,11 @@ import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 const MIB = 1024 * 1024
 const NODES = ['node0', 'node1', 'node2'] as const
-/** The time that other programs allow for a new blob to reach all nodes. */
-const COPIED = { timeoutMs: 10_000 }
 
 let cluster: ProcessCluster
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const urlOf = (nodeId: string, key: string, operation: string): string =>
@@ -38,14 +36,10 @@ const MISSING = { status: 404, sha256: null }
 const fileOf = (nodeId: string, key: string): string => cluster.dataOf(nodeId, 'blobs', 'root', sha256(key))
 
 const isCopied = (key: string, content: Buffer, nodeIds: readonly string[] = NODES): Promise<true> =>
-  eventually(
-    `${key} is on the disks of ${nodeIds.join(', ')}`,
-    async () => {
-      const copies = await Promise.all(nodeIds.map((nodeId) => readFile(fileOf(nodeId, key))))
-      return copies.every((copy) => copy.equals(content)) ? true : undefined
-    },
-    COPIED,
-  )
+  eventually(`${key} is on the disks of ${nodeIds.join(', ')}`, async () => {
+    const copies = await Promise.all(nodeIds.map((nodeId) => readFile(fileOf(nodeId, key))))
+    return copies.every((copy) => copy.equals(content)) ? true : undefined
+  })
 
 /** Every node has the files of all blobs, and no others. */
 const isTidy = (nodeIds: readonly string[] = NODES): Promise<boolean> =>
@@ -70,7 +64,7 @@ test('a blob is on all nodes soon after its upload, and readable on every node a
   expect(deleted.status).toBe(202)
   for (const nodeId of NODES) expect(await download(nodeId, 'a')).toEqual(MISSING)
   await isTidy()
-}, 60_000)
+})
 
 test('an acknowledged blob survives the node that received it', async () => {
   const content = randomBytes(8 * MIB)
@@ -86,7 +80,7 @@ test('an acknowledged blob survives the node that received it', async () => {
   expect(await download('node2', 'missed')).toEqual(found(missed))
   await isCopied('survivor', content)
   await isCopied('missed', missed)
-}, 90_000)
+})
 
 test('a node that lost its disk becomes a voter again once it has all blobs', async () => {
   const keys = ['many0', 'many1', 'many2', 'many3']
@@ -102,14 +96,10 @@ test('a node that lost its disk becomes a voter again once it has all blobs', as
   await cluster.kill('node2')
   await rm(cluster.dataOf('node2'), { recursive: true })
   cluster.start('node2')
-  await eventually(
-    'node2 is a voter again',
-    async () => {
-      const current = await incarnationOfVoter()
-      return current !== undefined && current !== before ? true : undefined
-    },
-    { timeoutMs: 60_000 },
-  )
+  await eventually('node2 is a voter again', async () => {
+    const current = await incarnationOfVoter()
+    return current !== undefined && current !== before ? true : undefined
+  })
   const [all, own] = await Promise.all(
     ['node0', 'node2'].map((nodeId) => readdir(cluster.dataOf(nodeId, 'blob-content'))),
   )
@@ -117,7 +107,7 @@ test('a node that lost its disk becomes a voter again once it has all blobs', as
   for (const key of keys) await cluster.call('node0', '/db/api/v1/blob/delete', { body: { key } })
   // A node that is killed before it has removed the files keeps them for a while.
   await isTidy()
-}, 120_000)
+})
 
 test('an upload that ends with its node leaves nothing on the others', async () => {
   const request = http.request(urlOf('node1', 'half', 'set'), {
@@ -136,7 +126,7 @@ test('an upload that ends with its node leaves nothing on the others', async () 
   cluster.start('node1')
   await cluster.ready()
   await isTidy()
-}, 90_000)
+})
 
 test('an upload can continue after a planned restart, on another node, and be committed on a third', async () => {
   const content = randomBytes(9 * MIB)
@@ -156,7 +146,7 @@ test('an upload can continue after a planned restart, on another node, and be co
   expect(committed.status).toBe(200)
   for (const nodeId of NODES) expect(await download(nodeId, 'moved')).toEqual(found(content))
   await isCopied('moved', content)
-}, 60_000)
+})
 
 test('a node with a damaged copy responds with that of another one, and repairs its own', async () => {
   const content = randomBytes(2 * MIB)
@@ -167,7 +157,7 @@ test('a node with a damaged copy responds with that of another one, and repairs 
   await writeFile(fileOf('node1', 'rotten'), damaged)
   expect(await download('node1', 'rotten')).toEqual(found(content))
   await isCopied('rotten', content)
-}, 60_000)
+})
 
 test('a file is intact as long as each of its parts is intact on some node', async () => {
   const content = randomBytes(2 * MIB)
@@ -180,7 +170,7 @@ test('a file is intact as long as each of its parts is intact on some node', asy
   }
   for (const nodeId of NODES) expect(await download(nodeId, 'worn')).toEqual(found(content))
   await isCopied('worn', content)
-}, 60_000)
+})
 
 test('without a majority, an upload fails and changes nothing', async () => {
   await cluster.kill('node1')
@@ -191,4 +181,4 @@ test('without a majority, an upload fails and changes nothing', async () => {
   await cluster.ready()
   for (const nodeId of NODES) expect(await download(nodeId, 'lonely')).toEqual(MISSING)
   await isTidy()
-}, 90_000)
+})

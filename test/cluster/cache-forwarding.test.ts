@@ -30,7 +30,7 @@ beforeAll(async () => {
     const [status] = await ask(BARE, 'get?key=a:1').catch(() => [0])
     return status === 200 ? true : undefined
   })
-}, 120_000)
+})
 afterAll(() => cluster.destroy())
 
 test('the node has no copy', async () => {

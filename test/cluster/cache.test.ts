@@ -8,7 +8,7 @@ beforeAll(async () => {
   cluster.startAll()
   await cluster.ready()
   await set('kept', 'yes')
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const set = async (key: string, value: string, nodeId = cluster.nodeIds[0] ?? ''): Promise<void> => {
@@ -36,7 +36,7 @@ test('all entries are still there after all nodes were stopped in an orderly way
   cluster.startAll()
   await cluster.ready()
   expect(await everywhere('kept')).toEqual(['yes', 'yes', 'yes'])
-}, 60_000)
+})
 
 test('an entry is on every node, and still there after the leader was killed', async () => {
   const leader = await cluster.leader()
@@ -57,7 +57,7 @@ test('an entry is on every node, and still there after the leader was killed', a
   expect(await everywhere('kept')).toEqual(['yes', 'yes', 'yes'])
   expect(await everywhere('new')).toEqual(['yes', 'yes', 'yes'])
   expect(await everywhere('deleted')).toEqual([undefined, undefined, undefined])
-}, 60_000)
+})
 
 test('no node shows half of a txn with a value and a cache entry', async () => {
   const places = [{ key: 'pair' }, { key: 'pair', space: 'cache' }]
@@ -80,7 +80,7 @@ test('no node shows half of a txn with a value and a cache entry', async () => {
     for (let count = 1; count <= 100; count += 1) await write(String(count))
   }
   await Promise.all([writeAll().finally(() => (writing.isDone = true)), ...cluster.nodeIds.map(readAt)])
-}, 60_000)
+})
 
 test('after all nodes were killed, the cache is empty and works', async () => {
   expect(await highest('insi_cache_emptied_timestamp_seconds')).toBe(0)
@@ -94,4 +94,4 @@ test('after all nodes were killed, the cache is empty and works', async () => {
   await set('kept', 'again')
   expect(await everywhere('kept')).toEqual(['again', 'again', 'again'])
   expect(await highest('insi_cache_emptied_timestamp_seconds')).toBeGreaterThan(0)
-}, 60_000)
+})

@@ -12,7 +12,7 @@ let client: InsiClient
 
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(async () => {
   client?.close()
   await cluster.destroy()
@@ -63,4 +63,4 @@ test('a watch whose node is killed continues on another one: it sees every write
   expect(writer.revisions.filter((revision) => !isTold(frames, revision))).toEqual([])
   const order = frames.map(({ revision }) => revision)
   expect(order).toEqual([...new Set(order)].sort((a, b) => a - b))
-}, 60_000)
+})

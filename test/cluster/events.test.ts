@@ -13,7 +13,7 @@ describe('events on three nodes', () => {
 
   beforeAll(async () => {
     cluster = await ProcessCluster.running(3)
-  }, 60_000)
+  })
 
   afterAll(() => cluster.destroy())
 
@@ -85,12 +85,8 @@ describe('events on three nodes', () => {
     await cluster.kill(victim)
     expect((await before.ended).code).toBe(1006)
     const since = before.events().at(-1)?.['id']
-    const after = await eventually(
-      'the slot is free',
-      () => subscribe(survivor, `?topic=t&since=${String(since)}`, token),
-      {
-        timeoutMs: 40_000,
-      },
+    const after = await eventually('the slot is free', () =>
+      subscribe(survivor, `?topic=t&since=${String(since)}`, token),
     )
     state.isPublishing = false
     await publisher
@@ -100,7 +96,7 @@ describe('events on three nodes', () => {
     await after.close()
     cluster.start(victim)
     await cluster.ready([victim])
-  }, 60_000)
+  })
 
   test('a node that is stopped closes its subscribers with 1012 and exits with 0', async () => {
     const token = await cluster.createKey()
@@ -114,7 +110,7 @@ describe('events on three nodes', () => {
     })
     cluster.start('node1')
     await cluster.ready(['node1'])
-  }, 60_000)
+  })
 
   test('a subscriber on another node notices only a pause when the leader dies', async () => {
     const token = await cluster.createKey()
@@ -132,5 +128,5 @@ describe('events on three nodes', () => {
     expect(await reader.next()).toMatchObject({ data: 1 })
     expect(reader.socket.readyState).toBe(WebSocket.OPEN)
     await reader.close()
-  }, 60_000)
+  })
 })

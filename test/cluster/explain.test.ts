@@ -1,5 +1,4 @@
 // Where the time of a request goes, and what three real nodes report about themselves.
-import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
 let cluster: ProcessCluster
@@ -7,14 +6,12 @@ let leader: string
 let follower: string
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-  leader = await leaderId()
+})
+beforeEach(async () => {
+  leader = await cluster.leader()
   follower = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? ''
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
-
-async function leaderId(): Promise<string> {
-  return eventually('a leader is known by name', async () => (await cluster.status('node0')).leader ?? undefined)
-}
 
 /** Durations in ms by phase. */
 function phasesOf(header: unknown): Map<string, number> {
@@ -89,6 +86,7 @@ test('every node shows what all of them have served, and what they use of their 
 test('the leader measures each phase of every write and knows its margin; the others know which node they forwarded writes to', async () => {
   const seriesOf = async (nodeId: string): Promise<string> =>
     (await cluster.call(nodeId, '/metrics', { private: true })).text
+  expect((await write(follower, '')).status).toBe(200)
   const text = await seriesOf(leader)
   for (const phase of ['queue', 'append', 'fsync', 'replicate', 'apply']) {
     const count = new RegExp(`insi_write_phase_duration_seconds_count\\{phase="${phase}"\\} (\\d+)`).exec(text)?.[1]

@@ -8,6 +8,9 @@ const CLIENTS_PER_KIND = 2
 /** How many writes each client makes before the kill, and after it. */
 const WRITE_COUNT = 5
 
+/** A request may fail after it has waited this long, which a slow machine can need for a failover. test/sim/cache allows no such failure. */
+const LEADER_WAIT_MS = 5_000
+const GIVEN_UP = /outcome is unknown|TRYAGAIN|OUTCOME_UNKNOWN|NO_LEADER/
 /** The scripts of all nodes also share a key. */
 const SCRIPT = 'redis.call("INCR", "shared") return redis.call("INCR", KEYS[1])'
 /** Like the pop of a large job. */
@@ -18,7 +21,7 @@ let token: string
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { hasRedis: true, avoidsDisk: true })
   token = await cluster.createKey()
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 /** Adds one to a counter, and resolves with its new value. */
@@ -59,38 +62,48 @@ function incrementsOn(nodeId: string, clients: Redis[]): Increment[] {
   return [...overRedis, overHttp, ...mixed, withLargeReply]
 }
 
+const wrong: string[] = []
+
+/** Returns a function that increments, and checks the reply. After a request has run out of time, it continues with a new counter. */
+function counterOf(increment: Increment, name: string): () => Promise<void> {
+  let [key, count] = [name, 0]
+  return async () => {
+    const startMs = performance.now()
+    const reply = String(await increment(key).catch(String))
+    count += 1
+    if (reply === String(count)) return
+    const isLate = performance.now() - startMs >= LEADER_WAIT_MS && GIVEN_UP.test(reply)
+    if (!isLate) wrong.push(`${key}: ${reply} instead of ${count}`)
+    ;[key, count] = [`${key}+`, 0]
+  }
+}
+
 test(
   'every increment gets its true reply, and counts once',
   async () => {
     for (let round = 0; round < KILL_COUNT; round += 1) {
       const leader = await cluster.leader()
       const clients: Redis[] = []
-      const load = { isRunning: true, wrong: [] as string[] }
       const increments = cluster.nodeIds
         .filter((nodeId) => nodeId !== leader)
         .flatMap((nodeId) => Array.from({ length: CLIENTS_PER_KIND }, () => incrementsOn(nodeId, clients)).flat())
-      const counts = increments.map(() => 0)
-      const running = increments.map(async (increment, at) => {
-        for (let count = 1; load.isRunning && load.wrong.length === 0; count += 1) {
-          const reply = String(await increment(`${round}:${at}`).catch(String))
-          if (reply !== String(count)) load.wrong.push(`kill ${round}, client ${at}: ${reply} instead of ${count}`)
-          counts[at] = count
-        }
-      })
-      const progress = (): Promise<true> => {
-        const goals = counts.map((count) => count + WRITE_COUNT)
-        const isReached = (): boolean => goals.every((goal, at) => (counts[at] ?? 0) >= goal)
-        return eventually('all clients go on', () => load.wrong.length > 0 || isReached() || undefined, {
-          timeoutMs: 120_000,
-        })
+      const counters = increments.map((increment, at) => counterOf(increment, `kill ${round}, client ${at}`))
+      const repeat = async (count: () => Promise<void>): Promise<void> => {
+        for (let left = WRITE_COUNT; left > 0; left -= 1) await count()
       }
-      await progress()
+      await Promise.all(counters.map(repeat))
+      // Every client has a write in progress when the leader dies.
+      const load = { isKilled: false, writeCount: 0 }
+      const running = counters.map(async (count) => {
+        for (; !load.isKilled; load.writeCount += 1) await count()
+        await repeat(count)
+      })
+      await eventually('the clients are busy', () => load.writeCount >= counters.length || undefined)
       await cluster.kill(leader)
-      await progress()
-      load.isRunning = false
+      load.isKilled = true
       await Promise.all(running)
       for (const client of clients) client.disconnect()
-      expect(load.wrong).toEqual([])
+      expect(wrong).toEqual([])
       cluster.start(leader)
       await cluster.ready()
     }

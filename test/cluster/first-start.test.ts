@@ -35,7 +35,7 @@ function start(): InsidProcess {
 test('it starts a node, and the two commands that it prints store a value', async () => {
   const adapt = (command: string): string => command.replaceAll('npx insic', `'${process.execPath}' '${INSIC}'`)
   expect(await storeFirstValue({ cwd, start, environment: {}, adapt })).toBe('OK\n')
-}, 120_000)
+})
 
 test('on a terminal, it prints only the first steps and its addresses, even while it serves requests', async () => {
   const [publicPort, privatePort, raftPort, redisPort] = await freePorts(4)
@@ -55,7 +55,7 @@ test('on a terminal, it prints only the first steps and its addresses, even whil
   expect(terminal.text).toMatch(
     /^Created data\S+ with a new secret\.\s+Create an API key .* data in \S+\s+(?:\^C)?\s*$/s,
   )
-}, 120_000)
+})
 
 test('it stops with the npx that started it', async () => {
   const [publicPort, privatePort, raftPort, redisPort] = await freePorts(4)
@@ -70,14 +70,12 @@ test('it stops with the npx that started it', async () => {
       INSI_REDIS_BINDING: `127.0.0.1:${redisPort}`,
     },
   })
-  await eventually('the node listens', () => (npx.output.stdout.includes('is listening') ? true : undefined), {
-    timeoutMs: 40_000,
-  })
+  await eventually('the node listens', () => (npx.output.stdout.includes('is listening') ? true : undefined))
   npx.kill('SIGTERM')
   // Its output stays open until the node has ended, too.
   await npx.ended
   expect(npx.output.stdout + npx.output.stderr).toContain('stopped')
-}, 120_000)
+})
 
 test('with the cluster.yaml of a checkout, each installation has a different root key', async () => {
   const ports = await freePorts(4)
@@ -87,14 +85,12 @@ test('with the cluster.yaml of a checkout, each installation has a different roo
   const started = startInsid([], { cwd })
   processes.push(started)
   const ran = (...words: string[]) => runInsid(words, { cwd, program: 'insic' })
-  await eventually('the node listens', () => (started.output.stdout.includes('Create an API key') ? true : undefined), {
-    timeoutMs: 40_000,
-  })
+  await eventually('the node listens', () => (started.output.stdout.includes('Create an API key') ? true : undefined))
   expect(await ran('--root', 'set', 'greeting', 'Hello')).toMatchObject({ code: 0, stdout: 'OK\n' })
   const rootKey = (await ran('root-key')).stdout.trim()
   expect(rootKey).not.toBe(rootKeyOf('please_change_this_secret_in_production_!!!'))
   expect(started.output.stdout + started.output.stderr).not.toContain(rootKey)
-}, 120_000)
+})
 
 const onMachine = (host: string) => ({
   publicBinding: `${host}:8080`,
@@ -105,17 +101,13 @@ const onMachine = (host: string) => ({
 test.each([
   ['asks which nodes to run', { a: onMachine('127.0.0.1'), b: onMachine('127.0.0.2') }, 'either --host or --as NODE'],
   ['reports its errors', { a: { ...onMachine('127.0.0.1'), redisBindng: '' } }, 'redisBindng'],
-])(
-  'next to a configuration, it %s',
-  async (_, nodes, message) => {
-    await writeFile(
-      path.join(cwd, 'cluster.yaml'),
-      JSON.stringify({ instanceSecret: 'local', defaultLeader: 'a', nodes }),
-    )
-    const { code, stderr } = await runInsid([], { cwd })
-    expect(code).toBe(1)
-    expect(stderr).toContain(message)
-    await expect(readFile(path.join(cwd, 'data/cluster.yaml'))).rejects.toThrow('ENOENT')
-  },
-  30_000,
-)
+])('next to a configuration, it %s', async (_, nodes, message) => {
+  await writeFile(
+    path.join(cwd, 'cluster.yaml'),
+    JSON.stringify({ instanceSecret: 'local', defaultLeader: 'a', nodes }),
+  )
+  const { code, stderr } = await runInsid([], { cwd })
+  expect(code).toBe(1)
+  expect(stderr).toContain(message)
+  await expect(readFile(path.join(cwd, 'data/cluster.yaml'))).rejects.toThrow('ENOENT')
+})

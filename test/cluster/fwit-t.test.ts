@@ -47,7 +47,7 @@ test('a temporary cluster keeps every promise, and leaves no files', async () =>
   const unchecked = promises.filter(({ checked }) => checked === 0).map(({ name }) => name)
   expect(unchecked).toEqual(['recovery'])
   expect(await readdir(directory)).toEqual([])
-}, 120_000)
+})
 
 test('it also keeps them while its nodes are killed, paused and disconnected', async () => {
   const { child, summary } = start('--duration', '12s', '--chaos')
@@ -55,7 +55,7 @@ test('it also keeps them while its nodes are killed, paused and disconnected', a
   expect({ kept, violations, code: await exitCode(child) }).toEqual({ kept: true, violations: [], code: 0 })
   expect(Object.keys(faults)).not.toEqual([])
   expect(await readdir(directory)).toEqual([])
-}, 180_000)
+})
 
 test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no entities behind', async () => {
   const cluster = await ProcessCluster.running(1, { hasRedis: true })
@@ -81,4 +81,4 @@ test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no 
   } finally {
     await cluster.destroy()
   }
-}, 120_000)
+})

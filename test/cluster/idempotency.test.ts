@@ -10,27 +10,23 @@ const BUMPS_PER_CLIENT = 60
 let cluster: ProcessCluster
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 function bump(nodeId: string, key: string, idempotencyKey: string): Promise<Answer> {
   const headers = { 'Idempotency-Key': idempotencyKey }
-  return cluster.call(nodeId, '/db/api/v1/bump', { body: { key, value: '1' }, headers, timeoutMs: 3_000 })
+  return cluster.call(nodeId, '/db/api/v1/bump', { body: { key, value: '1' }, headers })
 }
 
 /** Repeats a bump through one node after the other until it succeeds. Returns the new number. */
 function bumpUntilKnown(key: string, first: number): Promise<number> {
   const idempotencyKey = newIdempotencyKey(Date.now())
   let attempt = first
-  return eventually(
-    'the bump succeeds',
-    async () => {
-      const nodeId = cluster.nodeIds[attempt++ % cluster.nodeIds.length] ?? ''
-      const answer = await bump(nodeId, key, idempotencyKey).catch(() => null)
-      return answer?.status === 200 ? Number((answer.json() as { readonly data: string }).data) : undefined
-    },
-    { timeoutMs: 20_000 },
-  )
+  return eventually('the bump succeeds', async () => {
+    const nodeId = cluster.nodeIds[attempt++ % cluster.nodeIds.length] ?? ''
+    const answer = await bump(nodeId, key, idempotencyKey).catch(() => null)
+    return answer?.status === 200 ? Number((answer.json() as { readonly data: string }).data) : undefined
+  })
 }
 
 test('duplicates that arrive at all nodes at the same time are applied once', async () => {
@@ -55,7 +51,7 @@ test('every bump counts exactly once, although the leader is killed and clients 
   const expected = Array.from({ length: CLIENTS * BUMPS_PER_CLIENT }, (_, at) => at + 1)
   expect(numbers.toSorted((one, other) => one - other)).toEqual(expected)
   await cluster.ready()
-}, 60_000)
+})
 
 test('a write is still known after all nodes were killed and restarted', async () => {
   const idempotencyKey = newIdempotencyKey(Date.now())
@@ -67,4 +63,4 @@ test('a write is still known after all nodes were killed and restarted', async (
     const again = await bump(nodeId, 'kept', idempotencyKey)
     expect([again.text, again.headers['x-insi-revision']]).toEqual([first.text, first.headers['x-insi-revision']])
   }
-}, 60_000)
+})

@@ -37,14 +37,14 @@ test('--help shows every flag and examples', async () => {
   }
   expect(stdout).toContain('Examples:')
   expect(stdout).not.toContain('--supervised')
-}, 30_000)
+})
 
 test('--version prints the version of the package', async () => {
   const { version } = JSON.parse(await readFile(path.resolve(import.meta.dirname, '../../package.json'), 'utf8')) as {
     version: string
   }
   expect(await run('--version')).toEqual({ code: 0, stdout: `${version}\n`, stderr: '' })
-}, 30_000)
+})
 
 test.each([
   [['--config', 'three.yaml'], 'either --host or --as NODE'],
@@ -52,16 +52,12 @@ test.each([
   [['--nope'], "unknown option '--nope'"],
   [['--set', 'nonsense', '--host'], 'Use the format NAME=VALUE'],
   [['--host', '--init', '0.0.0.0:80'], 'Use an address without a port'],
-])(
-  '%j prints the usage',
-  async (words, message) => {
-    const { code, stdout, stderr } = await run(...words)
-    expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
-    expect(stderr).toContain(message)
-    expect(stderr).toContain('Usage: insid [--host | --as NODE]')
-  },
-  30_000,
-)
+])('%j prints the usage', async (words, message) => {
+  const { code, stdout, stderr } = await run(...words)
+  expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
+  expect(stderr).toContain(message)
+  expect(stderr).toContain('Usage: insid [--host | --as NODE]')
+})
 
 test('--new-cfg writes a valid private file, and never overwrites an existing one', async () => {
   const written = await run('-new-cfg=made/new.yaml')
@@ -85,7 +81,7 @@ test('--new-cfg writes a valid private file, and never overwrites an existing on
   expect(again).toMatchObject({ code: 1, stdout: '' })
   expect(again.stderr).toContain('it already exists')
   expect(await readFile(file, 'utf8')).toBe(text)
-}, 30_000)
+})
 
 test('--check reports an expired certificate', async () => {
   const { cert, key } = makeCertificate({ hosts: ['localhost'], expired: true })
@@ -99,7 +95,7 @@ test('--check reports an expired certificate', async () => {
     code: 0,
     stderr: expect.stringMatching(/expired\.crt expired on \S+, so clients reject it/),
   })
-}, 30_000)
+})
 
 test('all errors of an invalid configuration are listed, and nothing starts', async () => {
   for (const words of [['--check'], ['--host'], ['--as', 'node0']]) {
@@ -111,7 +107,7 @@ test('all errors of an invalid configuration are listed, and nothing starts', as
     expect(stderr).toContain('openssl rand -base64 32')
     expect(stderr).not.toContain('hidden-short')
   }
-}, 30_000)
+})
 
 test('a node that is not in the file is refused with a list of those that are', async () => {
   await run('--new-cfg', 'nodes.yaml')
@@ -124,7 +120,7 @@ test('a node that is not in the file is refused with a list of those that are', 
   expect(started.stderr).toContain('did you mean "node1"?')
   expect(probed).toMatchObject({ code: 1, stdout: '' })
   expect(probed.stderr).toContain('Choose one with --as: node0, node1, node2')
-}, 30_000)
+})
 
 test('the error for a port in use or an invalid data directory names the option', async () => {
   const server = createServer((socket) => socket.destroy())
@@ -150,4 +146,4 @@ test('the error for a port in use or an invalid data directory names the option'
     `insid: node0 cannot start: ${path.join(cwd, 'file', 'node0')} is not a directory.`,
   )
   expect(dead.code).toBe(1)
-}, 60_000)
+})

@@ -10,7 +10,6 @@ import { runInsid, startInsid } from './insid-process.ts'
 import type { InsidProcess } from './insid-process.ts'
 
 const SECRET = 'Zr7pQ2mTz9LwB4nRj8Yd5HsG1cXf6Ue3'
-const START_TIMEOUT_MS = 40_000
 
 let cwd: string
 const processes: InsidProcess[] = []
@@ -55,9 +54,7 @@ function statusOf(port: number, route: string): Promise<number> {
 }
 
 const ready = (port: number): Promise<boolean> =>
-  eventually(`readiness on ${port}`, async () => ((await statusOf(port, '/readyz')) === 200 ? true : undefined), {
-    timeoutMs: START_TIMEOUT_MS,
-  })
+  eventually(`readiness on ${port}`, async () => ((await statusOf(port, '/readyz')) === 200 ? true : undefined))
 
 /** Process ids of the nodes that a parent process runs, by node. */
 async function childPids(parent: InsidProcess): Promise<Map<string, number>> {
@@ -75,6 +72,7 @@ test('a single node prints its addresses, responds to health checks, and exits w
   const [privatePort = 0] = await writeCluster(1)
   const node = start('--host')
   await ready(privatePort)
+  await eventually('the banner', () => node.output.stdout.includes('Or open the console') || undefined)
   const { stdout } = node.output
   expect(stdout).toContain(`private http://127.0.0.1:${privatePort}`)
   expect(stdout).toContain('admin ensure-key myapp')
@@ -92,7 +90,7 @@ test('a single node prints its addresses, responds to health checks, and exits w
   expect(printed).not.toContain(SECRET)
   expect(printed).not.toContain(rootKeyOf(SECRET))
   for (const line of node.output.stderr.trim().split('\n')) expect(JSON.parse(line)).toHaveProperty('msg')
-}, 120_000)
+})
 
 test('a second process on the same data directory is refused, from any working directory, but not after the first was killed', async () => {
   const [privatePort = 0] = await writeCluster(1)
@@ -108,7 +106,7 @@ test('a second process on the same data directory is refused, from any working d
   await ready(privatePort)
   next.kill('SIGINT')
   expect(await next.ended).toEqual({ code: 0, signal: null })
-}, 120_000)
+})
 
 test('--host runs each node in its own process and continues when one dies', async () => {
   const privatePorts = await writeCluster(3)
@@ -130,7 +128,7 @@ test('--host runs each node in its own process and continues when one dies', asy
 
   parent.kill('SIGTERM')
   expect(await parent.ended).toEqual({ code: 1, signal: null })
-}, 120_000)
+})
 
 test('--host exits with 0 when every node did, and its nodes exit when it is killed', async () => {
   const privatePorts = await writeCluster(3)
@@ -150,7 +148,7 @@ test('--host exits with 0 when every node did, and its nodes exit when it is kil
   await Promise.all(privatePorts.map(ready))
   parent.kill('SIGINT')
   expect(await parent.ended).toEqual({ code: 0, signal: null })
-}, 120_000)
+})
 
 test('SIGUSR2 reloads the log level', async () => {
   const [privatePort = 0] = await writeCluster(1)
@@ -164,4 +162,4 @@ test('SIGUSR2 reloads the log level', async () => {
   )
   node.kill('SIGTERM')
   expect(await node.ended).toEqual({ code: 0, signal: null })
-}, 120_000)
+})

@@ -62,7 +62,7 @@ let key: string
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { hasRedis: true })
   key = await cluster.createKey()
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
@@ -134,13 +134,7 @@ test('a lock has one holder at a time, and each visit has another number', async
   ])
   for (let killed = 0; killed < 3; killed += 1) {
     const goals = all.map(({ length }) => length + HOLDS_PER_LEADER)
-    await eventually(
-      'the locks are used',
-      () => all.every(({ length }, at) => length > (goals[at] ?? 0)) || undefined,
-      {
-        timeoutMs: 60_000,
-      },
-    )
+    await eventually('the locks are used', () => all.every(({ length }, at) => length > (goals[at] ?? 0)) || undefined)
     const leader = await cluster.leader()
     await cluster.kill(leader)
     cluster.start(leader)
@@ -158,4 +152,4 @@ test('a lock has one holder at a time, and each visit has another number', async
       if (holdings === all[0]) expect(token).toBeGreaterThan(before.token)
     }
   }
-}, 240_000)
+})

@@ -22,7 +22,7 @@ let cluster: ProcessCluster
 
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 
 afterAll(() => cluster.destroy())
 
@@ -30,14 +30,10 @@ const step = (nodeId: string, action: string, body: Record<string, unknown>): Pr
   cluster.call(nodeId, `/db/api/v1/cluster/${action}`, { body, private: true })
 
 async function until(nodeId: string, what: string, isSo: (status: ClusterStatus) => boolean): Promise<ClusterStatus> {
-  return eventually(
-    what,
-    async () => {
-      const status = await cluster.status(nodeId)
-      return isSo(status) ? status : undefined
-    },
-    { timeoutMs: 20_000 },
-  )
+  return eventually(what, async () => {
+    const status = await cluster.status(nodeId)
+    return isSo(status) ? status : undefined
+  })
 }
 
 const codeOf = (answer: Answer): string => (answer.json() as { error_type: string }).error_type
@@ -107,14 +103,14 @@ test('join succeeds immediately for a voter, and is refused for an unreachable n
     private: true,
   })
   expect([unknown.status, codeOf(unknown)]).toEqual([500, 'JOIN_FAILED'])
-}, 30_000)
+})
 
 test('the leave gate moves the leadership away, and allows the next node to leave only if enough remain', async () => {
   const { leader, followers } = await followersAndLeader()
   const leave = async (nodeId: string, timeoutMs: number): Promise<{ safe: boolean; leader: string }> =>
     (await step(nodeId, 'leave-gate', { timeout_ms: timeoutMs })).json() as { safe: boolean; leader: string }
   // The new leader has to hear from the others first.
-  const first = await leave(leader, 5_000)
+  const first = await leave(leader, 30_000)
   expect(first.safe).toBe(true)
   expect(first.leader).not.toBe(leader)
   const [second] = followers.filter((nodeId) => nodeId !== first.leader)
@@ -126,7 +122,7 @@ test('nodes that all want to leave do not pass the leadership around while they 
   const { term } = await cluster.status(leader)
   await Promise.all([leader, ...followers].map((nodeId) => step(nodeId, 'leave-gate', { timeout_ms: 3_000 })))
   expect((await cluster.status(leader)).term - term).toBeLessThanOrEqual(3)
-}, 30_000)
+})
 
 test('a removal that would lose the quorum is refused, and a dead node can be removed', async () => {
   const { leader, followers } = await followersAndLeader()
@@ -151,7 +147,7 @@ test('a removal that would lose the quorum is refused, and a dead node can be re
   await until(leader, 'it votes again', ({ quorum }) => quorum.voters === 3 && quorum.active === 3)
   await cluster.ready([dead])
   expect(await cluster.get(dead, 'after-removal')).toBe('x')
-}, 60_000)
+})
 
 test('a node that has lost its data directory returns with a new incarnation', async () => {
   const { leader, followers } = await followersAndLeader()
@@ -165,7 +161,7 @@ test('a node that has lost its data directory returns with a new incarnation', a
   )
   expect(after.members.filter((member) => member.node_id === wiped)).toHaveLength(1)
   expect(after.members).toHaveLength(3)
-}, 60_000)
+})
 
 test('without a quorum the status still works, and a change does not', async () => {
   const { leader, followers } = await followersAndLeader()
@@ -174,4 +170,4 @@ test('without a quorum the status still works, and a change does not', async () 
   expect(status).toMatchObject({ state: 'no_quorum', quorum: { voters: 3, active: null, margin: null } })
   const refused = await step(leader, 'remove', { node_id: followers[0] })
   expect([refused.status, codeOf(refused)]).toEqual([503, 'NO_LEADER'])
-}, 30_000)
+})

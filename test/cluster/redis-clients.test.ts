@@ -121,7 +121,7 @@ test('no acknowledged write is lost, and no read is outdated, while nodes are ki
     await connect(1).publish('news:a', 'hello')
     return received.has('hello') || undefined
   })
-}, 180_000)
+})
 
 test('a SCAN can continue on another node, and PUBSUB counts the subscribers of all nodes', async () => {
   const nodes = [connect(0), connect(1), connect(2)] as const

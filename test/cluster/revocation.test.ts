@@ -9,7 +9,7 @@ const CONFIRMED_MS_MAX = 1_500
 let cluster: ProcessCluster
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const post = (nodeId: string, route: string, body: unknown, token = cluster.rootKey): Promise<Answer> =>
@@ -40,7 +40,7 @@ test('a deletion that reaches all nodes is acknowledged immediately', async () =
     for (const nodeId of cluster.nodeIds) expect((await ping(nodeId, token)).status).toBe(401)
     return deletedMs < CONFIRMED_MS_MAX ? true : undefined
   })
-}, 30_000)
+})
 
 test('signing out of the console ends the session on every node', async () => {
   const session = '/db/api/v1/console/session'
@@ -60,31 +60,25 @@ test('signing out of the console ends the session on every node', async () => {
 })
 
 describe('while a node is frozen', () => {
-  test.each(['key', 'alias'])(
-    'it refuses a deleted %s from the moment it resumes',
-    async (kind) => {
-      const leader = await cluster.leader()
-      const [asked = '', still = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
-      const owner = await cluster.createKey('tenant', asked)
-      const alias = await createAlias(asked, owner)
-      const revoked = kind === 'key' ? [owner, alias] : [alias]
-      for (const token of revoked) expect((await ping(still, token)).status).toBe(200)
-      cluster.process(still)?.kill('SIGSTOP')
-      await takenMs(() =>
-        kind === 'key'
-          ? post(asked, 'admin/api/delete', { key: owner })
-          : post(asked, 'alias/delete', { alias }, owner),
-      )
-      // They wait in the node's socket, ahead of anything that the other nodes have to tell it.
-      const answers = revoked.flatMap((token) =>
-        LOCAL_REQUESTS.map((route) => cluster.call(still, `/db/api/v1/${route}`, { token })),
-      )
-      expect((await ping(asked, cluster.rootKey)).status).toBe(200)
-      cluster.process(still)?.kill('SIGCONT')
-      expect((await Promise.all(answers)).map(({ status }) => status)).toEqual(answers.map(() => 401))
-    },
-    30_000,
-  )
+  test.each(['key', 'alias'])('it refuses a deleted %s from the moment it resumes', async (kind) => {
+    const leader = await cluster.leader()
+    const [asked = '', still = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
+    const owner = await cluster.createKey('tenant', asked)
+    const alias = await createAlias(asked, owner)
+    const revoked = kind === 'key' ? [owner, alias] : [alias]
+    for (const token of revoked) expect((await ping(still, token)).status).toBe(200)
+    cluster.process(still)?.kill('SIGSTOP')
+    await takenMs(() =>
+      kind === 'key' ? post(asked, 'admin/api/delete', { key: owner }) : post(asked, 'alias/delete', { alias }, owner),
+    )
+    // They wait in the node's socket, ahead of anything that the other nodes have to tell it.
+    const answers = revoked.flatMap((token) =>
+      LOCAL_REQUESTS.map((route) => cluster.call(still, `/db/api/v1/${route}`, { token })),
+    )
+    expect((await ping(asked, cluster.rootKey)).status).toBe(200)
+    cluster.process(still)?.kill('SIGCONT')
+    expect((await Promise.all(answers)).map(({ status }) => status)).toEqual(answers.map(() => 401))
+  })
 })
 
 test('a node that hears from no leader stops accepting tenant keys after a while, and says that it cannot verify them', async () => {
@@ -106,4 +100,4 @@ test('a node that hears from no leader stops accepting tenant keys after a while
   await eventually('it accepts the key again', async () =>
     (await ping(alone, token)).status === 200 ? true : undefined,
   )
-}, 60_000)
+})

@@ -6,7 +6,6 @@ import { ProcessCluster, type ClusterLayout, type ClusterStatus } from '../suppo
 
 /** Acknowledged writes between two changes, so that each change happens under load. */
 const WRITES_BETWEEN = 50
-const STEP_TIMEOUT_MS = 30_000
 
 /** The configuration of the first `nodeCount` nodes. */
 function render(layout: ClusterLayout, nodeCount: number): string {
@@ -24,7 +23,7 @@ beforeAll(async () => {
   cluster = await ProcessCluster.create({ nodeCount: 5, render: (layout) => render(layout, 1) })
   cluster.start('node0')
   await cluster.ready(['node0'])
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 /** Runs insic with the root key; fails with its output if it exits with anything but 0. */
@@ -34,36 +33,26 @@ async function insic(...words: string[]): Promise<void> {
 }
 
 async function lead(nodeId: string): Promise<void> {
-  await eventually(`${nodeId} has led`, () => insic('cluster', 'transfer', nodeId).then(() => true), {
-    timeoutMs: STEP_TIMEOUT_MS,
-  })
+  await eventually(`${nodeId} has led`, () => insic('cluster', 'transfer', nodeId).then(() => true))
 }
 
 /** On a busy machine there may be an election in between: the current leader then hands over first. */
 async function remove(nodeId: string): Promise<void> {
-  await eventually(
-    `${nodeId} is removed`,
-    async () => {
-      const { leader, members } = await cluster.status('node0')
-      if (leader !== null && !members.some((member) => member.node_id === nodeId)) return true
-      await (leader === nodeId ? insic('cluster', 'transfer', 'node0') : insic('cluster', 'remove', nodeId))
-      return undefined
-    },
-    { timeoutMs: STEP_TIMEOUT_MS },
-  )
+  await eventually(`${nodeId} is removed`, async () => {
+    const { leader, members } = await cluster.status('node0')
+    if (leader !== null && !members.some((member) => member.node_id === nodeId)) return true
+    await (leader === nodeId ? insic('cluster', 'transfer', 'node0') : insic('cluster', 'remove', nodeId))
+    return undefined
+  })
 }
 
 /** Waits until exactly these nodes vote and the leader hears from all of them. */
 async function untilVoters(nodeIds: readonly string[]): Promise<ClusterStatus> {
-  return eventually(
-    `the voters are ${nodeIds.join(', ')}`,
-    async () => {
-      const status = await cluster.status('node0')
-      const voters = status.members.filter(({ role }) => role === 'voter').map(({ node_id: id }) => id)
-      return status.state === 'ok' && status.settled && voters.sort().join() === nodeIds.join() ? status : undefined
-    },
-    { timeoutMs: STEP_TIMEOUT_MS },
-  )
+  return eventually(`the voters are ${nodeIds.join(', ')}`, async () => {
+    const status = await cluster.status('node0')
+    const voters = status.members.filter(({ role }) => role === 'voter').map(({ node_id: id }) => id)
+    return status.state === 'ok' && status.settled && voters.sort().join() === nodeIds.join() ? status : undefined
+  })
 }
 
 test('scaling to 1, 3, 5, 3 and 1 members under load loses no acknowledged write', async () => {
@@ -76,14 +65,12 @@ test('scaling to 1, 3, 5, 3 and 1 members under load loses no acknowledged write
   }
   expect(writer.acknowledgedCount).toBeGreaterThan(6 * WRITES_BETWEEN)
   expect(await writer.lost([() => cluster.publicUrl('node0')])).toEqual([])
-}, 120_000)
+})
 
 async function scale(writer: AcknowledgedWriter): Promise<void> {
   const moreWrites = async (): Promise<void> => {
     const before = writer.acknowledgedCount
-    await eventually('writes go on', () => (writer.acknowledgedCount >= before + WRITES_BETWEEN ? true : undefined), {
-      timeoutMs: STEP_TIMEOUT_MS,
-    })
+    await eventually('writes go on', () => (writer.acknowledgedCount >= before + WRITES_BETWEEN ? true : undefined))
   }
   await moreWrites()
 
@@ -94,10 +81,8 @@ async function scale(writer: AcknowledgedWriter): Promise<void> {
 
   for (const nodeId of ['node3', 'node4']) cluster.start(nodeId)
   for (const nodeId of ['node3', 'node4']) {
-    await eventually(
-      `${nodeId} listens`,
-      async () => ((await cluster.call(nodeId, '/livez', { private: true })).status === 200 ? true : undefined),
-      { timeoutMs: STEP_TIMEOUT_MS },
+    await eventually(`${nodeId} listens`, async () =>
+      (await cluster.call(nodeId, '/livez', { private: true })).status === 200 ? true : undefined,
     )
     await insic('join', 'node0', nodeId)
   }

@@ -25,7 +25,7 @@ beforeAll(async () => {
     await (await openSocket(`${subscribe}?topic=canary&token=${one}`)).close()
   }
   secrets = Object.entries({ token, alias, rootKey: cluster.rootKey, secret: cluster.layout.secret })
-}, 60_000)
+})
 
 afterAll(() => cluster.destroy())
 

@@ -10,7 +10,7 @@ let backups: string
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
   backups = await mkdtemp(path.join(tmpdir(), 'insi-backups-'))
-}, 60_000)
+})
 afterAll(async () => {
   await cluster.destroy()
   await rm(backups, { recursive: true, force: true })
@@ -30,4 +30,4 @@ test('a restored node is not ready while most nodes still serve the former clust
     return answer.status === 503 && /node1 and node2 have data from/.test(answer.text) ? true : undefined
   })
   expect((await cluster.set('node1', 'who', 'former still')).status).toBe(200)
-}, 90_000)
+})

@@ -23,7 +23,7 @@ beforeAll(async () => {
   })
   cluster.startAll()
   await cluster.ready()
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 beforeEach(async () => {
   token = await cluster.createKey()
@@ -96,4 +96,4 @@ test('a node that received a snapshot ends its watches and the streams of delete
   await post(leader, 'set', { key: 'k', value: 'after' })
   expect((await take(again, 1))[0]?.changes).toEqual([{ key: 'k', value: 'after', expires_at: null }])
   await Promise.all([again, subscriber].map((reader) => reader.close()))
-}, 60_000)
+})

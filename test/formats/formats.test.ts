@@ -20,7 +20,7 @@ import type { Reading } from './content.ts'
 
 /** So that this release removes nothing before it has been compared. */
 const RETAIN = 'events: { retain: 87600h }\naudit: { retain: 87600h }\n'
-const TEST_TIMEOUT_MS = 60_000
+const TEST_TIMEOUT_MS = 300_000
 
 const COMMITS = (await readdir(import.meta.dirname, { withFileTypes: true }))
   .filter((entry) => entry.isDirectory())

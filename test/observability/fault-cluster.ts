@@ -60,6 +60,7 @@ export class FaultCluster {
     const cluster = await ProcessCluster.create({
       nodeCount: NODE_IDS.length,
       namePrefix: 'insi-',
+      electionTimeout: '300ms',
       render: (layout) => render(layout, network),
     })
     for (const { id, raftPort } of cluster.layout.nodes) network.setTarget(id, raftPort)

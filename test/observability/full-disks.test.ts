@@ -71,7 +71,7 @@ const takesData = (): Promise<true> =>
   )
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.create({ nodeCount: 3 })
+  cluster = await ProcessCluster.create({ nodeCount: 3, electionTimeout: '300ms' })
   for (const nodeId of cluster.nodeIds) {
     const file = path.join(cluster.layout.home, `${nodeId}.disk`)
     disks.push(await StallableDisk.mount(file, cluster.dataOf(nodeId), DISK_MIB))

@@ -51,6 +51,7 @@ export class ScrapedCluster {
       nodeCount,
       namePrefix: `${RELEASE}-`,
       hasRedis: true,
+      electionTimeout: '300ms',
       extraYaml: `metrics: { entities: true }\n${extraYaml}`,
     })
     let prometheus: Prometheus | undefined

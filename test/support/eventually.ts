@@ -1,6 +1,7 @@
 // Waits for a condition instead of sleeping for a fixed time.
 
 const POLL_INTERVAL_MS = 25
+export const WAIT_MS_MAX = Number(process.env['WAIT_MS_MAX'] ?? 25_000)
 
 /** Calls `check` until it returns a value other than undefined. Fails with its last error if that takes too long. */
 export async function eventually<T>(
@@ -8,7 +9,7 @@ export async function eventually<T>(
   check: () => Promise<T | undefined> | T | undefined,
   options: { readonly timeoutMs?: number; readonly pollMs?: number } = {},
 ): Promise<T> {
-  const { timeoutMs = 25_000, pollMs = POLL_INTERVAL_MS } = options
+  const { timeoutMs = WAIT_MS_MAX, pollMs = POLL_INTERVAL_MS } = options
   const end = performance.now() + timeoutMs
   let last: unknown
   for (;;) {

@@ -24,7 +24,7 @@ let backups: string
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { hasRedis: true })
   backups = await mkdtemp(path.join(tmpdir(), 'insi-backups-'))
-}, 60_000)
+})
 afterAll(async () => {
   await cluster.destroy()
   await rm(backups, { recursive: true, force: true })
@@ -96,10 +96,8 @@ async function expectTenantBegins(tenantKey: string, { alias }: { readonly alias
   await eventually('the key has expired', async () =>
     (await get('get?key=brief', tenantKey)).status === 404 ? true : undefined,
   )
-  const again = await eventually(
-    'the slot is free',
-    async () => openSocket(subscription(), { headers: { authorization: alias } }).catch(() => undefined),
-    { timeoutMs: 20_000 },
+  const again = await eventually('the slot is free', async () =>
+    openSocket(subscription(), { headers: { authorization: alias } }).catch(() => undefined),
   )
   await again.close()
 }
@@ -215,7 +213,7 @@ test('a backup contains everything acknowledged before it, and three nodes can s
   await expectTenantBegins(tenantKey, tenant)
   expect((await cluster.set('node2', 'after', 'the restore')).status).toBe(200)
   expect(await cluster.get('node0', 'after')).toBe('the restore')
-}, 120_000)
+})
 
 test('an incomplete backup is refused, and no node starts from what it left behind', async () => {
   const [name = ''] = await readdir(backups)
@@ -266,7 +264,7 @@ test('an incomplete backup is refused, and no node starts from what it left behi
   await rm(cluster.dataOf('node2'), { recursive: true })
   cluster.start('node2')
   await cluster.ready(['node2'])
-}, 60_000)
+})
 
 test.each(['SIGTERM', 'SIGINT'] as const)(
   'a backup interrupted by %s does not count as complete, and a drill leaves nothing behind',
@@ -297,7 +295,6 @@ test.each(['SIGTERM', 'SIGINT'] as const)(
     expect(await restore.ended).toEqual({ code: null, signal })
     await rm(scratch, { recursive: true })
   },
-  30_000,
 )
 
 test('only the configured number of backups of a cluster is kept, and those of other clusters stay', async () => {
@@ -340,7 +337,7 @@ test('only the configured number of backups of a cluster is kept, and those of o
   expect(await cluster.insic('--root', 'cluster', 'backup', '--keep', '1', backups)).toMatchObject({ code: 0 })
   const [newest = ''] = (await readdir(backups)).filter((name) => name !== foreign)
   expect(newest > future).toBe(true)
-}, 60_000)
+})
 
 test('a backup requires the root key, and a node serves one at a time', async () => {
   expect(await statusOf(await openBackup('node0', 'insi_nobody'))).toBe(401)
@@ -356,4 +353,4 @@ test('a backup requires the root key, and a node serves one at a time', async ()
   await eventually('one that went away is forgotten', async () =>
     (await statusOf(await openBackup('node0', cluster.rootKey))) === 200 ? true : undefined,
   )
-}, 30_000)
+})

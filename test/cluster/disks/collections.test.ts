@@ -8,7 +8,7 @@ beforeAll(async () => {
   const extraYaml = 'raft: { logEntriesMax: 100, logRetainedEntries: 0 }\n'
   cluster = await ProcessCluster.running(3, { hasRedis: true, extraYaml })
   await storeCollections(await cluster.redis('node0'))
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 async function restartAll(signal: NodeJS.Signals): Promise<void> {
@@ -40,12 +40,12 @@ test('a follower installs a snapshot while a thread has its store open, and then
   await cluster.ready()
   expect(await reader.line('LRANGE later 0 -1')).toEqual(MEMBERS)
   await expectCollections(reader)
-}, 90_000)
+})
 
 test('all nodes have them after they were stopped in an orderly way, also in the cache', async () => {
   await restartAll('SIGTERM')
   await Promise.all(cluster.nodeIds.map(async (nodeId) => expectCollections(await cluster.redis(nodeId))))
-}, 90_000)
+})
 
 test('after all nodes were killed, durable ones are whole, and the pages of a deleted one are still removed', async () => {
   expect(await (await cluster.redis('node0')).line('DEL later')).toBe(1)
@@ -53,4 +53,4 @@ test('after all nodes were killed, durable ones are whole, and the pages of a de
   const client = await cluster.redis('node1')
   await expectCollections(client, [0])
   await eventually('the pages are gone', async () => (await strayBytes(client)) === 0 || undefined)
-}, 90_000)
+})

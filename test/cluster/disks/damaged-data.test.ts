@@ -8,7 +8,6 @@ import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
-const STEP_TIMEOUT_MS = 30_000
 const KEYS = Array.from({ length: 50 }, (_, number) => `key-${number}`)
 
 let cluster: ProcessCluster
@@ -19,7 +18,7 @@ beforeAll(async () => {
   cluster.startAll()
   await cluster.ready()
   for (const key of KEYS) expect((await cluster.set('node0', key, key)).status).toBe(200)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const otherThan = (nodeId: string): string =>
@@ -67,22 +66,16 @@ async function garble(file: string): Promise<void> {
 
 /** The node has recovered, and its vote counts: with a third one dead, the two remaining nodes are needed for every write. */
 async function expectWhole(nodeId: string): Promise<void> {
-  await cluster.ready([nodeId], STEP_TIMEOUT_MS)
+  await cluster.ready([nodeId])
   const setAside = cluster.dataOf(nodeId, 'set-aside')
-  await eventually('what was set aside is deleted', async () => ((await exists(setAside)) ? undefined : true), {
-    timeoutMs: STEP_TIMEOUT_MS,
-  })
+  await eventually('what was set aside is deleted', async () => ((await exists(setAside)) ? undefined : true))
   // A node is ready before it has applied the newest entries, but a linearizable read waits for them.
   await cluster.get(nodeId, 'key-0')
   for (const key of KEYS) expect(await cluster.get(nodeId, key, '&consistency=local')).toBe(key)
   const other = otherThan(nodeId)
   await cluster.kill(other)
-  await eventually(
-    'writes go on',
-    async () => ((await cluster.set(nodeId, 'after', nodeId)).status === 200 ? true : undefined),
-    {
-      timeoutMs: STEP_TIMEOUT_MS,
-    },
+  await eventually('writes go on', async () =>
+    (await cluster.set(nodeId, 'after', nodeId)).status === 200 ? true : undefined,
   )
   for (const key of KEYS) expect(await cluster.get(nodeId, key)).toBe(key)
   cluster.start(other)
@@ -91,10 +84,8 @@ async function expectWhole(nodeId: string): Promise<void> {
 
 /** The node serves requests as its former member until it learns that it has been replaced. */
 async function becomesNewMember(nodeId: string, formerId: string): Promise<void> {
-  await eventually(
-    `${nodeId} is a new member`,
-    async () => ((await memberIdOf(nodeId)) === formerId ? undefined : true),
-    { timeoutMs: STEP_TIMEOUT_MS },
+  await eventually(`${nodeId} is a new member`, async () =>
+    (await memberIdOf(nodeId)) === formerId ? undefined : true,
   )
   await expectWhole(nodeId)
 }
@@ -108,7 +99,7 @@ test('with a corrupted log the node becomes a new member', async () => {
   cluster.start(node)
   await becomesNewMember(node, before)
   expect(cluster.output(node)).toContain('rejoin its cluster as a new member')
-}, 90_000)
+})
 
 test('without its identity the node becomes a new member', async () => {
   const node = await aFollower()
@@ -117,7 +108,7 @@ test('without its identity the node becomes a new member', async () => {
   await rm(cluster.dataOf(node, 'identity.json'))
   cluster.start(node)
   await becomesNewMember(node, before)
-}, 90_000)
+})
 
 test.each(['deleted', 'garbled'])(
   'a state that was %s is rebuilt, and the node remains the same member',
@@ -132,7 +123,6 @@ test.each(['deleted', 'garbled'])(
     await expectWhole(node)
     expect(await memberIdOf(node)).toBe(before)
   },
-  90_000,
 )
 
 test('a state that was lost after the log was truncated comes from the leader, and the node remains the same member', async () => {
@@ -145,7 +135,7 @@ test('a state that was lost after the log was truncated comes from the leader, a
   await expectWhole(node)
   expect(await memberIdOf(node)).toBe(before)
   expect(cluster.output(node)).toMatch(/the state of this member is missing.*[^]*installed a snapshot/)
-}, 90_000)
+})
 
 test('a damaged record that cannot be reconstructed reliably comes from the other nodes', async () => {
   const node = await aFollower()
@@ -159,7 +149,7 @@ test('a damaged record that cannot be reconstructed reliably comes from the othe
   cluster.start(node)
   await expectWhole(node)
   expect(cluster.output(node)).toContain('It was set aside and will be rebuilt')
-}, 90_000)
+})
 
 /** Replaces the node's current disk with a copy that was made before `during` ran. */
 async function goBack(node: string, during: () => Promise<void>): Promise<void> {
@@ -183,7 +173,7 @@ test('a follower that returns with the disk of an earlier start is replaced, and
   })
   await becomesNewMember(node, before)
   for (const key of KEYS) expect(await cluster.get(node, `later-${key}`)).toBe(key)
-}, 90_000)
+})
 
 test('a follower that returns with a copy of its running disk is replaced by the leader that it had responded to', async () => {
   const node = await aFollower()
@@ -197,4 +187,4 @@ test('a follower that returns with a copy of its running disk is replaced by the
   })
   await becomesNewMember(node, before)
   for (const key of KEYS) expect(await cluster.get(node, `snapshot-${key}`)).toBe(key)
-}, 90_000)
+})

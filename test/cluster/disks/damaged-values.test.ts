@@ -11,7 +11,6 @@ import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 const KEYS = Array.from({ length: 200 }, (_, number) => `key-${String(number).padStart(3, '0')}`)
 /** Incompressible, so it is stored in the table as it is. */
 const LARGE = randomBytes(6_000).toString('base64')
-const STEP_TIMEOUT_MS = 60_000
 
 let cluster: ProcessCluster
 beforeAll(async () => {
@@ -22,7 +21,7 @@ beforeAll(async () => {
   await cluster.ready()
   for (const key of KEYS) expect((await cluster.set('node0', key, `value of ${key}`)).status).toBe(200)
   expect((await cluster.set('node0', 'large', LARGE)).status).toBe(200)
-}, STEP_TIMEOUT_MS)
+})
 afterAll(() => cluster.destroy())
 
 const stateDirectory = (): string => cluster.dataOf('node0', 'state')
@@ -48,112 +47,92 @@ async function expectOthers(): Promise<void> {
   for (const key of KEYS.slice(1)) expect(await cluster.get('node0', key)).toBe(`value of ${key}`)
 }
 
-test(
-  'if a value is damaged in a table, only that value is lost',
-  async () => {
-    await cluster.end('node0', 'SIGTERM')
-    // Flush everything to tables.
-    await withStore((stores) => stores.current().batch([], { sync: true }))
-    const generation = path.join(stateDirectory(), 'generation-000001')
-    const tables = (await readdir(generation)).filter((name) => name.endsWith('.ldb'))
-    for (const name of tables) {
-      const bytes = await readFile(path.join(generation, name))
-      const at = bytes.indexOf(LARGE.slice(1_000, 1_100))
-      if (at < 0) continue
-      bytes.fill('#', at, at + 64)
-      await writeFile(path.join(generation, name), bytes)
-    }
-    await restart()
-    await expectLost('large')
-    await expectOthers()
-    expect(await cluster.get('node0', KEYS[0] ?? '')).toBe(`value of ${KEYS[0]}`)
-    expect(await readFile(cluster.dataOf('node0', 'lost.txt'), 'utf8')).toContain("'large'")
-  },
-  STEP_TIMEOUT_MS,
-)
+test('if a value is damaged in a table, only that value is lost', async () => {
+  await cluster.end('node0', 'SIGTERM')
+  // Flush everything to tables.
+  await withStore((stores) => stores.current().batch([], { sync: true }))
+  const generation = path.join(stateDirectory(), 'generation-000001')
+  const tables = (await readdir(generation)).filter((name) => name.endsWith('.ldb'))
+  for (const name of tables) {
+    const bytes = await readFile(path.join(generation, name))
+    const at = bytes.indexOf(LARGE.slice(1_000, 1_100))
+    if (at < 0) continue
+    bytes.fill('#', at, at + 64)
+    await writeFile(path.join(generation, name), bytes)
+  }
+  await restart()
+  await expectLost('large')
+  await expectOthers()
+  expect(await cluster.get('node0', KEYS[0] ?? '')).toBe(`value of ${KEYS[0]}`)
+  expect(await readFile(cluster.dataOf('node0', 'lost.txt'), 'utf8')).toContain("'large'")
+})
 
-test(
-  'damage that is discovered when a value is read makes the node repair itself',
-  async () => {
-    await cluster.end('node0', 'SIGTERM')
-    await withStore(async (stores) => {
-      const key = dataKey(PREFIXES.value, 0, Buffer.from(KEYS[0] ?? ''))
-      const value = Buffer.from(must(stores.current().get(key), 'the value is there'))
-      value[value.length - 1] = must(value.at(-1), 'the value is not empty') ^ 1
-      await stores.current().batch([{ type: 'put', key, value }], { sync: true })
-    })
-    await restart()
-    expect((await cluster.call('node0', `/db/api/v1/get?key=${KEYS[0]}`)).status).toBe(500)
-    await eventually(
-      'the node has repaired itself',
-      async () => {
-        const answer = await cluster.call('node0', `/db/api/v1/get?key=${KEYS[0]}`).catch(() => undefined)
-        return answer?.status === 410 ? true : undefined
-      },
-      { timeoutMs: STEP_TIMEOUT_MS },
-    )
-    await expectOthers()
-    const verbose = await cluster.call('node0', '/readyz?verbose', { private: true })
-    expect(verbose.text).toContain('2 damaged values are lost')
-    const metrics = await cluster.call('node0', '/metrics', { private: true })
-    expect(metrics.text).toContain('insi_state_lost_values 2\n')
-  },
-  STEP_TIMEOUT_MS,
-)
+test('damage that is discovered when a value is read makes the node repair itself', async () => {
+  await cluster.end('node0', 'SIGTERM')
+  await withStore(async (stores) => {
+    const key = dataKey(PREFIXES.value, 0, Buffer.from(KEYS[0] ?? ''))
+    const value = Buffer.from(must(stores.current().get(key), 'the value is there'))
+    value[value.length - 1] = must(value.at(-1), 'the value is not empty') ^ 1
+    await stores.current().batch([{ type: 'put', key, value }], { sync: true })
+  })
+  await restart()
+  expect((await cluster.call('node0', `/db/api/v1/get?key=${KEYS[0]}`)).status).toBe(500)
+  await eventually('the node has repaired itself', async () => {
+    const answer = await cluster.call('node0', `/db/api/v1/get?key=${KEYS[0]}`).catch(() => undefined)
+    return answer?.status === 410 ? true : undefined
+  })
+  await expectOthers()
+  const verbose = await cluster.call('node0', '/readyz?verbose', { private: true })
+  expect(verbose.text).toContain('2 damaged values are lost')
+  const metrics = await cluster.call('node0', '/metrics', { private: true })
+  expect(metrics.text).toContain('insi_state_lost_values 2\n')
+})
 
-test(
-  'a backup reports what it lacks, and the lost values can be written again before and after a restore',
-  async () => {
-    expect((await cluster.set('node0', 'large', 'small now')).status).toBe(200)
-    const upload = { method: 'PUT', body: 'the content' }
-    expect((await cluster.call('node0', '/db/api/v1/blob/set?key=photo', upload)).status).toBe(200)
-    await eventually('the file has its name', async () => {
-      const names = await readdir(cluster.dataOf('node0', path.join('blobs', 'root')))
-      return names.length === 1 || undefined
-    })
-    const contents = cluster.dataOf('node0', 'blob-content')
-    for (const name of await readdir(contents)) await rm(path.join(contents, name))
-    expect(await cluster.get('node0', 'large')).toBe('small now')
-    const file = path.join(await mkdtemp(path.join(cluster.layout.home, 'backup-')), 'backup')
-    const made = await cluster.insic('--root', 'cluster', 'backup', file)
-    expect(made).toMatchObject({ code: 0, stdout: expect.stringContaining('1 value was damaged') })
-    await cluster.end('node0', 'SIGTERM')
-    await rename(path.join(cluster.layout.home, 'data'), path.join(cluster.layout.home, 'data.old'))
-    const lacking = expect.stringContaining('the backup lacks the file photo')
-    expect(await cluster.insid('verify-backup', file)).toMatchObject({ code: 1, stderr: lacking })
-    expect(await cluster.insid('restore', '--as', 'node0', file)).toMatchObject({ code: 0, stdout: lacking })
-    await restart()
-    await expectLost(KEYS[0] ?? '')
-    await expectOthers()
-    expect((await cluster.set('node0', KEYS[0] ?? '', 'new')).status).toBe(200)
-    expect(await cluster.get('node0', KEYS[0] ?? '')).toBe('new')
-  },
-  STEP_TIMEOUT_MS,
-)
+test('a backup reports what it lacks, and the lost values can be written again before and after a restore', async () => {
+  expect((await cluster.set('node0', 'large', 'small now')).status).toBe(200)
+  const upload = { method: 'PUT', body: 'the content' }
+  expect((await cluster.call('node0', '/db/api/v1/blob/set?key=photo', upload)).status).toBe(200)
+  await eventually('the file has its name', async () => {
+    const names = await readdir(cluster.dataOf('node0', path.join('blobs', 'root')))
+    return names.length === 1 || undefined
+  })
+  const contents = cluster.dataOf('node0', 'blob-content')
+  for (const name of await readdir(contents)) await rm(path.join(contents, name))
+  expect(await cluster.get('node0', 'large')).toBe('small now')
+  const file = path.join(await mkdtemp(path.join(cluster.layout.home, 'backup-')), 'backup')
+  const made = await cluster.insic('--root', 'cluster', 'backup', file)
+  expect(made).toMatchObject({ code: 0, stdout: expect.stringContaining('1 value was damaged') })
+  await cluster.end('node0', 'SIGTERM')
+  await rename(path.join(cluster.layout.home, 'data'), path.join(cluster.layout.home, 'data.old'))
+  const lacking = expect.stringContaining('the backup lacks the file photo')
+  expect(await cluster.insid('verify-backup', file)).toMatchObject({ code: 1, stderr: lacking })
+  expect(await cluster.insid('restore', '--as', 'node0', file)).toMatchObject({ code: 0, stdout: lacking })
+  await restart()
+  await expectLost(KEYS[0] ?? '')
+  await expectOthers()
+  expect((await cluster.set('node0', KEYS[0] ?? '', 'new')).status).toBe(200)
+  expect(await cluster.get('node0', KEYS[0] ?? '')).toBe('new')
+})
 
-test(
-  'a node that would silently lose keys asks for insid repair, which lists the losses first',
-  async () => {
-    await cluster.end('node0', 'SIGTERM')
-    await withStore((stores) => stores.current().batch([], { sync: true }))
-    const generation = path.join(
-      stateDirectory(),
-      (await readFile(path.join(stateDirectory(), 'CURRENT'), 'utf8')).trim(),
-    )
-    await rm(path.join(generation, 'CURRENT'))
-    expect(await cluster.insid('--as', 'node0')).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('insid repair'),
-    })
-    const asked = await cluster.insid('repair', '--as', 'node0')
-    expect(asked).toMatchObject({ code: 1, stderr: '', stdout: expect.stringContaining('--confirm node0') })
-    expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0 })
-    expect(await cluster.insid('repair', '--as', 'node0')).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('is intact'),
-    })
-    await restart()
-    await expectOthers()
-  },
-  STEP_TIMEOUT_MS,
-)
+test('a node that would silently lose keys asks for insid repair, which lists the losses first', async () => {
+  await cluster.end('node0', 'SIGTERM')
+  await withStore((stores) => stores.current().batch([], { sync: true }))
+  const generation = path.join(
+    stateDirectory(),
+    (await readFile(path.join(stateDirectory(), 'CURRENT'), 'utf8')).trim(),
+  )
+  await rm(path.join(generation, 'CURRENT'))
+  expect(await cluster.insid('--as', 'node0')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('insid repair'),
+  })
+  const asked = await cluster.insid('repair', '--as', 'node0')
+  expect(asked).toMatchObject({ code: 1, stderr: '', stdout: expect.stringContaining('--confirm node0') })
+  expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0 })
+  expect(await cluster.insid('repair', '--as', 'node0')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('is intact'),
+  })
+  await restart()
+  await expectOthers()
+})

@@ -43,5 +43,5 @@ describe('one node', () => {
     } finally {
       await cluster.destroy()
     }
-  }, 120_000)
+  })
 })

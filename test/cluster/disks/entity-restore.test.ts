@@ -18,7 +18,7 @@ beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
   shop = await cluster.createKey('shop')
   other = await cluster.createKey('other')
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const set = async (token: string, key: string, value: string, nodeId = 'node1'): Promise<number> =>
@@ -83,9 +83,7 @@ test('an entity is restored although the first attempt died with its node, and a
   cluster.start(doomed)
   await cluster.ready()
 
-  await eventually('the interrupted restore is given up', async () => ((await isRestoring()) ? undefined : true), {
-    timeoutMs: 60_000,
-  })
+  await eventually('the interrupted restore is given up', async () => ((await isRestoring()) ? undefined : true))
   expect((await restore(survivor, saved)).status).toBe(200)
   for (const nodeId of NODES) {
     expect([await get(shop, 'item:1', nodeId), await get(shop, 'item:49', nodeId)]).toEqual(['old', 'old'])
@@ -94,4 +92,4 @@ test('an entity is restored although the first attempt died with its node, and a
   }
   const count = await stopWriting()
   expect(await get(other, `k${count - 1}`, 'node2')).toBe(String(count - 1))
-}, 180_000)
+})

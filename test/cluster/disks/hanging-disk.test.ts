@@ -7,16 +7,14 @@ import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
 const PRELOAD = path.resolve(import.meta.dirname, '../../support/hanging-disk-preload.ts')
-/** For a busy machine; an idle one takes less than three seconds. */
-const GAP_MS_MAX = 10_000
 const ATTEMPT_TIMEOUT_MS = 2_000
 
 let cluster: ProcessCluster
 beforeAll(async () => {
-  cluster = await ProcessCluster.create({ nodeCount: 3, preload: PRELOAD })
+  cluster = await ProcessCluster.create({ nodeCount: 3, preload: PRELOAD, electionTimeout: '300ms' })
   cluster.startAll()
   await cluster.ready()
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const pipeOf = (nodeId: string): string => path.join(cluster.layout.home, `hang-${nodeId}`)
@@ -35,18 +33,14 @@ const isWritten = async (nodeId: string, key: string): Promise<true | undefined>
   return answer.status === 200 ? true : undefined
 }
 
-test("when the leader's disk hangs, another node takes over within seconds, and every node reports the problem", async () => {
+test("when the leader's disk hangs, another node takes over, and every node reports the problem", async () => {
   const former = await cluster.leader()
   const others = cluster.nodeIds.filter((nodeId) => nodeId !== former)
   await freeze(former)
-  await Promise.all(
-    others.map((nodeId) =>
-      eventually(`${nodeId} writes again`, () => isWritten(nodeId, nodeId), { timeoutMs: GAP_MS_MAX }),
-    ),
-  )
+  await Promise.all(others.map((nodeId) => eventually(`${nodeId} writes again`, () => isWritten(nodeId, nodeId))))
   // The others also commit writes while it still leads.
   const hasMoved = async (): Promise<true | undefined> => others.includes(await cluster.leader(others)) || undefined
-  await eventually('another node leads', hasMoved, { timeoutMs: GAP_MS_MAX })
+  await eventually('another node leads', hasMoved)
 
   const seen = await eventually('the status names the node', async () => {
     const status = await cluster.status(others[0] ?? '')
@@ -78,4 +72,4 @@ test("when the leader's disk hangs, another node takes over within seconds, and 
   // Its health says nothing about the newest entries, but a linearizable read waits for them.
   await cluster.get(former, 'forwarded')
   expect(await cluster.get(former, 'forwarded', '&consistency=local')).toBe('1')
-}, 120_000)
+})

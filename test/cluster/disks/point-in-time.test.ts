@@ -18,7 +18,7 @@ import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { startInsid } from '../insid-process.ts'
 import type { InsidProcess } from '../insid-process.ts'
 
-const TIMEOUT_MS = 120_000
+const TIMEOUT_MS = 300_000
 const FILES = { early: randomBytes(1_000), late: randomBytes(700_000) }
 const KEY_COUNT = 5_000
 

@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 200 }, (_, number) => `key-${number}`)
 let cluster: ProcessCluster
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 const recover = (...words: string[]) => cluster.insid('recover-alone', '--as', SURVIVOR, ...words)
@@ -20,14 +20,10 @@ async function expectAllKeys(nodeId: string): Promise<void> {
 }
 
 const notReadyBecause = (reason: string) =>
-  eventually(
-    `node0 waits because ${reason}`,
-    async () => {
-      const answer = await cluster.call('node0', '/readyz', { private: true })
-      return answer.status === 503 && answer.text.includes(reason) ? answer : undefined
-    },
-    { timeoutMs: 30_000 },
-  )
+  eventually(`node0 waits because ${reason}`, async () => {
+    const answer = await cluster.call('node0', '/readyz', { private: true })
+    return answer.status === 503 && answer.text.includes(reason) ? answer : undefined
+  })
 
 /** A majority with empty disks, including the default leader, waits for the node that has the data and says why. */
 async function expectNoSecondCluster(lostCluster: string): Promise<void> {
@@ -79,7 +75,7 @@ test('a node that has lost its majority continues alone after a command that nam
   expect(status).toBe(200)
   // The lost nodes may have acknowledged writes with the next revisions.
   expect(Number(headers['x-insi-revision'])).toBeGreaterThan(2 ** 32)
-}, 120_000)
+})
 
 test('nodes with empty disks join it, and one with its old disk is kept out', async () => {
   for (const nodeId of LOST) cluster.start(nodeId)
@@ -101,4 +97,4 @@ test('nodes with empty disks join it, and one with its old disk is kept out', as
   expect((await cluster.set('node0', 'key-0', 'old')).status).toBe(503)
   expect((await cluster.set(SURVIVOR, 'key-0', 'new')).status).toBe(200)
   expect((await cluster.status('node2')).quorum).toMatchObject({ voters: 3, active: 2 })
-}, 60_000)
+})

@@ -44,7 +44,7 @@ test('clients cannot use up the file descriptors that a node needs to store data
   for (const socket of sockets) socket.destroy()
   await cluster.ready()
   expect(cluster.output('node0')).toContain('the open file limit (ulimit -n) allows fewer connections')
-}, 60_000)
+})
 
 test('a node that cannot open any more files continues by itself when it can, with everything that it confirmed', async () => {
   const child = cluster.process('node0')
@@ -65,4 +65,4 @@ test('a node that cannot open any more files continues by itself when it can, wi
   await cluster.ready()
   expect(child?.exitCode).toBeNull()
   for (const key of ['key0', ...confirmed]) expect(await cluster.get('node0', key)).toBe(VALUE)
-}, 60_000)
+})

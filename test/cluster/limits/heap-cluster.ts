@@ -30,9 +30,9 @@ export class HeapCluster {
     this.#heapMib = heapMib
   }
 
-  static async create(nodeCount: number, heapMib: number, yaml = ''): Promise<HeapCluster> {
+  static async create(nodeCount: number, heapMib: number, yaml = '', electionTimeout = '1s'): Promise<HeapCluster> {
     const preload = path.join(ROOT, 'test/support/heap-preload.ts')
-    const options = { nodeCount, hasRedis: true, preload, extraYaml: NO_RATE_LIMITS + yaml }
+    const options = { nodeCount, hasRedis: true, preload, electionTimeout, extraYaml: NO_RATE_LIMITS + yaml }
     return new HeapCluster(await ProcessCluster.create(options), heapMib)
   }
 

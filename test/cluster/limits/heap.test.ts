@@ -56,7 +56,7 @@ test(
   'followers survive a full cache with long keys, also when they receive a whole copy',
   async () => {
     // On a busy machine, the collections of such a small heap must not cause elections.
-    cluster = await HeapCluster.create(3, SMALL_HEAP_MIB, 'raft: { electionTimeout: 3s }\n')
+    cluster = await HeapCluster.create(3, SMALL_HEAP_MIB, '', '3s')
     await cluster.start()
     const leader = await cluster.nodes.leader()
     const [follower = ''] = cluster.nodes.nodeIds.filter((nodeId) => nodeId !== leader)

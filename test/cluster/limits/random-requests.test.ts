@@ -61,5 +61,5 @@ test(
       return usage.subscribers === 0 && text.includes('\ninsi_http_requests_in_flight 1\n') ? true : undefined
     })
   },
-  30_000 + CONNECTIONS * 20,
+  300_000 + CONNECTIONS * 20,
 )

@@ -2,8 +2,7 @@
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
-const LIMIT = 50
-const HAMMERED_MS = 4_000
+const LIMIT = 20
 const CLIENTS_A_NODE = 4
 /** Per client: far above the limit, without taking CPU time away from the nodes. */
 const PAUSE_MS = 20
@@ -11,7 +10,7 @@ const PAUSE_MS = 20
 let cluster: ProcessCluster
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3)
-}, 60_000)
+})
 afterAll(() => cluster.destroy())
 
 async function limitedKey(limit: number): Promise<string> {
@@ -40,52 +39,47 @@ function unansweredCounts(): Promise<number[]> {
   )
 }
 
+test('any node returns the operation rates of the cluster', async () => {
+  for (const nodeId of cluster.nodeIds) {
+    await eventually(`${nodeId} counts the requests of node1`, async () => {
+      await cluster.call('node1', '/db/api/v1/get?key=a&consistency=local')
+      const answer = await cluster.call(nodeId, '/db/api/v1/admin/metrics/ops', { private: true })
+      return (answer.json() as { op_vs: number }).op_vs > 0 || undefined
+    })
+  }
+})
+
+// That it gets hardly less is tested with a virtual clock, in test/unit/services/rate-limiter.property.test.ts.
 test.each([
   ['whose entity has a limit', limitedKey],
   ['with its own limit', slowKey],
-])(
-  'a key %s and that floods all nodes gets this limit, no more and hardly less',
-  async (_name, create) => {
-    const key = await create(LIMIT)
-    // A node only enforces a limit that it has applied, and a linearizable read waits for that.
-    for (const nodeId of cluster.nodeIds) await cluster.get(nodeId, 'a')
-    const before = await unansweredCounts()
-    const counts: Record<string, number> = {}
-    const startMs = performance.now()
-    const clients = cluster.nodeIds.flatMap((nodeId) =>
-      Array.from({ length: CLIENTS_A_NODE }, async () => {
-        while (performance.now() - startMs < HAMMERED_MS) {
-          const answer = await cluster.call(nodeId, '/db/api/v1/get?key=a&consistency=local', { token: key })
-          const outcome = `${nodeId} ${answer.status}`
-          counts[outcome] = (counts[outcome] ?? 0) + 1
-          if (answer.status === 429) expect(answer.headers['retry-after']).toBe('1')
-          await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+])('a key %s and that floods all nodes gets no more than this limit', async (_name, create) => {
+  const key = await create(LIMIT)
+  // A node only enforces a limit that it has applied, and a linearizable read waits for that.
+  for (const nodeId of cluster.nodeIds) await cluster.get(nodeId, 'a')
+  const [before, { term }] = [await unansweredCounts(), await cluster.status('node0')]
+  let [allowed, refused] = [0, 0]
+  const isEnough = (): boolean => allowed >= 4 * LIMIT && refused >= LIMIT
+  const startMs = performance.now()
+  const clients = cluster.nodeIds.flatMap((nodeId) =>
+    Array.from({ length: CLIENTS_A_NODE }, async () => {
+      while (!isEnough() && allowed < 100 * LIMIT) {
+        const { headers, status } = await cluster.call(nodeId, '/db/api/v1/get?key=a&consistency=local', { token: key })
+        if (status === 404) allowed++
+        else {
+          expect([status, headers['retry-after']]).toEqual([429, '1'])
+          refused++
         }
-      }),
-    )
-    await Promise.all(clients)
-    const seconds = (performance.now() - startMs) / 1_000
-    const total = (status: string): number =>
-      Object.entries(counts).reduce((sum, [outcome, count]) => (outcome.endsWith(status) ? sum + count : sum), 0)
-    const allowed = total('404')
-    expect(allowed + total('429')).toBe(Object.values(counts).reduce((sum, count) => sum + count, 0))
-    expect(total('429')).toBeGreaterThan(LIMIT)
-    // On a busy machine, the leader can be late. Only a node that has seen this may add its own share of the limit.
-    const aloneCount = (await unansweredCounts()).filter((count, at) => count !== before[at]).length
-    expect(allowed).toBeLessThanOrEqual((LIMIT * seconds + LIMIT) * (1 + aloneCount / cluster.nodeIds.length))
-    expect(allowed).toBeGreaterThanOrEqual(0.9 * LIMIT * (HAMMERED_MS / 1_000))
-  },
-  30_000,
-)
-
-test('any node returns the operation rates of the cluster', async () => {
-  for (const nodeId of cluster.nodeIds) {
-    await eventually(`${nodeId} returns the rates of all nodes`, async () => {
-      for (const other of cluster.nodeIds) await cluster.call(other, '/db/api/v1/get?key=a&consistency=local')
-      const answer = await cluster.call(nodeId, '/db/api/v1/admin/metrics/ops', { private: true })
-      const { op_vs: perSecond } = answer.json() as { op_vs: number }
-      // Its own requests are a third of these.
-      return perSecond >= 30 ? true : undefined
-    })
-  }
-}, 30_000)
+        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+      }
+    }),
+  )
+  await Promise.all(clients)
+  const seconds = (performance.now() - startMs) / 1_000
+  expect(isEnough()).toBe(true)
+  // On a busy machine, the leader can be late. Only a node that has seen this may add its own share of the limit.
+  const aloneCount = (await unansweredCounts()).filter((count, at) => count !== before[at]).length
+  // Each leader begins with a full burst.
+  const burstCount = 1 + (await cluster.status('node0')).term - term
+  expect(allowed).toBeLessThanOrEqual(LIMIT * (seconds + burstCount) * (1 + aloneCount / cluster.nodeIds.length))
+})

@@ -64,11 +64,9 @@ test('a follower that needs a snapshot gets it from a leader that stays in offic
   })
   await dependOn(leader, behind, other)
   const { term } = cluster.replica(leader)
-  await eventually('it has caught up', () => (cluster.installedCount(behind) > 0 ? true : undefined), {
-    timeoutMs: 20_000,
-  })
+  await eventually('it has caught up', () => (cluster.installedCount(behind) > 0 ? true : undefined))
   expect(cluster.replica(leader).term).toBe(term)
-}, 60_000)
+})
 
 test('large writes through a follower do not depose the leader', async () => {
   const leader = await cluster.formed()
@@ -78,7 +76,7 @@ test('large writes through a follower do not depose the leader', async () => {
   slowDown(BYTES_PER_SECOND)
   await write(writer)
   expect(cluster.replica(leader).term).toBe(term)
-}, 60_000)
+})
 
 test('reads do not have to wait until a follower has caught up', async () => {
   await stopCluster()
@@ -89,4 +87,4 @@ test('reads do not have to wait until a follower has caught up', async () => {
   for (let round = 0; round < 4; round++) await write(leader)
   await dependOn(leader, behind, other)
   for (let read = 0; read < 3; read++) expect(await cluster.get(leader, 'k1')).toBe(VALUE)
-}, 60_000)
+})

@@ -37,4 +37,4 @@ test('a cluster that does not respond cannot be tested', () => {
   expect(code).toBe(2)
   expect(stderr).toContain('fwit-t: The cluster is not working: ')
   expect(stderr).toContain('ECONNREFUSED')
-}, 60_000)
+})

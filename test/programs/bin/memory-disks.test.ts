@@ -48,4 +48,4 @@ test('a full disk affects only its own node, has space again afterward, and leav
       () => true,
     ),
   )
-}, 30_000)
+})

@@ -16,8 +16,6 @@ import { accept } from '../../unit/client/scripted-stream.ts'
 import type { ScriptedStream } from '../../unit/client/scripted-stream.ts'
 import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 
-const TIMEOUT_MS = 30_000
-
 let server: ScriptedServer
 
 beforeAll(async () => {
@@ -58,7 +56,7 @@ async function streaming(...words: readonly string[]): Promise<Started & { strea
   let opened: ScriptedStream | undefined
   server.script = () => accept(7, (stream) => (opened = stream))
   const started = start(words)
-  const stream = await eventually('the stream', () => opened, { timeoutMs: TIMEOUT_MS })
+  const stream = await eventually('the stream', () => opened)
   return Object.assign(started, { stream })
 }
 
@@ -96,7 +94,7 @@ test.each([['export'], ['iterate', 'entries', '', '--all']])(
     server.requests.length = 0
     const started = start(words)
     started.child.stdout?.pause()
-    await eventually('the first request', () => server.requests[0], { timeoutMs: TIMEOUT_MS })
+    await eventually('the first request', () => server.requests[0])
     await delay(systemClock, 1_000)
     expect(server.requests.length).toBeLessThan(4)
     started.child.stdout?.resume()

@@ -19,7 +19,7 @@ afterAll(() => cluster.destroy())
 
 const startApp = (): ExampleProgram => new ExampleProgram(['node', 'sessions/server.mjs'], env)
 const listening = (app: ExampleProgram): Promise<true> =>
-  eventually('it listens', () => app.output.includes('Open http://') || undefined, { timeoutMs: 60_000 })
+  eventually('it listens', () => app.output.includes('Open http://') || undefined)
 
 /** Visits the app like a browser that has the cookie. Returns the page and the cookie. */
 async function visit(cookie = ''): Promise<{ readonly page: string; readonly cookie: string }> {
@@ -45,4 +45,4 @@ test('a session survives when the node and the app are killed and started again'
   await listening(app)
   expect((await visit(cookie)).page).toBe('Visits: 4\n')
   expect((await visit()).page).toBe('Visits: 1\n')
-}, 180_000)
+})

@@ -68,7 +68,7 @@ const lockScript = (): string => `import { lockDirectory } from ${JSON.stringify
 test('a killed process leaves no lock behind', async () => {
   await whileLockedBy(lockScript(), () => expectHeldBy('the child'))
   await (await lockDirectory(directory, 'the parent')).release()
-}, 20_000)
+})
 
 test('earlier versions, which lock an empty LevelDB database, cannot use the directory at the same time', async () => {
   const database = path.join(directory, 'lock')
@@ -79,7 +79,7 @@ test('earlier versions, which lock an empty LevelDB database, cannot use the dir
     await new Level(${JSON.stringify(database)}).open()`
   await whileLockedBy(earlier, () => expectHeldBy('the child'))
   await (await lockDirectory(directory, 'the parent')).release()
-}, 20_000)
+})
 
 test('a failed attempt leaves no lock behind', async () => {
   await mkdir(path.join(directory, 'lock-holder'), { recursive: true })

@@ -59,4 +59,4 @@ test('a killed process loses nothing durable', async () => {
   } finally {
     await rm(directory, { recursive: true, force: true })
   }
-}, 60_000)
+})

@@ -20,6 +20,15 @@ afterEach(() => restores.forEach((restore) => restore()))
 const waits = (cluster: ScenarioCluster, node: SimNode, reason: string): Promise<void> =>
   cluster.until(`it says: ${reason}`, () => statusOf(node).obstacle?.includes(reason) === true)
 
+test('writes continue within 2 s after the leader is killed', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, ...others] = await cluster.settled()
+  const startMs = cluster.clock.monotonicMs()
+  leader.kill()
+  for (const node of others) expect(await cluster.set(node, 'k', 'v')).toMatchObject(OK)
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2_000)
+})
+
 describe('a leader that shuts down cleanly', () => {
   test('is replaced without an election timeout', async () => {
     const cluster = new ScenarioCluster(3, { electionTimeoutMs: 5_000 })

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { formatAddress } from '../../../src/base/address.ts'
 import { runInsid } from '../../cluster/insid-process.ts'
-import { eventually } from '../eventually.ts'
+import { eventually, WAIT_MS_MAX } from '../eventually.ts'
 import { sendRequest } from '../connections/http-call.ts'
 import type { Answer } from '../connections/http-call.ts'
 import { freePorts } from '../connections/ports.ts'
@@ -20,7 +20,12 @@ export type { Answer } from '../connections/http-call.ts'
 const OUTPUT_BYTES_MAX = 1 << 20
 const MEMORY_DIRECTORY = '/dev/shm'
 const MEMORY_BYTES_MIN = 4 * 1024 ** 3
-const READY_TIMEOUT_MS = 30_000
+const READY_TIMEOUT_MS = Math.max(30_000, WAIT_MS_MAX)
+/**
+ * With the default, a busy machine causes elections that no test expects. A killed leader is still replaced at once. Two rounds of an
+ * election must fit into the five seconds that a write waits.
+ */
+const ELECTION_TIMEOUT = '1s'
 const CLUSTER_SECRET = 'a-test-secret-5d1f0c7b9e2a4836'
 
 export interface ClusterOptions {
@@ -39,6 +44,8 @@ export interface ClusterOptions {
   readonly preload?: string
   /** Keeps the data in memory if there is room. For tests that allow no timeout, because a shared disk can pause for seconds. */
   readonly avoidsDisk?: boolean
+  /** Default: ELECTION_TIMEOUT. Takes precedence over the configuration file. */
+  readonly electionTimeout?: string
   /** Limit for open files per node (ulimit -n). */
   readonly openFilesMax?: number
 }
@@ -98,10 +105,13 @@ export class ProcessCluster {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 256 })
   /** The command that runs Node.js for a node, with its first arguments. */
   readonly #command: readonly string[]
+  readonly #electionTimeout: string
   readonly #processes = new Map<string, ChildProcess>()
   readonly #output = new Map<string, string>()
 
-  private constructor(layout: ClusterLayout, configPath: string, { preload, openFilesMax }: ClusterOptions) {
+  private constructor(layout: ClusterLayout, configPath: string, options: ClusterOptions) {
+    const { electionTimeout = ELECTION_TIMEOUT, preload, openFilesMax } = options
+    this.#electionTimeout = electionTimeout
     const node = [process.execPath, ...(preload === undefined ? [] : ['--import', preload])]
     this.#command =
       openFilesMax === undefined ? node : ['sh', '-c', `ulimit -n ${openFilesMax} && exec "$@"`, 'sh', ...node]
@@ -144,7 +154,7 @@ export class ProcessCluster {
     const child = spawn(program, [...words, this.nodeProgram, '--as', nodeId, '--config', this.configPath], {
       cwd: this.layout.home,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...PROGRAM_ENVIRONMENT, ...environment },
+      env: { ...PROGRAM_ENVIRONMENT, INSI_RAFT_ELECTION_TIMEOUT: this.#electionTimeout, ...environment },
     })
     const keep = (chunk: Buffer): void => {
       this.#output.set(nodeId, ((this.#output.get(nodeId) ?? '') + chunk.toString()).slice(-OUTPUT_BYTES_MAX))
@@ -249,7 +259,7 @@ export class ProcessCluster {
         path: target,
         method: options.method ?? (body === undefined ? 'GET' : 'POST'),
         agent: this.#agent,
-        timeout: options.timeoutMs ?? 15_000,
+        timeout: options.timeoutMs ?? WAIT_MS_MAX,
         headers: {
           ...options.headers,
           ...(token === null ? {} : { authorization: token }),
