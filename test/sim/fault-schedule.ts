@@ -23,6 +23,8 @@ const STUMBLE_MS_MAX = 800
 const CHASE_INTERVAL_MS = 5
 const PROMOTE_INTERVAL_MS = 300
 const QUICK_RESTART_MS_MAX = 60
+const CHURN_STEP_MS_MAX = 400
+const CHURN_LATENCIES_MS = [5, 5, 20, 400, 900]
 
 export class FaultSchedule {
   readonly #clock: SimClock
@@ -40,6 +42,8 @@ export class FaultSchedule {
   /** Increases with each partition, so that the timer that ends a partition does not end a newer one. */
   #partitionCount = 0
   faultCount = 0
+  /** Whether half of the faults aim at the leases and the succession of the cache. */
+  hasCacheFaults = false
 
   constructor(
     world: { clock: SimClock; network: SimNetwork; trace: SimTrace },
@@ -99,7 +103,10 @@ export class FaultSchedule {
     if (!this.#isActive) return
     this.faultCount++
     this.#quietMs = 0
-    this.#breakSomething()
+    const draw = this.hasCacheFaults ? this.#random.int(100) : 100
+    if (draw < 30) this.#cutFromLeader()
+    else if (draw < 50) this.#churn()
+    else this.#breakSomething()
     this.#clock.after(1 + this.#quietMs + this.#random.int(PAUSE_BETWEEN_MS_MAX), () => this.#next())
   }
 
@@ -187,6 +194,33 @@ export class FaultSchedule {
       this.#clock.after(CHASE_INTERVAL_MS, chase)
     }
     chase()
+  }
+
+  /** As on a badly overloaded machine: the leader changes all the time, connections break, and messages and processes are late. */
+  #churn(): void {
+    this.#quietMs = this.#random.between(LEFT_BEHIND_MS_MIN, LEFT_BEHIND_MS_MAX)
+    const untilMs = this.#clock.monotonicMs() + this.#quietMs
+    const step = (): void => {
+      if (!this.#isActive) return
+      if (this.#clock.monotonicMs() >= untilMs) return this.#network.setFaults({ latencyMsMax: 5 })
+      const [draw, node] = [this.#random.int(10), this.#random.pick(this.#nodes)]
+      if (draw < 5) this.#moveLeadership(node)
+      else if (draw < 7) this.#pause(node)
+      else if (draw < 9) this.#cutFromLeader()
+      else this.#network.setFaults({ latencyMsMax: this.#random.pick(CHURN_LATENCIES_MS) })
+      this.#clock.after(this.#random.int(CHURN_STEP_MS_MAX), step)
+    }
+    step()
+  }
+
+  /** The leader notices first, so the follower still uses its lease when the leader wants to go on without it. */
+  #cutFromLeader(): void {
+    const leader = this.#leader
+    if (leader === undefined) return
+    const { nodeId, options } = this.#random.pick(this.#nodes.filter((node) => node !== leader))
+    this.#trace.line(`${nodeId} is cut off from ${leader.nodeId}`)
+    this.#network.cut(leader.options.raftAddress, options.raftAddress)
+    this.#healLater()
   }
 
   #isolate(node: SimNode): void {

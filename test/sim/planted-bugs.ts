@@ -7,6 +7,7 @@ import { Fitness } from '../../src/replication/replica/fitness.ts'
 import { Forwarder } from '../../src/replication/replica/forwarding.ts'
 import { ReadBarriers } from '../../src/replication/replica/reads.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
+import { PLANTED_CACHE_BUGS } from './planted-cache-bugs.ts'
 import { PLANTED_REDIS_BUGS } from './planted-redis-bugs.ts'
 import { PLANTED_SERVICE_BUGS } from './planted-service-bugs.ts'
 import { replaceMethod } from './replace-method.ts'
@@ -39,7 +40,7 @@ const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
 /** Forwarded writes are sent again after the connection broke, although they may have arrived. */
 const UNKNOWN_TRIED_AGAIN: PlantedBug = {
   name: 'write with an unknown outcome retried',
-  seed: 9,
+  seed: 10,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function retryInstead(this: PendingProposals, proposal, error) {
@@ -206,4 +207,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   KEPT_LEADERSHIP,
   ...PLANTED_SERVICE_BUGS,
   ...PLANTED_REDIS_BUGS,
+  ...PLANTED_CACHE_BUGS,
 ]

@@ -14,7 +14,7 @@ import type { PlantedBug } from './world/sim-world.ts'
 export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
   {
     name: 'repeated job not recognized',
-    seed: 4,
+    seed: 6,
     application: scripts,
     symptom: /ran twice|no client has got/,
     activate: () =>

@@ -25,6 +25,9 @@ export function noteAppliedTypes(machine: StateMachine, trace: SimTrace): void {
 export const RARE_SITUATIONS = [
   ...Object.keys(TYPE_CODES).map((type) => `${type} applied`),
   'cache lost',
+  'cache entry evicted',
+  'cache watch resumed',
+  'cache read with a lease',
   'backup made',
   'notice heard',
   'election won',

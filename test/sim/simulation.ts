@@ -7,6 +7,7 @@ import { THRESHOLDS } from '../../src/redis/executor/ceiling.ts'
 import { areCopiesSettled, findCopyMismatch, findNeedlessLoss } from './checks/cache-copies.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
 import { cacheEntries } from './clients/cache-entries.ts'
+import { evictions } from './clients/evictions.ts'
 import { files } from './clients/files.ts'
 import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
@@ -36,10 +37,12 @@ const CONVERGE_MS_MAX = 30_000
 /** Each leader keeps the reply of a large commit for 30 s. */
 const FINISH_MS_MAX = 100_000
 /** Each run has some of them, in addition to the clients of workload.ts. */
-const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, files }
+const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, evictions, files }
 const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */
 const UPGRADE_RATE = 0.2
+/** Leases allow for clocks that chrony corrects at its highest default rate. */
+const CLOCK_RATES = [0.917, 1, 1.083]
 /** How often to compare the logs of all nodes. */
 const LOG_CHECK_INTERVAL_MS = 500
 const RETRY_MS = 100
@@ -153,6 +156,9 @@ class Simulation {
     }
     // The cluster is upgraded, because each node that restarts has the current release.
     if (random.chance(UPGRADE_RATE)) for (const node of this.#nodes) node.isOutdated = true
+    this.#faults.hasCacheFaults = applications.some(([, start]) => start === cacheEntries)
+    if (this.#faults.hasCacheFaults && hasSkew)
+      for (const node of this.#nodes) node.clockRate = random.pick(CLOCK_RATES)
   }
 
   async run(): Promise<void> {

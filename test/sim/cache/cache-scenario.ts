@@ -1,15 +1,7 @@
 // Three nodes with a cache, for tests that arrange each fault themselves.
 import type { Command, CommandResult } from '../../../src/state/commands/commands.ts'
-import { SeededRandom } from '../../support/seeded-random.ts'
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'
-
-/** No message is lost or slow. */
-class Calm extends SeededRandom {
-  override int(max: number): number {
-    return max > 1e6 ? super.int(max) : max - 1
-  }
-}
 
 export const at = (key: string) => ({ timeMs: 1, entityId: 0, key: Buffer.from(key) }) as const
 
@@ -17,7 +9,7 @@ export const set = (key: string, value: string, space: 'cache' | 'value' = 'cach
   ({ type: 'kv.set', ...at(key), space, value: Buffer.from(value), ttlMs: 0 }) as const
 
 export function scenario() {
-  const world = new CacheWorld(new Calm(1))
+  const world = new CacheWorld()
   const [a, b, c] = world.nodes as [CacheNode, CacheNode, CacheNode]
   return {
     world,

@@ -1,5 +1,4 @@
-// Nodes with a cache in memory, whose leader, network and processes change at random. They share a replicated state that always works, but
-// whose answers can get lost.
+// Nodes with a cache in memory, for scenarios that choose their leader and their faults. They share a replicated state.
 import type { Clock, Timer } from '../../../src/base/clock.ts'
 import { InsiError } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
@@ -21,7 +20,7 @@ import { StateMachine } from '../../../src/state/state-machine.ts'
 import { UseOrder } from '../../../src/cache/use-order.ts'
 import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
 import { REPLICA_DEFAULTS } from '../../support/nodes/replica-defaults.ts'
-import type { SeededRandom } from '../../support/seeded-random.ts'
+import { SeededRandom } from '../../support/seeded-random.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 type Responder = (request: ServiceRequest, address: string) => unknown
@@ -35,9 +34,11 @@ interface Process {
   readonly stores: ReplaceableMemoryStore
 }
 
-/** How many messages are lost, and how many are slow. */
-const RARE_PERCENT = 3
-const SLOW_MS_MAX = 1_500
+/** How long things take. */
+const MESSAGE_MS = 3
+const COMMIT_MS = 9
+const RESULT_MS = 19
+const FILE_CHUNK_MS = 299
 const RUN_MS_MAX = 900_000
 
 function gateOf(values: StateMachine) {
@@ -53,8 +54,6 @@ export class CacheNode {
   leadsSinceMs: number | null = null
   leader: CacheNode | null = null
   startCount = 0
-  /** How fast its clocks run. */
-  clockRate = 1
   /** It handles no messages and timers until then. */
   pausedUntilMs = 0
   /** The newest commands that it supports. */
@@ -71,7 +70,7 @@ export class CacheNode {
 export class CacheWorld {
   readonly clock = new VirtualClock()
   readonly nodes = ['a', 'b', 'c'].map((name) => new CacheNode(name))
-  readonly #random: SeededRandom
+  readonly #random = new SeededRandom(1)
   /** Pairs of addresses that cannot reach each other. */
   readonly #cut = new Set<string>()
   readonly values = StateMachine.open(new ReplaceableMemoryStore())
@@ -87,14 +86,9 @@ export class CacheWorld {
   refuse: (data: Uint8Array, machine: StateMachine) => CommandResult | undefined = () => undefined
   /** Called with what watchers on a node hear. */
   onHeard: (node: CacheNode, change: Change) => void = () => {}
-  onStep: () => void = () => {}
   #applying: Promise<unknown> = Promise.resolve()
   /** The latest time that a leader had when it changed the replicated state. */
   #loggedMs = 0
-
-  constructor(random: SeededRandom) {
-    this.#random = random
-  }
 
   areConnected(one: CacheNode, other: CacheNode): boolean {
     return one === other || !this.#cut.has([one.address, other.address].toSorted().join())
@@ -121,11 +115,11 @@ export class CacheWorld {
 
   /** Applies a command to the replicated state, which all nodes share. */
   async #changeValues(node: CacheNode, data: Uint8Array, isWanted?: () => boolean): Promise<CommandResult> {
-    await new Promise<void>((resolve) => this.clock.after(this.#random.int(10) + this.logDelayMs, resolve))
+    await new Promise<void>((resolve) => this.clock.after(COMMIT_MS + this.logDelayMs, resolve))
     const apply = async (): Promise<CommandResult> => {
       const leader = this.#leaderOf(node)
       const isRefused = isWanted !== undefined && (leader !== node || !isWanted())
-      if (leader === null || isRefused || this.#random.int(10) === 0) throw new InsiError('NO_LEADER', 'not accepted')
+      if (leader === null || isRefused) throw new InsiError('NO_LEADER', 'not accepted')
       const machine = await this.values
       machine.stamp(data, this.clock.nowMs())
       this.#loggedMs = this.#clusterClockOf(leader).nowMs()
@@ -134,8 +128,7 @@ export class CacheWorld {
     const applied = this.#applying.then(apply)
     this.#applying = applied.catch(() => {})
     const result = await applied
-    await new Promise<void>((resolve) => this.clock.after(this.#random.int(20), resolve))
-    if (this.#random.int(10) === 0) throw new InsiError('OUTCOME_UNKNOWN', 'the answer was lost')
+    await new Promise<void>((resolve) => this.clock.after(RESULT_MS, resolve))
     return result
   }
 
@@ -197,7 +190,7 @@ export class CacheWorld {
     const { gate, storedCache } = gateOf(await this.values)
     const useOrder = new UseOrder()
     const memory = { entities: new SharedEntities(reader), useOrder }
-    const machine = await CacheMachine.openEmpty(stores, memory, () => this.#pause())
+    const machine = await CacheMachine.openEmpty(stores, memory)
     const responders = new Map<string, Responder>()
     const replicator = this.#replicatorOf(node, responders)
     const group = new CacheGroup({
@@ -250,17 +243,6 @@ export class CacheWorld {
     else callback()
   }
 
-  /** Resolves when the node is not paused, before it has handled anything that arrived in the meantime. */
-  awake(node: CacheNode): Promise<void> {
-    return new Promise((resolve) => this.#when(node, resolve))
-  }
-
-  /** Resolves when the nodes that are paused now have handled what is waiting for them. */
-  async quiet(): Promise<void> {
-    const leftMs = Math.max(...this.nodes.map(({ pausedUntilMs }) => pausedUntilMs)) - this.clock.monotonicMs()
-    if (leftMs >= 0) await new Promise<void>((resolve) => this.clock.after(leftMs + SLOW_MS_MAX, resolve))
-  }
-
   /** Like StateClock, it is never behind the log. */
   #clusterClockOf(node: CacheNode): Clock {
     const own = this.#clockOf(node)
@@ -271,21 +253,19 @@ export class CacheWorld {
     const { clock } = this
     const timer = (start: 'after' | 'every', delayMs: number, callback: () => void): Timer => {
       let isCanceled = false
-      const own = clock[start](Math.ceil(delayMs / node.clockRate), () =>
-        this.#when(node, () => isCanceled || callback()),
-      )
+      const own = clock[start](Math.ceil(delayMs), () => this.#when(node, () => isCanceled || callback()))
       return { cancel: () => ((isCanceled = true), own.cancel()) }
     }
     return {
-      nowMs: () => Math.floor(clock.nowMs() + clock.monotonicMs() * (node.clockRate - 1)),
-      monotonicMs: () => clock.monotonicMs() * node.clockRate,
+      nowMs: () => clock.nowMs(),
+      monotonicMs: () => clock.monotonicMs(),
       after: (delayMs, callback) => timer('after', delayMs, callback),
       every: (intervalMs, callback) => timer('every', intervalMs, callback),
     }
   }
 
   #fileOf(node: CacheNode): SavedCache {
-    const pause = (): Promise<void> => new Promise((resolve) => this.clock.after(this.#random.int(300), resolve))
+    const pause = (): Promise<void> => new Promise((resolve) => this.clock.after(FILE_CHUNK_MS, resolve))
     return {
       async *read() {
         for (const chunk of node.saved) {
@@ -341,7 +321,6 @@ export class CacheWorld {
   async step(): Promise<void> {
     this.clock.step()
     await new Promise((resolve) => setImmediate(resolve))
-    this.onStep()
   }
 
   async propose(node: CacheNode, command: Command): Promise<CommandResult | null> {
@@ -401,11 +380,6 @@ export class CacheWorld {
     } as Partial<Replicator> as Replicator
   }
 
-  /** Sometimes, a command takes until something else has happened. */
-  #pause(): Promise<void> | undefined {
-    return this.#random.int(4) > 0 ? undefined : new Promise((resolve) => void setImmediate(resolve))
-  }
-
   #ask(from: CacheNode, address: string, request: ServiceRequest, timeoutMs: number): Promise<ServiceResponse | null> {
     const to = this.nodes.find((one) => one.address === address)
     const sender = from.process
@@ -415,30 +389,22 @@ export class CacheWorld {
         timer.cancel()
         this.#when(from, () => resolve(response))
       }
-      const isRare = (): boolean => this.#random.int(100) < RARE_PERCENT
-      // The connection breaks instead.
-      const isCut = (): boolean => {
-        if (!isRare()) return false
-        this.clock.after(this.#random.int(SLOW_MS_MAX), () => settle(null))
-        return true
-      }
-      const delayMs = (): number => this.#random.int(isRare() ? SLOW_MS_MAX : 4)
       const extraMs = to === undefined ? 0 : this.delayOf(to, request)
       const deliver = (): void => {
-        if (to === undefined || to.process === null || !this.areConnected(from, to) || isCut()) return
+        if (to === undefined || to.process === null || !this.areConnected(from, to)) return
         if (!fits({ type: 'Request', requestId: 1, request })) return
         const responder = to.process.responders.get(request.type)
         const { process } = to
         void Promise.resolve(responder?.(request, from.address)).then((response) => {
-          this.clock.after(delayMs(), () => {
-            const isLost = to.process !== process || from.process !== sender || !this.areConnected(from, to) || isCut()
+          this.clock.after(MESSAGE_MS, () => {
+            const isLost = to.process !== process || from.process !== sender || !this.areConnected(from, to)
             const answer = response as ServiceResponse | null | undefined
             if (isLost || answer === null || answer === undefined) return
             if (fits({ type: 'Response', requestId: 1, response: answer })) settle(answer)
           })
         })
       }
-      this.clock.after(delayMs() + extraMs, () => this.#when(to, deliver))
+      this.clock.after(MESSAGE_MS + extraMs, () => this.#when(to, deliver))
     })
   }
 }

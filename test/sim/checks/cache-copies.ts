@@ -17,6 +17,24 @@ export function findNeedlessLoss(leader: SimNode, nodes: readonly SimNode[]): st
   return `${leader.nodeId} gives up the cache, although ${holder.nodeId} has all of it`
 }
 
+/** The first two invariants of docs/architecture/cache.md. Clients have seen `shownRevision`. */
+export function findBrokenInvariant(
+  nodes: readonly SimNode[],
+  lastIndex: number,
+  shownRevision: number,
+): string | null {
+  const newest = nodes.find(({ cache, state }) => cache !== null && state?.appliedIndex === lastIndex)
+  const inSyncIds = newest?.cache?.storedCache.inSyncIds ?? null
+  for (const { nodeId, services } of nodes) {
+    const copy = services?.cacheGroup.copy ?? null
+    if (copy === null || inSyncIds === null) continue
+    if (inSyncIds.includes(copy.runId)) {
+      if (copy.index < shownRevision) return `a write is lost in the in-sync copy of ${nodeId}`
+    } else if (services?.cacheGroup.isCurrent(0, []) === true) return `${nodeId} has a lease outside the in-sync set`
+  }
+  return null
+}
+
 /** Whether all nodes have a copy with the same changes, and no mixed write is unfinished. */
 export function areCopiesSettled(nodes: readonly SimNode[]): boolean {
   const index = nodes[0]?.cache?.machine.appliedIndex

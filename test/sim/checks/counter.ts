@@ -43,6 +43,11 @@ export class Counter {
     return number
   }
 
+  /** Notes a number that a watcher has heard of. It may be old, but no later read may return an older one. */
+  hear(number: number): void {
+    this.#era.newest = Math.max(this.#era.newest, number)
+  }
+
   /** Call this at the end. A number can only be skipped by a request whose outcome is not known, and that is not still blocked. */
   checkGaps(blockedCount = 0): void {
     let skippedCount = 0

@@ -1,12 +1,16 @@
-// Clients write the cache, alone and together with values, and read so often that nodes keep their leases. No read may be outdated.
+// Clients write the cache, alone and together with values, and read so often that nodes keep their leases. No read may be outdated,
+// or older than what a watcher has heard.
 import { BOTH_SPACES } from '../../../src/contract/limits.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
+import { findBrokenInvariant } from '../checks/cache-copies.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { CACHE_SIZE_BYTES } from '../world/sim-services.ts'
+import { CacheWatcher } from './cache-watcher.ts'
 import { CACHE, VALUES, nullIfRefused, numberIn } from './tenant.ts'
 import type { Application } from './tenant.ts'
 
 const FILLER = Buffer.alloc(CACHE_SIZE_BYTES / 4)
+const PROBE_MS = 20
 
 export const cacheEntries: Application = (tenant) => {
   const { caller, random } = tenant
@@ -14,6 +18,8 @@ export const cacheEntries: Application = (tenant) => {
   const increment = (node: SimNode) => plain.add(() => tenant.send(node, CACHE, ['INCR', 'plain']).then(numberIn))
   const get = (node: SimNode, database: number, key: string) => tenant.send(node, database, ['GET', key]).then(numberIn)
   tenant.repeat(2, 150, increment)
+  // These do not get stuck on a follower that is cut off, so the leader has a reason to go on without it.
+  tenant.repeat(2, 50, async (node) => node.role === 'leader' && increment(node))
 
   // Sets the value and the cache entry to the next number.
   tenant.repeat(2, 150, async (node, { transactions }) => {
@@ -35,6 +41,24 @@ export const cacheEntries: Application = (tenant) => {
   }
   tenant.repeat(3, 60, read)
 
+  const watcher = new CacheWatcher(tenant, (key, value) => (key === 'plain' ? plain : mixed).hear(Number(value)))
+
+  // Clients get stuck on nodes that are paused or cut off, where leases matter. So also check what each node would answer right now.
+  const { clock, committed, trace } = tenant.world
+  const probe = clock.every(PROBE_MS, () => {
+    const broken = findBrokenInvariant(tenant.nodes, committed.lastIndex, watcher.heardRevision)
+    if (broken !== null) trace.violate(broken)
+    for (const { services } of tenant.nodes) {
+      for (const [name, counter] of Object.entries({ plain, mixed })) {
+        const key = Buffer.from(name)
+        if (services?.cacheGroup.isCurrent(caller.entityId, [key]) !== true) continue
+        trace.reach('cache read with a lease')
+        const number = Number(services.cacheGroup.reader.get('cache', caller.entityId, key, 0)?.value.toString() ?? 0)
+        void counter.read(async () => (counter === mixed ? tenant.unlessLost(number) : number))
+      }
+    }
+  })
+
   // Root fills the cache, and only its own entries may be evicted for that.
   tenant.repeat(Number(random.chance(0.2)), 600, (_node, { transactions }) =>
     transactions.run(ROOT_CALLER, [
@@ -44,6 +68,7 @@ export const cacheEntries: Application = (tenant) => {
   return async () => {
     await tenant.succeed(increment)
     await tenant.succeed(read)
+    probe.cancel()
     for (const counter of [plain, mixed]) counter.checkGaps()
   }
 }

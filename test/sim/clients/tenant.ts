@@ -62,6 +62,10 @@ export class Tenant {
     return must(this.#login, 'the tenant exists').caller
   }
 
+  get token(): string {
+    return must(this.#login, 'the tenant exists').token
+  }
+
   is(entityId: number): boolean {
     return this.#login?.caller.entityId === entityId
   }
@@ -127,10 +131,9 @@ export class Tenant {
   /** Resolves with the reply to a command or transaction, or with null if it was refused. Rejects if its outcome is unknown. */
   async send(node: SimNode, database: number, ...commands: readonly Words[]): Promise<string | null> {
     const { clock, trace } = this.world
-    const { token } = must(this.#login, 'the tenant exists')
     const startMs = clock.monotonicMs()
     if (node.redis === null) return null
-    const replies = await node.redis(token, database, commands)
+    const replies = await node.redis(this.token, database, commands)
     const reply = replies.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, '')
     const name = commands.map(([first]) => first).join(' ')
     trace.line(`${name} in database ${database} at ${node.nodeId}: ${JSON.stringify(reply.slice(0, 100))}`)

@@ -35,27 +35,29 @@ function settle(): Promise<void> {
 export class ProcessClock implements Clock {
   readonly #clock: Clock
   readonly #skewMs: number
+  readonly #rate: number
   #isAlive = true
   #isPaused = false
   #waiting: (() => void)[] = []
 
-  /** `skewMs`: how far the wall clock of the process is ahead. */
-  constructor(clock: Clock, skewMs: number) {
+  /** `skewMs`: how far the wall clock of the process is ahead. `rate`: how fast its clocks run. */
+  constructor(clock: Clock, skewMs: number, rate: number) {
+    this.#rate = rate
     this.#clock = clock
     this.#skewMs = skewMs
   }
 
   nowMs(): number {
-    return Math.floor(this.#clock.nowMs()) + this.#skewMs
+    return Math.floor(this.#clock.nowMs() + this.#clock.monotonicMs() * (this.#rate - 1)) + this.#skewMs
   }
 
   monotonicMs(): number {
-    return this.#clock.monotonicMs()
+    return this.#clock.monotonicMs() * this.#rate
   }
 
   after(delayMs: number, callback: () => void): Timer {
     let isCanceled = false
-    const timer = this.#clock.after(delayMs, () =>
+    const timer = this.#clock.after(this.#rate === 1 ? delayMs : Math.ceil(delayMs / this.#rate), () =>
       this.run(() => {
         if (!isCanceled) callback()
       }),

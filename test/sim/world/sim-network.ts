@@ -35,6 +35,7 @@ const CALM: SimFaults = {
 
 /** The maximum latency of a duplicated or reordered message, as a multiple of the usual one. */
 const STRAY_LATENCY_FACTOR = 20
+const TIMELY_MS_MAX = 100
 const RATE_STEPS = 1_000_000
 
 /** The identity of a simulated node. Nodes of different clusters do not connect. No `clusterId`: it does not belong to a cluster yet. */
@@ -149,16 +150,26 @@ export class SimNetwork {
     if (link !== undefined) this.#breakLater(link.connection, from, to)
   }
 
+  /** Like block(), but the connection breaks at once for `from`, and only later for `to`. */
+  cut(from: string, to: string): void {
+    this.#blocked.add(`${from} ${to}`)
+    const endpoint = this.#endpoints.get(from)
+    const link = endpoint?.links.get(to)
+    if (endpoint === undefined || link === undefined) return
+    this.#breakEnd(endpoint, to, link.connection)
+    this.#clock.after(this.#faults.detectionMsMax, () => this.#breakEnd(link.to, from, link.connection))
+  }
+
   /** Ends all partitions and blocks. Does not change the rates of setFaults(). */
   heal(): void {
     this.#blocked.clear()
   }
 
-  /** Returns whether all messages between two nodes arrive, in both directions. */
+  /** Returns whether all messages between two nodes arrive in time, in both directions. */
   connects(one: string, other: string): boolean {
-    const { disconnectRate, dropRate } = this.#faults
+    const { disconnectRate, dropRate, latencyMsMax } = this.#faults
     const isBlocked = this.#blocked.has(`${one} ${other}`) || this.#blocked.has(`${other} ${one}`)
-    return !isBlocked && dropRate === 0 && disconnectRate === 0
+    return !isBlocked && dropRate === 0 && disconnectRate === 0 && latencyMsMax <= TIMELY_MS_MAX
   }
 
   #send(from: Endpoint, address: string, message: PeerMessage): boolean {

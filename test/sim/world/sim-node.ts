@@ -93,6 +93,8 @@ export class SimNode {
   onCacheLost: ((entityId: number | 'all') => void) | null = null
   /** How far the wall clock of the next process is ahead. Null: random. */
   clockSkewMs: number | null = null
+  /** How fast the clocks of the next process run. */
+  clockRate = 1
   /** Additional latency of disk operations. */
   diskDelayMs = 0
   readonly hang: SimHang
@@ -177,7 +179,7 @@ export class SimNode {
     if (this.#process !== null) return
     const skewMs = this.clockSkewMs ?? this.#random.between(-CLOCK_SKEW_MS_MAX, CLOCK_SKEW_MS_MAX)
     const process = {
-      clock: new ProcessClock(this.#world.clock, skewMs),
+      clock: new ProcessClock(this.#world.clock, skewMs, this.clockRate),
       identity: null,
       replica: null,
       log: null,
