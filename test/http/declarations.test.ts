@@ -272,6 +272,15 @@ test('while an entity is revoked, none of its keys, tokens and connections work'
   expect(records.map(({ action }) => action)).toEqual(['entity.reinstate', 'entity.revoke'])
 })
 
+test('a new name ends no revocation, and keeps the owner', async () => {
+  const { id, key } = await root.entities.ensure('shop', { owner: 'team', revoked: true })
+  await expect(root.entities.ensure('store', { id })).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'revoked'))
+  expect(await entityOf(key)).toBe('AUTHENTICATION_FAILED')
+  await root.entities.ensure('shop', { revoked: false })
+  await root.entities.ensure('store', { id })
+  expect(await root.insight.entity(key)).toMatchObject({ name: 'store', owner: 'team' })
+})
+
 test('the first request with a key of the configuration waits for its entity', async () => {
   await stop()
   await start('defaultApiKey: mine')

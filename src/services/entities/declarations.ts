@@ -19,7 +19,7 @@ import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
-import { changeNote } from '../core/entity-notes.ts'
+import { changeNote, noteOf } from '../core/entity-notes.ts'
 import { isRepeated, newUuid, once } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
@@ -110,6 +110,13 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     throw insiError('PERMISSION_DENIED', `The configuration of the nodes declares ${name} differently. Change it there`)
   }
 
+  /** Its revocation and its note are found by its name. */
+  async function prepareRenaming(entity: EntityRecord, name: string): Promise<void> {
+    if (reader.isRevoked(entity.entityId))
+      throw insiError('PERMISSION_DENIED', `${entity.name} cannot be renamed while it is revoked`)
+    await changeNote(deps, { ...entity, name }, noteOf(deps, entity))
+  }
+
   /** Resolves when this node's state has the change. Rejects with the errors of ENTITY_ENSURE. */
   async function apply(wanted: WantedEntity, requester: Requester) {
     const declaration = declarationOf(wanted)
@@ -124,6 +131,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       if (plan.type === 'keep' && isUnusable !== true) return { entity: plan.entity, outcome: 'unchanged' as const }
     }
     const chosen = chosenOf(wanted.apiKey, requester)
+    if (plan.type === 'update' && plan.entity.name !== wanted.name) await prepareRenaming(plan.entity, wanted.name)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
     const { cacheBits = null, id, isProtected = null, limits, name, overlapMs = 0 } = declaration
