@@ -4,6 +4,9 @@
 //   owner:  release,namespace[,namespace]          release:  <StatefulSet>.<its namespace>
 import type { Tenant } from './tenant-list.ts'
 
+/** A team can write anything into its Secret, and the status shows this part. */
+const RELEASE_IN_URL = /^https?:\/\/([a-z\d-]{1,63}\.[a-z\d-]{1,63})\.svc\./
+
 const namespaceOf = (release: string): string => release.slice(release.lastIndexOf('.') + 1)
 
 /** Without a tenant, the data belongs to the namespace of the release. */
@@ -19,7 +22,7 @@ export function foreignSecret(release: string, { name, secret }: Tenant, owner: 
   if (secret === undefined) return null
   const [earlier = ''] = secret.namespace === namespaceOf(release) ? [] : owner.split(',')
   // An empty Secret can belong to the release that this one is a copy of.
-  const writer = /^https?:\/\/([^./]+\.[^./]+)\.svc\./.exec(url)?.[1] ?? earlier
+  const writer = RELEASE_IN_URL.exec(url)?.[1] ?? earlier
   if (['', release, secret.takeFrom].includes(writer)) return null
   return (
     `the Secret ${secret.namespace}/${secret.name} was left alone, because it belongs to ${writer}. ` +

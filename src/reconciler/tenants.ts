@@ -118,16 +118,18 @@ export class Tenants {
     const { deleted = [], tenants = [] } = list ?? {}
     const work = new Map<string, () => Promise<string>>()
     const byId = new Map([...entities.values()].map((entity) => [entity.keyUuid, entity]))
+    const entityOf = ({ id, name }: Tenant) => entities.get(name) ?? byId.get(id?.toLowerCase() ?? '')
     const renamed = new Set(tenants.map(({ id }) => byId.get(id?.toLowerCase() ?? '')?.name))
+    const unknown = tenants.find((one) => typeof one.id === 'string' && entityOf(one) === undefined)
     for (const [name, entity] of entities) {
       if (TENANT_NAME.test(name) && !renamed.has(name)) work.set(name, () => this.#unlisted(entity))
     }
     for (const name of deleted) {
       const wasListed = before[STATUS_PREFIX + name] === READY
-      work.set(name, () => this.#delete(renamed.has(name) ? undefined : entities.get(name), wasListed))
+      work.set(name, () => this.#delete(renamed.has(name) ? undefined : entities.get(name), wasListed, unknown))
     }
     if (list !== null) {
-      for (const one of tenants) work.set(one.name, () => this.#apply(one, list.address, entities.get(one.name)))
+      for (const one of tenants) work.set(one.name, () => this.#apply(one, list.address, entityOf(one)))
     }
     // A pod that is being rolled back could not apply the cluster's first declaration, and would not start.
     const isFirst = this.#isRolling && entities.size === 0
@@ -161,27 +163,26 @@ export class Tenants {
       if (this.#isRolling) throw new OlderNode()
       return REVOKED
     }
-    const found = secret && (await this.#readSecret(secret))
-    if (secret && found === null)
-      throw new Error(`the Secret ${nameOf(secret)} does not exist. Run helm upgrade to create it`)
     const owner = entity?.owner ?? ''
-    const refusal =
-      foreignSecret(this.#release, tenant, owner, found?.['url']) ?? foreignData(this.#release, tenant, owner)
+    const refusal = foreignData(this.#release, tenant, owner)
+    const declare = async (more: EntityDeclaration): Promise<EnsuredEntity> => {
+      const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
+      return this.#ensure(name, { apiKey, cacheDatabases, flushProtection, id, keyOverlapMs, limits, ...more })
+    }
+    const found = await this.#ownSecret(tenant, owner).catch(async (error: unknown) => {
+      // A team can change its Secret, which must not let it keep a replaced key or its limits.
+      if (entity !== undefined && refusal === null) await declare({})
+      throw error
+    })
     if (refusal !== null) throw new Error(refusal)
-    const { key } = await this.#ensure(name, {
-      cacheDatabases,
-      flushProtection,
-      id,
-      keyOverlapMs,
-      limits,
-      apiKey: keyFrom && (await this.#chosenKey(keyFrom)),
-      knownKey: /^insi_[\w-]{1,64}$/.exec(found?.['password'] ?? '')?.[0],
+    const { key } = await declare({
+      knownKey: /^insi_[\w-]{1,64}$/.exec(found['password'] ?? '')?.[0],
       owner: ownerOf(this.#release, tenant),
       revoked: false,
     })
     if (secret === undefined) return READY
     const fields = secretFields(address, key, await readCa(), cacheDatabases)
-    if (Object.entries(fields).every(([field, value]) => found?.[field] === value)) return READY
+    if (Object.entries(fields).every(([field, value]) => found[field] === value)) return READY
     await kube.applySecret(secret, fields)
     await this.#changed('TenantSecretWritten', name, `wrote the Secret ${nameOf(secret)}`)
     if (fields['ca.crt'] !== undefined && !hasRoot(fields['ca.crt'])) {
@@ -191,6 +192,17 @@ export class Tenants {
     return READY
   }
 
+  /** Rejects if the Secret is missing, or must be left alone. */
+  async #ownSecret(tenant: Tenant, owner: string): Promise<Readonly<Record<string, string>>> {
+    if (tenant.secret === undefined) return {}
+    const found = await this.#readSecret(tenant.secret)
+    if (found === null)
+      throw new Error(`the Secret ${nameOf(tenant.secret)} does not exist. Run helm upgrade to create it`)
+    const refusal = foreignSecret(this.#release, tenant, owner, found['url'])
+    if (refusal !== null) throw new Error(refusal)
+    return found
+  }
+
   async #unlisted({ keyUuid, name, owner, revoked }: EntityInsight): Promise<string> {
     // Otherwise, any namespace could have its data.
     if (owner === '' && !this.#isRolling) await this.#ensure(name, { id: keyUuid, owner: ownerOf(this.#release) })
@@ -198,8 +210,10 @@ export class Tenants {
   }
 
   /** The name can stay in the list forever, so an entity that gets it later in another way is not deleted. */
-  async #delete(entity: EntityInsight | undefined, wasListed: boolean): Promise<string> {
+  async #delete(entity: EntityInsight | undefined, wasListed: boolean, unknown?: Tenant): Promise<string> {
     if (entity === undefined) return DELETED
+    // It may be the one that was meant to be renamed.
+    if (unknown) throw new Error(`it was not deleted, because no tenant has the ID in tenants.${unknown.name}.id`)
     if (entity.owner === '' && !wasListed) {
       throw new Error('it was not deleted, because the chart has not created it. Use insic --root api delete')
     }

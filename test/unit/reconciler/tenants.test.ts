@@ -318,6 +318,37 @@ test.each<[string, Tenant]>([
   expect(await read(await password('shop'))).toBe('v')
 })
 
+test('the ID of a tenant does not give its data to another namespace', async () => {
+  const shop = tenant('shop', 'pay')
+  const { keyUuid: id } = await root.insight.entity(await filledShop(shop))
+  list(shop, { ...tenant('blog', 'other'), id })
+  await expect(pass()).rejects.toThrow('tenants.blog.movedFrom=pay')
+  expect([await secret('blog'), await entityNames()]).toEqual([{}, ['shop']])
+})
+
+test.each<[string, () => unknown]>([
+  ['deletes its Secret', () => release.kube.objects.delete('secrets/shop')],
+  ['deletes its Role', () => release.kube.denied.add('get secrets/shop')],
+  ['names another release in its Secret', () => putSecret('shop', { url: 'http://other.other.svc.local' })],
+])('a team that %s still loses a replaced key, and gets its limits', async (_, cause) => {
+  const shop = { ...tenant('shop'), keyFrom: KEY_FROM }
+  putSecret('given', { key: 'leaked' })
+  await filledShop(shop)
+  cause()
+  putSecret('given', { key: 'chosen' })
+  list({ ...shop, limits: { diskBytes: 1024 } })
+  await expect(pass()).rejects.toThrow('Secret')
+  expect([await read('leaked'), await read('chosen')]).toEqual(['AUTHENTICATION_FAILED', 'v'])
+  expect((await root.limits.of('chosen')).limits.diskBytes).toBe(1024)
+})
+
+test.each(['$(id)', 'a'.repeat(64)])('the text %s in a Secret is repaired, and not shown', async (text) => {
+  await filledShop()
+  putSecret('shop', { url: `http://${text}.other.svc.local` })
+  await pass()
+  expect([status('shop'), await secret('shop')]).toMatchObject(['Ready', { url: ADDRESS.url }])
+})
+
 test('a tenant that an earlier release has left behind belongs to the namespace of the release', async () => {
   await root.entities.ensure('shop')
   await pass()
@@ -341,6 +372,13 @@ test('deleting the former name of a renamed tenant keeps its data', async () => 
   list('shop', { ...tenant('blog'), id: (await root.insight.entity(key)).keyUuid })
   await pass()
   expect([await entityNames(), await read(key)]).toEqual([['blog'], 'v'])
+})
+
+test('the former name is not deleted while the ID of the renamed tenant is wrong', async () => {
+  const key = await filledShop()
+  list('shop', { ...tenant('blog'), id: '00000000-0000-4000-8000-000000000000' })
+  await expect(pass()).rejects.toThrow('tenants.blog.id')
+  expect(await read(key)).toBe('v')
 })
 
 test('the status has the version, the backups, the restore and the tenants that are refused', async () => {
