@@ -18,6 +18,12 @@ metadata:
   namespace: {{ .namespace | toYaml }}
   labels:
     {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
+  {{- if ne .namespace $.Release.Namespace }}
+  # A copy of the release can name the same Secret.
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  {{- end }}
 type: Opaque
 {{- end }}
 {{- end }}

@@ -7,7 +7,7 @@ requireHelm()
 
 interface Manifest {
   readonly kind: string
-  readonly metadata: { readonly name: string; readonly namespace: string }
+  readonly metadata: { readonly name: string; readonly namespace: string; readonly annotations?: unknown }
   readonly data?: Readonly<Record<string, string>>
   readonly rules?: unknown
 }
@@ -79,6 +79,17 @@ test('a copy in another namespace shares only the empty Secret with the release'
   const shared = second.filter((one) => first.map(idOf).includes(idOf(one)))
   expect(shared.map(idOf)).toEqual(['Secret shop/shop-insi'])
   expect(first).toContainEqual(shared[0])
+})
+
+test('Argo CD and Flux do not delete a Secret that a copy can share', async () => {
+  const secrets = await objects('Secret', ...SHOP, 'tenants.blog.limits.disk=1Gi')
+  expect(Object.fromEntries(secrets.map(({ metadata }) => [metadata.name, metadata.annotations]))).toStrictEqual({
+    'insi-blog': undefined,
+    'shop-insi': {
+      'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+      'kustomize.toolkit.fluxcd.io/prune': 'disabled',
+    },
+  })
 })
 
 test('a change of tenants restarts no pod', async () => {
