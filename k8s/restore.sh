@@ -13,7 +13,8 @@ usage="k8s/restore.sh [options] SOURCE: create a new cluster from a backup
   --at TIME              use the archived log up to its end (latest), or a time such as 2026-11-23T09:15:00Z
   --before ID            use the archived log, and stop just before this audit record
   --timeout SECONDS      time limit for the restore (default 3600)
-Install the release first, with replicaCount=0 and the instance secret of the previous cluster. Needs kubectl.
+Install the release first, with replicaCount=0. Needs kubectl.
+With the chart value backup.restore, the cluster restores itself without this script. See docs/KUBERNETES.md.
 Examples:
   k8s/restore.sh --claim insi-backups .                       the newest backup in the claim
   k8s/restore.sh --claim insi-backups insi-0ea36cf1-20261123T031500Z.insi
