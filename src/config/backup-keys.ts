@@ -1,6 +1,6 @@
 // Reads the age keys for backups from the environment. Like the credentials for S3, they are needed by programs that have no configuration.
 import { readFile } from 'node:fs/promises'
-import { InsiError, messageOf } from '../base/errors.ts'
+import { InsiError } from '../base/errors.ts'
 
 export const BACKUP_KEY = 'INSI_BACKUP_KEY'
 const KEY_FILE = 'INSI_BACKUP_KEY_FILE'
@@ -13,7 +13,9 @@ export async function backupKeys(): Promise<string[]> {
     ? ''
     : readFile(file).then(
         (bytes) => bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8'),
-        (error: unknown) => Promise.reject(new UnusableKey(`${KEY_FILE} cannot be read: ${messageOf(error)}`)),
+        // The message would have the name, which may be the key itself by mistake.
+        ({ code }: NodeJS.ErrnoException) =>
+          Promise.reject(new UnusableKey(`the file in ${KEY_FILE} cannot be read (${code})`)),
       ))
   const keys = `${given ?? ''}\n${inFile}`.replaceAll(/#.*/g, '').match(/\S+/g)
   // Someone who sets it expects encryption.

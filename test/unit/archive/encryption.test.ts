@@ -52,6 +52,13 @@ test.each(['', '# nothing', 'a password', KEY.slice(0, -1)])('nothing is stored 
   expect(message).not.toContain(KEY.slice(20, 40))
 })
 
+test('a key in place of the name of its file stays secret', async () => {
+  process.env['INSI_BACKUP_KEY_FILE'] = KEY
+  await expect(through(encrypted, null, CONTENT)).rejects.toThrow(
+    /^the file in INSI_BACKUP_KEY_FILE cannot be read \(ENOENT\).$/,
+  )
+})
+
 test('a missing or wrong key is not called damage, and damage is', async () => {
   const stored = await through(encrypted, KEY, CONTENT)
   await expect(through(decrypted, null, stored)).rejects.toThrow('is encrypted. Set INSI_BACKUP_KEY_FILE')
