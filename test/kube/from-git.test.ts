@@ -2,6 +2,8 @@
 import { CreateBucketCommand, GetObjectCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3'
 import { generateIdentity } from 'age-encryption'
 import { Queue } from 'bullmq'
+import { Redis } from 'ioredis'
+import { parseAllDocuments } from 'yaml'
 import { startMinio } from '../support/connections/minio.ts'
 import type { Minio } from '../support/connections/minio.ts'
 import { eventually } from '../support/eventually.ts'
@@ -45,8 +47,24 @@ async function createSecrets(to: Release): Promise<void> {
 
 async function apply(to: Release, ...more: string[]): Promise<void> {
   const values = [...VALUES, ...more].join()
-  const manifests = await helm('template', 'insi', CHART, '--namespace', to.namespace, '--skip-tests', '--set', values)
-  await run('kubectl', ['apply', '--filename', '-'], manifests)
+  const manifests = await helm(
+    'template',
+    'insi',
+    CHART,
+    '--namespace',
+    to.namespace,
+    '--skip-tests',
+    '--kube-version=1.34.0',
+    '--set',
+    values,
+  )
+  const objects = parseAllDocuments(manifests, { version: '1.1' }).filter((object) => object.has('kind'))
+  // The application runs outside the cluster and has no DNS, so the service keeps its address.
+  const service = objects.find(
+    (object) => object.get('kind') === 'Service' && object.getIn(['metadata', 'name']) === 'insi',
+  )
+  if (to === release && host !== '') service?.setIn(['spec', 'clusterIP'], host)
+  await run('kubectl', ['apply', '--filename', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
 }
 
 const shopSecret = () => kubectl('-n', shop, 'get', 'secret', 'shop-insi', '-o', 'jsonpath={.data}')
@@ -93,7 +111,8 @@ test(
   'the application continues with its key, and has every acknowledged job',
   async () => {
     const { clusterId } = await release.status()
-    const queue = new Queue<number>('orders', { connection: { host, password: password() } }).on('error', () => {})
+    const connection = new Redis({ host, password: password(), maxRetriesPerRequest: null }).on('error', () => {})
+    const queue = new Queue<number>('orders', { connection }).on('error', () => {})
     let sentCount = 0
     const timer = setInterval(() => {
       const number = ++sentCount
@@ -110,15 +129,14 @@ test(
       await kubectl('delete', 'namespace', release.namespace, '--timeout=200s')
       const [during, startMs] = [added.length - before, performance.now()]
       await createSecrets(release)
-      // The test has no DNS, so the service keeps its address.
-      await apply(release, `objectPatches.Service.spec.clusterIP=${host}`)
+      await apply(release)
       await more()
       report(
         `${during} jobs while the namespace was deleted, and back after ${Math.round(performance.now() - startMs)} ms`,
       )
     } finally {
       clearInterval(timer)
-      await queue.disconnect()
+      connection.disconnect()
     }
     await reported(release, 'tenant-shop', /^Ready$/)
     expect((await reported(release, 'restoredTo', /^20/))['clusterId']).not.toBe(clusterId)
