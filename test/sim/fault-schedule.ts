@@ -25,6 +25,8 @@ const PROMOTE_INTERVAL_MS = 300
 const QUICK_RESTART_MS_MAX = 60
 const CHURN_STEP_MS_MAX = 400
 const CHURN_LATENCIES_MS = [5, 5, 20, 400, 900]
+const STALL_LATENCIES_MS = [5, 20, 900, 3_000, 8_000]
+const STALL_MS_MAX = 15_000
 
 export class FaultSchedule {
   readonly #clock: SimClock
@@ -44,6 +46,8 @@ export class FaultSchedule {
   faultCount = 0
   /** Whether half of the faults aim at the leases and the succession of the cache. */
   hasCacheFaults = false
+  /** Whether some pauses and messages take longer than any lease or timeout. */
+  hasLongStalls = false
 
   constructor(
     world: { clock: SimClock; network: SimNetwork; trace: SimTrace },
@@ -207,7 +211,10 @@ export class FaultSchedule {
       if (draw < 5) this.#moveLeadership(node)
       else if (draw < 7) this.#pause(node)
       else if (draw < 9) this.#cutFromLeader()
-      else this.#network.setFaults({ latencyMsMax: this.#random.pick(CHURN_LATENCIES_MS) })
+      else
+        this.#network.setFaults({
+          latencyMsMax: this.#random.pick(this.hasLongStalls ? STALL_LATENCIES_MS : CHURN_LATENCIES_MS),
+        })
       this.#clock.after(this.#random.int(CHURN_STEP_MS_MAX), step)
     }
     step()
@@ -264,7 +271,8 @@ export class FaultSchedule {
 
   #pause(node: SimNode): void {
     node.pause()
-    this.#later(() => node.resume())
+    if (this.hasLongStalls) this.#clock.after(this.#random.int(STALL_MS_MAX), () => node.resume())
+    else this.#later(() => node.resume())
   }
 
   #slowDisks(): void {

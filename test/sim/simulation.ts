@@ -157,6 +157,7 @@ class Simulation {
     // The cluster is upgraded, because each node that restarts has the current release.
     if (random.chance(UPGRADE_RATE)) for (const node of this.#nodes) node.isOutdated = true
     this.#faults.hasCacheFaults = applications.some(([, start]) => start === cacheEntries)
+    this.#faults.hasLongStalls = this.#faults.hasCacheFaults && options.seed % 10 === 4
     if (this.#faults.hasCacheFaults && hasSkew)
       for (const node of this.#nodes) node.clockRate = random.pick(CLOCK_RATES)
   }
