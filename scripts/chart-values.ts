@@ -366,9 +366,6 @@ export const CHART_VALUES: ValueTree = {
     restore: string(
       '',
       'What a cluster without data begins with. latest: everything up to the end of the archive, or nothing if the location is empty. A time such as 2026-11-23T09:15:00Z: that moment, once, and latest afterward. never: nothing. Empty: the nodes wait if the location has data.',
-      {
-        pattern: '^$|^latest$|^never$|^\\d{4}-\\d\\d-\\d\\d[T ]\\d\\d:\\d\\d(:\\d\\d(\\.\\d+)?)?(Z|[+-]\\d\\d:\\d\\d)$',
-      },
     ),
     restoreFrom: string(
       '',

@@ -35,9 +35,12 @@ export class LocationTaken extends ArchiveError {
   }
 }
 
-/** Resolves once the location has a record of the cluster. Throws LocationTaken, or another ArchiveError. */
+/** Resolves once the location knows the cluster. Throws LocationTaken, or another ArchiveError. */
 export async function admit(archive: Archive, applicant: Applicant, nowMs: number): Promise<void> {
   const { cluster, owner } = applicant
+  const origins = await applicant.origins()
+  // It has nothing to note and nothing to prove.
+  if (owner === null && origins.length === 0) return
   const known = (await readRecords(archive)).find((record) => record.cluster === cluster)
   if (known) return known.owner === null && owner !== null ? writeRecord(archive, { ...known, owner }) : undefined
   const history = await readHistory(archive).catch((error: unknown) => {
@@ -46,7 +49,6 @@ export async function admit(archive: Archive, applicant: Applicant, nowMs: numbe
     throw error
   })
   const others = history.filter((one) => one.cluster !== cluster)
-  const origins = await applicant.origins()
   const origin = origins.find(({ fromClusterId }) =>
     others.some((one) => one.cluster === shortClusterId(fromClusterId)),
   )
@@ -55,8 +57,13 @@ export async function admit(archive: Archive, applicant: Applicant, nowMs: numbe
     if (head.owner !== null && head.owner !== owner)
       throw new LocationTaken(`the location belongs to the cluster ${describe(head)}`, true)
     const isCopied = head.lastMs > (origins[0]?.timeMs ?? Infinity) + SKEW_MS_MAX
-    if (isCopied || nowMs < head.silentAtMs)
-      throw new LocationTaken(`the cluster ${describe(head)} is still using the location`, isCopied)
+    if (isCopied)
+      throw new LocationTaken(
+        `the location belongs to the cluster ${describe(head)}, which has gone on since this one was restored`,
+        true,
+      )
+    if (nowMs < head.silentAtMs)
+      throw new LocationTaken(`the cluster ${describe(head)} is still using the location`, false)
   }
   const replaced = others.filter(
     (one) => origin && (one.owner ?? owner) === owner && one.lastMs <= (origins[0]?.timeMs ?? 0) + SKEW_MS_MAX,

@@ -75,7 +75,7 @@ export async function readHistory(archive: Archive, only: string | null = null):
     archive.list(),
     listLog(archive.folder(LOG_FOLDER), shortClusterId(only ?? '')),
   ])
-  const successors = records.filter(({ parent }) => parent !== null)
+  const successors = records.filter(({ askedMs, parent }) => (parent ?? askedMs) !== null)
   const clusters = new Set([...successors, ...allBackups, ...allObjects].map(({ cluster }) => cluster))
   const stored = [...clusters]
     .filter((cluster) => only === null || matches({ cluster }, only))
@@ -99,9 +99,14 @@ export async function readHistory(archive: Archive, only: string | null = null):
 const isReplacedBy = (successor: ClusterRecord, one: StoredCluster): boolean =>
   one.lastMs <= (successor.replaced[one.cluster] ?? -1)
 
-/** The clusters that nothing has replaced. Each is the end of a line of history. */
-export const headsOf = (history: readonly StoredCluster[]): StoredCluster[] =>
-  history.filter((one) => !history.some((other) => isReplacedBy(other, one)))
+export const hasData = ({ backups, periods }: StoredCluster): boolean => backups.length + periods.length > 0
+
+/** The clusters that nothing has replaced. Each is the end of a line of history. A line without any data only counts if all are so. */
+export function headsOf(history: readonly StoredCluster[]): StoredCluster[] {
+  const heads = history.filter((one) => !history.some((other) => isReplacedBy(other, one)))
+  const filled = heads.filter((one) => hasData(one) || one.parent !== null)
+  return filled.length > 0 ? filled : heads
+}
 
 /** `head`, and then the clusters that it has replaced. */
 export const lineOf = (history: readonly StoredCluster[], head: StoredCluster): StoredCluster[] => [
@@ -109,9 +114,11 @@ export const lineOf = (history: readonly StoredCluster[], head: StoredCluster): 
   ...history.filter((one) => isReplacedBy(head, one)),
 ]
 
-/** The clusters that were restored from the one whose ID begins with `ancestor`, in any number of steps. */
-export function descendantsOf(history: readonly StoredCluster[], ancestor: string | null): StoredCluster[] {
-  const found = new Set(history.filter(({ parent }) => parent !== null && matches({ cluster: parent }, ancestor ?? '')))
+/** The clusters that were restored from the one whose ID begins with `ancestor`, in any number of steps. None if that one has gone on. */
+export function successorsOf(history: readonly StoredCluster[], ancestor: string | null): StoredCluster[] {
+  const isChosen = (cluster: string | null): boolean => cluster !== null && matches({ cluster }, ancestor ?? '')
+  const chosen = history.find(({ cluster }) => isChosen(cluster))
+  const found = new Set(history.filter((one) => isChosen(one.parent) && (!chosen || isReplacedBy(one, chosen))))
   for (const { cluster } of found) for (const one of history) if (one.parent === cluster) found.add(one)
   return [...found]
 }

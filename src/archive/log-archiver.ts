@@ -146,7 +146,7 @@ export class LogArchiver {
     const stored = run?.base && run.stored
     // Without new entries, the archive is as recent as the last answer.
     if (stored) this.#archivedMs = stored.through === run.through ? run.timeMs : stored.timeMs
-    return { after: run?.through, archivedMs: this.#archivedMs, archivedIndex: run?.stored?.through }
+    return { after: run?.through, archivedMs: this.#archivedMs, archivedIndex: run?.stored && (stored?.through ?? 0) }
   }
 
   async #page(position: Position, nodeId?: string): Promise<LogPage> {

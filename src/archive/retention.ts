@@ -3,6 +3,9 @@ import type { Archive, StoredBackup } from './archive.ts'
 import { lineOf, readHistory, readRecords } from './history.ts'
 import { LOG_FOLDER, pruneLog, removeObjects } from './log-catalog.ts'
 
+/** A cluster that was only copied shows that with its next backup, even if it makes one a week. */
+const REPLACED_MS_MIN = 8 * 86_400_000
+
 /** Removes the oldest backups of `cluster` with their archived log, and keeps the newest `keep`. Returns the names of the removed ones. */
 export async function removeSurplus(
   archive: Archive,
@@ -29,6 +32,7 @@ async function removeReplaced(archive: Archive, cluster: string): Promise<string
   const head = history.find((one) => one.cluster === cluster)
   const removed: string[] = []
   for (const one of head ? lineOf(history, head).slice(1) : []) {
+    if ((head?.lastMs ?? 0) - one.lastMs < REPLACED_MS_MIN) continue
     // Any other one may only share the location.
     if (!ancestors.has(one.cluster) && !ancestors.has(one.parent ?? '')) continue
     await removeObjects(archive.folder(LOG_FOLDER), one.objects)

@@ -8,8 +8,9 @@ import {
   SILENCE_MS,
   SeveralLines,
   chooseHead,
-  descendantsOf,
+  successorsOf,
   describe,
+  hasData,
   headsOf,
   readHistory,
 } from '../archive/history.ts'
@@ -35,7 +36,6 @@ const RETRY_MS_MIN = 2_000
 const RETRY_MS_MAX = 60_000
 /** An empty location usually answers sooner, so that the node has no reason to report that it waits. */
 const QUICK_MS = 1_000
-const OR_EMPTY = 'To start empty, set backup.restore to never'
 
 /** Not a failure: the node starts again, with the restored data. */
 export class RestoreFinished extends Error {}
@@ -55,6 +55,7 @@ export class Founder implements Founding {
   #outcome: 'empty' | 'restored' | undefined
   #doing = 'it is reading the backup location'
   #problem: string | undefined
+  #hasWaited = false
 
   constructor(deps: FounderDeps) {
     this.#deps = deps
@@ -91,10 +92,7 @@ export class Founder implements Founding {
       try {
         this.#outcome = await this.#attempt()
       } catch (error) {
-        this.#problem =
-          error instanceof SeveralLines
-            ? `${error.problem}. Set backup.restoreCluster to one of them`
-            : `does not start an empty cluster: ${messageOf(error).replace(/\.$/, '')}. ${OR_EMPTY}`
+        this.#problem = problemOf(error, this.#deps.backup.restore)
         await delay(this.#deps.clock, pauseMs, signal).catch(() => {})
         pauseMs = Math.min(RETRY_MS_MAX, 2 * pauseMs)
       }
@@ -116,14 +114,15 @@ export class Founder implements Founding {
     // The last archiver may still be storing writes. Until it is silent, the new one would not be admitted either.
     const own = found.history.filter((one) => found?.location === backup.location && (one.owner ?? owner) === owner)
     const silenceMs = Math.min(SILENCE_MS, Math.max(0, ...own.map(({ silentAtMs }) => silentAtMs - clock.nowMs())))
-    if (silenceMs > 0 && this.#problem === undefined) {
+    if (silenceMs > 0 && !this.#hasWaited) {
+      ;[this.#hasWaited, this.#problem] = [true, undefined]
       this.#doing = 'it waits a moment for the last writes of the previous cluster'
       await delay(clock, silenceMs, signal)
       found = (await this.#find()) ?? found
     }
     const { archive, history, location } = found
     // A cluster and a time are only chosen once. They may have been left in the configuration since then.
-    const later = descendantsOf(history, restoreCluster)
+    const later = successorsOf(history, restoreCluster)
     const head = chooseHead(later[0] ? later : history, { location, owner, cluster: later[0] ? null : restoreCluster })
     const askedMs = restore === 'latest' || history.some((one) => one.askedMs === restore) ? undefined : restore
     const plan = await planFromLine(archive, history, head, askedMs === undefined ? 'latest' : { timeMs: askedMs })
@@ -133,10 +132,20 @@ export class Founder implements Founding {
     }
     const target = { ...node, directory: path.join(node.directory, UNFINISHED) }
     const options = { askedMs, onProgress, signal, isReplaceable: true }
-    const { lostFiles } = await ('open' in plan
+    const { lostFiles, manifest } = await ('open' in plan
       ? restoreNode(target, await IncomingBackup.begin(decompressed(await plan.open())), options)
       : restoreFromLog(target, plan, options))
-    const facts = { location, cluster: head.cluster, time: timeText(plan.reachedMs), lostFileCount: lostFiles.length }
+    if (!hasData(head))
+      log.warn(
+        { cluster: head.cluster },
+        'the writes of the last cluster are lost, because it had not stored a full copy yet',
+      )
+    const facts = {
+      location,
+      fromCluster: manifest.clusterId,
+      restoredTo: manifest.createdAt,
+      lostFileCount: lostFiles.length,
+    }
     log[lostFiles.length > 0 ? 'warn' : 'info'](facts, 'the data was restored')
     return 'restored'
   }
@@ -147,13 +156,26 @@ export class Founder implements Founding {
     for (const location of [own, restoreFrom].filter((one) => one !== null)) {
       const archive = await openDirectory(location)
       const history = await readHistory(archive)
-      const hasData = history.some(({ backups, periods }) => backups.length + periods.length > 0)
       const isLast = location === (restoreFrom ?? own)
-      if (hasData || (isLast && history.length > 0)) return { archive, history, location }
+      if (history.some(hasData) || (isLast && history.length > 0)) return { archive, history, location }
+      const named = (await archive.names()).find((name) => name.endsWith('.insi'))
+      if (named !== undefined)
+        throw new ArchiveError(
+          `${location} only has backups that were named by hand, such as ${named}. Use insid restore with one of them`,
+        )
     }
     if (restoreFrom === null) return null
     throw new ArchiveError(`${restoreFrom} has no backup or archived log. Check backup.restoreFrom`)
   }
+}
+
+/** Completes "this node has no data, and". Someone who wants a restore is never advised to start empty. */
+function problemOf(error: unknown, restore: Config['backup']['restore']): string {
+  if (error instanceof SeveralLines) return `${error.problem}. Set backup.restoreCluster to one of them`
+  const reason = messageOf(error).replace(/\.$/, '').replaceAll('--at ', 'backup.restore=')
+  const isMissing = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
+  const advice = isMissing ? '. Mount or create the directory' : ''
+  return `does not start an empty cluster: ${reason}${advice}${restore === null ? '. To start empty, set backup.restore to never' : ''}`
 }
 
 /** Replaces the empty data of a node with what a Founder has restored, if anything. Can be repeated. The directory must be locked. */

@@ -56,8 +56,13 @@ export async function planReplay(
   }
   let { head, history } = await find()
   if (point !== 'latest' && (await waitFor(folder, head, point))) ({ head, history } = await find())
-  if (point === 'latest' || 'timeMs' in point) return planFromLine(archive, history, head, point)
+  if (point === 'latest') return planFromLine(archive, history, head, point)
   const line = lineOf(history, head)
+  if ('timeMs' in point) {
+    if (line.every(({ objects }) => objects.length === 0))
+      throw new ArchiveError(`${location} has no archived log of this cluster`)
+    return planFromLine(archive, history, head, point)
+  }
   const periods = line.flatMap((one) => one.periods)
   return planAt(folder, line, 'through', await indexBefore(folder, periods, point.beforeId))
 }
@@ -90,18 +95,29 @@ export async function planFromLine(
     reachedMs: Date.parse(createdAt),
   })
   if (point !== 'latest') {
-    if (line.some(({ periods }) => periods.length > 0)) return planAt(folder, line, 'timeMs', point.timeMs)
     const backups = line.flatMap((one) => one.backups).sort(byAge)
     const earlier = backups.findLast(({ createdAt }) => Date.parse(createdAt) <= point.timeMs)
-    if (earlier) return fromBackup(earlier)
+    const hasLog = line.some(({ periods }) => periods.length > 0)
+    if (earlier && (!hasLog || Date.parse(earlier.createdAt) === point.timeMs)) return fromBackup(earlier)
+    if (hasLog) return planAt(folder, line, 'timeMs', point.timeMs)
     throw new ArchiveError(`there is no archived log, and no backup from before ${timeText(point.timeMs)}`)
   }
   const [period, backup] = [head.periods.at(-1), head.backups.at(-1)]
   // The time of a backup is from one machine's clock, so only its index proves that it has more.
   const mayBeNewer = period && backup && Date.parse(backup.createdAt) > period.end.timeMs
-  if (period && !(mayBeNewer && (await manifestOf(fromBackup(backup))).index > period.end.through)) {
+  const backedUp = mayBeNewer ? (await manifestOf(fromBackup(backup))).index : 0
+  if (period) {
     const base = must(period.bases.at(-1), 'a period has a base')
-    return { ...planWith(folder, head, period, base), reachedMs: Math.max(period.end.timeMs, base.timeMs) }
+    const plan =
+      backup && backedUp > period.end.through
+        ? fromBackup(backup)
+        : { ...planWith(folder, head, period, base), reachedMs: Math.max(period.end.timeMs, base.timeMs) }
+    const through = Math.max(backedUp, period.end.through)
+    const stranded = head.objects.findLast((object) => object.kind === 'log' && object.through > through)
+    if (stranded === undefined) return plan
+    throw new ArchiveError(
+      `the archived log has writes up to ${timeText(stranded.timeMs)}, but a part before them is missing. Bring that back, or give those writes up: --at ${timeText(plan.reachedMs)}`,
+    )
   }
   if (backup) return fromBackup(backup)
   // It was lost before its first full copy was stored, so it can only be restored as it began.

@@ -22,6 +22,11 @@
 {{- fail "backup.archiveLog stores the log next to the backups: set backup.enabled too." -}}
 {{- end -}}
 {{- with .Values.backup -}}
+{{- $hasForm := regexMatch `^\d{4}-\d\d-\d\d[T ]([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$` .restore -}}
+{{- $isTime := and $hasForm (not (toDate "2006-01-02" (trunc 10 .restore)).IsZero) -}}
+{{- if not (or $isTime (has .restore (list "" "latest" "never"))) -}}
+{{- fail (printf "backup.restore=%s is not valid: use latest, never, or a time with its zone, such as 2026-11-23T09:15:00Z." .restore) -}}
+{{- end -}}
 {{- if and .restore (ne .restore "never") (not (or .location .existingClaim .restoreFrom)) -}}
 {{- fail "backup.restore needs something to restore from: set backup.location, backup.existingClaim or backup.restoreFrom." -}}
 {{- end -}}

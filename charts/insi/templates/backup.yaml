@@ -110,6 +110,7 @@ spec:
           - action: Count
             onPodConditions:
               - type: DisruptionTarget
+                status: 'True'
           {{- if .Values.backup.verify }}
           # Do not retry a backup that fails verification: each attempt creates another backup that counts toward `keep`.
           - action: FailJob

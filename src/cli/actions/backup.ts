@@ -48,6 +48,7 @@ interface Made {
   readonly storedSizeBytes: number
   readonly sha256: string
   readonly durationMs: number
+  readonly isEncrypted: boolean
   /** Names of the older backups that were deleted. */
   readonly removed: readonly string[]
 }
@@ -57,21 +58,31 @@ export async function backup(context: CommandContext): Promise<void> {
   const location = await tellBackupFailure(() => openLocation(argument(context, 0)))
   const keep = keepFlag(context, location)
   const signal = context.interruption()
+  let isEncrypted = false
   const made = await tellBackupFailure(async () => {
-    await ciphers()
-    const applicant = applicantOf(context)
-    if (applicant.owner !== null && location.type === 'archive') {
-      const cluster = shortClusterId((await new Cluster(context.http()).status()).clusterId ?? '')
-      await admit(location.archive, { ...applicant, cluster }, systemClock.nowMs())
-    }
+    isEncrypted = (await ciphers()) !== null
+    if (location.type === 'archive' && location.name === null) await register(context, location.archive)
     const body = await new Cluster(context.http()).backup({ signal })
     return store(body, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
   })
   const removed = await prune(made.name, location, keep)
-  const result = { ...made, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
+  const result = { ...made, isEncrypted, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
   const lines = linesOf(result)
   if (location.type === 'stdio') for (const line of lines) context.output.complain(line)
   else context.result(lines, jsonOf(result))
+}
+
+/** Without an owner, a failure is no reason to make no backup: the user may only have permission to write. */
+async function register(context: CommandContext, archive: Archive): Promise<void> {
+  const applicant = applicantOf(context)
+  try {
+    const origins = await applicant.origins()
+    if (applicant.owner === null && origins.length === 0) return
+    const cluster = shortClusterId((await new Cluster(context.http()).status()).clusterId ?? '')
+    await admit(archive, { ...applicant, cluster, origins: async () => origins }, systemClock.nowMs())
+  } catch (error) {
+    if (applicant.owner !== null) throw error
+  }
 }
 
 /** Who wants to write to a location. The audit log knows where the cluster's data is from. */
@@ -127,7 +138,7 @@ async function store(
   body: AsyncIterable<Uint8Array>,
   location: Location,
   run: Running,
-): Promise<Omit<Made, 'durationMs' | 'removed'>> {
+): Promise<Omit<Made, 'durationMs' | 'isEncrypted' | 'removed'>> {
   const incoming = await IncomingBackup.begin(body)
   if (location.type === 'stdio') {
     return { name: '-', backup: incoming, ...(await write(incoming, process.stdout, run, { end: false })) }
@@ -187,14 +198,14 @@ function lostText(count: number): string {
     : `${count} values were damaged on a disk. The backup contains only their keys`
 }
 
-function linesOf({ name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made): Line[] {
+function linesOf({ isEncrypted, name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made): Line[] {
   const { clusterId, createdAt, index, lostValueCount, nodeId } = made.manifest
   return [
     `Backup:   ${name}`,
     `Cluster:  ${clusterId}, from ${nodeId} at ${createdAt}`,
     `Index:    ${index}`,
     `Records:  ${made.recordCount}`,
-    `Size:     ${storedSizeBytes} bytes, ${made.sizeBytes} before compression`,
+    `Size:     ${storedSizeBytes} bytes, ${made.sizeBytes} before compression${isEncrypted ? ', encrypted' : ''}`,
     `SHA-256:  ${sha256}`,
     ...(lostValueCount === 0 ? [] : [{ text: `Lost:     ${lostText(lostValueCount)}`, color: 'yellow' as const }]),
     `Duration: ${durationMs} ms`,

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { isSea } from 'node:sea'
+import { LocationTaken } from '../../archive/admission.ts'
 import { shortClusterId } from '../../archive/archive.ts'
 import type { Archive } from '../../archive/archive.ts'
 import { ciphers } from '../../archive/encryption.ts'
@@ -80,7 +81,7 @@ export async function archiveLog(context: CommandContext): Promise<void> {
     onError(error) {
       // A new process reads the instance secret again.
       if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') failure.abort(error)
-      else if (systemClock.monotonicMs() >= quietUntilMs) {
+      else if (systemClock.monotonicMs() >= quietUntilMs || (error instanceof LocationTaken && error.isCertain)) {
         quietUntilMs = systemClock.monotonicMs() + ERROR_INTERVAL_MS
         context.output.log('ERROR', 'Could not archive the log, will retry', { error: errorText(error) })
       }

@@ -119,11 +119,12 @@ export function accessLog(log: Log, control: LogLevelControl): AppDeps['logAcces
   }
 }
 
-/** Null if the request is not logged. Probes and scrapes are only logged at debug level. */
+/** Null if the request is not logged. Probes, scrapes and the polling of the archiver are only logged at debug level. */
 function levelOf({ res, state }: RequestContext, enabled: LogLevel): 'warn' | 'info' | 'debug' | null {
   if (res.statusCode >= SERVER_ERROR) return 'warn'
   if (enabled === 'debug') return 'debug'
-  return enabled === 'info' && state.endpoint?.route.listener !== 'ops' ? 'info' : null
+  const route = state.endpoint?.route
+  return enabled === 'info' && route?.listener !== 'ops' && route?.name !== 'cluster.log' ? 'info' : null
 }
 
 /** The query, the body and the token are never logged, because they contain the caller's data. */

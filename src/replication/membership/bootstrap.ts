@@ -59,7 +59,7 @@ export function decideStart(answers: readonly PeerAnswer[], situation: StartSitu
 function decideWithoutCluster(answers: readonly PeerAnswer[], situation: StartSituation): StartDecision {
   const { marker, markedClusterId, mayBootstrap, peers } = situation
   if (markedClusterId !== null) {
-    const wayOut = ` Only if all of its data is permanently lost, remove ${marker.path} to create a new, empty cluster`
+    const wayOut = ` Only if all of its data is permanently lost, remove ${marker.path} to create a new cluster, which is empty unless backup.restore is set`
     return wait(
       `this node has no data, but the cluster ${markedClusterId} exists, and none of the nodes that respond belongs to it. Start the nodes that have its data.${mayBootstrap ? wayOut : ''}`,
     )

@@ -30,7 +30,7 @@ async function expectNoSecondCluster(lostCluster: string): Promise<void> {
   const marker = `${cluster.dataOf('node0')}.cluster-id`
   for (const nodeId of LOST) cluster.start(nodeId)
   await notReadyBecause(`the cluster ${lostCluster} exists`)
-  await notReadyBecause(`remove ${marker} to create a new, empty cluster`)
+  await notReadyBecause(`remove ${marker} to create a new cluster`)
   // As if the whole machine had been lost.
   await rm(marker)
   await notReadyBecause('does not create a new cluster, because one may already exist: node1 did not respond')

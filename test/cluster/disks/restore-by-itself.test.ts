@@ -1,6 +1,6 @@
 // Loses all nodes again and again, and starts new ones with the same options and an encrypted archive.
 import { generateIdentity } from 'age-encryption'
-import { readFile, readdir, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, readdir, rename, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { archivedAfter } from '../../support/archived-log.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -180,6 +180,32 @@ test(
     const second = await start(2, { INSI_BACKUP_RESTORE: early })
     await second.ready(undefined, SOON.timeoutMs)
     expect(await second.get('node1', 'step')).toBe('third')
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'with only backups and no owner, latest follows each restore',
+  async () => {
+    location = `${location}only-backups/`
+    await mkdir(location)
+    const options = { INSI_BACKUP_RESTORE: 'latest', INSI_BACKUP_OWNER: '' }
+    for (const [before, after] of [
+      [undefined, '1'],
+      ['1', '2'],
+      ['2', '3'],
+    ] as const) {
+      const cluster = await start(1, options)
+      await cluster.ready()
+      expect(await cluster.get('node0', 'step')).toBe(before)
+      await cluster.set('node0', 'step', after)
+      expect(await cluster.insic('--root', 'cluster', 'backup', location)).toMatchObject({ code: 0 })
+      await cluster.kill('node0')
+    }
+    location = `${location}named/`
+    await mkdir(location)
+    await writeFile(`${location}now.insi`, '')
+    await waitsWith(options, /named by hand, such as now.insi/)
   },
   TIMEOUT_MS,
 )

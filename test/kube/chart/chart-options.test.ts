@@ -106,6 +106,10 @@ describe('a certificate from cert-manager', () => {
     [['tls.enabled=true'], 'tls.enabled needs a certificate'],
     [[...values, 'tls.existingSecret=given'], 'two sources for the same certificate'],
     [['tls.certManager.issuerRef.name=internal'], 'a certificate is set but tls.enabled is not'],
+    [['backup.restore=2026-02-30T09:15:00Z'], 'a time with its zone'],
+    [['backup.restore=2026-11-23T09:15:00'], 'a time with its zone'],
+    [['backup.restore=2026-11-23T09:15:00Z'], 'needs something to restore from'],
+    [['backup.restoreFrom=s3://backups/insi/'], 'but not what'],
   ])('%j fails with an explanation', async (given, sentence) => {
     await expect(render(given)).rejects.toThrow(sentence)
   })

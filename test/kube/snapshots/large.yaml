@@ -1233,6 +1233,7 @@ spec:
           - action: Count
             onPodConditions:
               - type: DisruptionTarget
+                status: 'True'
           # Do not retry a backup that fails verification: each attempt creates another backup that counts toward `keep`.
           - action: FailJob
             onExitCodes:

@@ -5,10 +5,11 @@ import path from 'node:path'
 import { admit } from '../../../src/archive/admission.ts'
 import { backupName } from '../../../src/archive/archive.ts'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
-import { writeEnd } from '../../../src/archive/history.ts'
+import { readHistory, successorsOf, writeEnd } from '../../../src/archive/history.ts'
 import { followLog, listLog } from '../../../src/archive/log-catalog.ts'
 import { removeSurplus } from '../../../src/archive/retention.ts'
-import { planReplay } from '../../../src/recovery/recovery.ts'
+import { must } from '../../../src/base/assert.ts'
+import { planFromLine, planReplay } from '../../../src/recovery/replay-plan.ts'
 
 const [A, B, C] = ['aaaaaaaa', 'bbbbbbbb', 'cccccccc']
 const HOUR_MS = 3_600_000
@@ -58,6 +59,29 @@ test('latest does not guess if the replaced cluster has gone on', async () => {
   expect(await planReplay(location, A, 'latest')).toMatchObject({ reachedMs: 12 * HOUR_MS })
 })
 
+test('a chosen cluster is followed to its successors, but not to its copies', async () => {
+  await apply(B, 11, { parent: A })
+  const successors = async () => successorsOf(await readHistory(archive), A).map(({ cluster }) => cluster)
+  expect(await successors()).toEqual([B])
+  await archiveLog(A, 10, 12)
+  expect(await successors()).toEqual([])
+  await apply(C, 13, { parent: A })
+  expect(await successors()).toEqual([C])
+})
+
+test('latest does not stop at a missing segment as if that were the end', async () => {
+  await touch(`log/${A}-11-12-${12 * HOUR_MS}.log`)
+  await expect(latest()).rejects.toThrow(
+    'a part before them is missing. Bring that back, or give those writes up: --at 1970-01-01T10:00',
+  )
+})
+
+test('the time that a cluster was restored to outlives its data', async () => {
+  await apply(B, 11, { parent: C, askedMs: 5 })
+  expect((await readHistory(archive)).map(({ askedMs }) => askedMs)).toContain(5)
+  expect(await latest()).toMatchObject({ base: { cluster: A } })
+})
+
 test('a cluster that began empty replaces nothing', async () => {
   await apply(B, 11)
   await archiveLog(B, 11, 20)
@@ -68,7 +92,7 @@ test.each([
   ['another owner', { owner: 'test/insi', parent: A }, 99, 'belongs to'],
   ['another owner without a restore', { owner: 'test/insi' }, 99, 'belongs to'],
   ['the same owner while the original is writing', { parent: A }, 10.001, 'still using'],
-  ['the same owner after the original has stopped', { parent: A, bornAt: 9 }, 99, 'still using'],
+  ['the same owner after the original has stopped', { parent: A, bornAt: 9 }, 99, 'has gone on since'],
 ])('a copy with %s stores nothing', async (_, copy, hour, problem) => {
   const before = await everything()
   await expect(apply(B, hour, copy)).rejects.toThrow(problem)
@@ -85,15 +109,19 @@ test('clusters that shared the location under an earlier release keep doing that
   await expect(apply(B, 10, { owner: 'other/insi' })).resolves.toBeUndefined()
 })
 
-test('without a log, a time is the last backup before it', async () => {
+test('without a log, a node takes the last backup before a time, and a command refuses', async () => {
   await rm(path.join(location, 'log'), { recursive: true })
   for (const hour of [2, 4, 6]) await backUp(A, hour)
-  expect(await planReplay(location, null, { timeMs: 5 * HOUR_MS })).toMatchObject({ reachedMs: 4 * HOUR_MS })
+  const [history, point] = [await readHistory(archive), { timeMs: 5 * HOUR_MS }]
+  expect(await planFromLine(archive, history, must(history[0], 'there is one'), point)).toMatchObject({
+    reachedMs: 4 * HOUR_MS,
+  })
+  await expect(planReplay(location, null, point)).rejects.toThrow('no archived log')
   expect(await latest()).toMatchObject({ reachedMs: 6 * HOUR_MS })
 })
 
 test.each([
-  ['is removed after its successor has a backup too many', false],
+  ['is removed after eight days', false],
   ['is kept if it has gone on', true],
 ])('a replaced cluster %s', async (_, goesOn) => {
   await backUp(A, 5)
@@ -104,7 +132,7 @@ test.each([
     await removeSurplus(archive, await archive.list(), { cluster: B, keep: 1 })
     return (await everything()).filter((name) => name.includes(A) && !name.startsWith('history')).length >= 3
   }
-  expect([await isKept(13), await isKept(14)]).toEqual([true, goesOn])
+  expect([await isKept(13), await isKept(14), await isKept(9 * 24)]).toEqual([true, true, goesOn])
 })
 
 test('a long log is followed without listing it again', async () => {
