@@ -307,7 +307,8 @@ test('only the configured number of backups of a cluster is kept, and those of o
     expect(removed).toEqual(kept.length === 2 ? [kept.shift()] : [])
     kept.push(name)
   }
-  expect((await readdir(backups)).toSorted()).toEqual([foreign, ...kept].toSorted())
+  // A restored cluster notes there which one it has replaced.
+  expect((await readdir(backups)).toSorted()).toEqual(['history', foreign, ...kept].toSorted())
   const listed = await cluster.insic('-o', 'json', 'cluster', 'backups', backups)
   const names = (JSON.parse(listed.stdout) as { name: string }[]).map(({ name }) => name)
   expect(names).toEqual([foreign, ...kept])
