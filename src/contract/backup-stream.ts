@@ -14,6 +14,9 @@ import { insiError } from './errors.ts'
 import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
 import type { Frame } from './frames.ts'
 
+/** A restore or a recovery skips at least so many indexes, so a cluster with a lower one has been through neither. */
+export const SKIPPED_INDEXES_MIN = 2 ** 32
+
 const MAGIC = Buffer.from('INSIBKUP', 'latin1')
 const BACKUP_VERSION = 1
 

@@ -9,7 +9,7 @@ import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
 import { timeText } from '../base/time-text.ts'
 import type { Config } from '../config/config.ts'
-import { decodeContentHead } from '../contract/backup-stream.ts'
+import { SKIPPED_INDEXES_MIN, decodeContentHead } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
 import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
@@ -173,7 +173,6 @@ export async function beginCluster(
  * with fewer than INDEXES_PER_MS entries per millisecond can have reached. In case the clock is wrong, at least SKIPPED_INDEXES_MIN are
  * skipped.
  */
-const SKIPPED_INDEXES_MIN = 2 ** 32
 const INDEXES_PER_MS = 64
 
 /** Index, term and membership of the restored state in the new cluster. */

@@ -20,6 +20,7 @@ import { messageOf, InsiError } from '../../base/errors.ts'
 import { Cluster } from '../../client/cluster.ts'
 import type { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
+import { SKIPPED_INDEXES_MIN } from '../../contract/backup-stream.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
@@ -61,9 +62,11 @@ export async function backup(context: CommandContext): Promise<void> {
   let isEncrypted = false
   const made = await tellBackupFailure(async () => {
     isEncrypted = (await ciphers()) !== null
-    if (location.type === 'archive' && location.name === null) await register(context, location.archive)
     const body = await new Cluster(context.http()).backup({ signal })
-    return store(body, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
+    const incoming = await IncomingBackup.begin(body)
+    if (location.type === 'archive' && location.name === null)
+      await register(context, location.archive, incoming.manifest)
+    return store(incoming, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
   })
   const removed = await prune(made.name, location, keep)
   const result = { ...made, isEncrypted, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
@@ -73,16 +76,14 @@ export async function backup(context: CommandContext): Promise<void> {
 }
 
 /** Without an owner, a failure is no reason to make no backup: the user may only have permission to write. */
-async function register(context: CommandContext, archive: Archive): Promise<void> {
-  const applicant = applicantOf(context)
-  try {
-    const origins = await applicant.origins()
-    if (applicant.owner === null && origins.length === 0) return
-    const cluster = shortClusterId((await new Cluster(context.http()).status()).clusterId ?? '')
-    await admit(archive, { ...applicant, cluster, origins: async () => origins }, systemClock.nowMs())
-  } catch (error) {
-    if (applicant.owner !== null) throw error
-  }
+async function register(
+  context: CommandContext,
+  archive: Archive,
+  { clusterId, index }: BackupManifest,
+): Promise<void> {
+  const applicant = { ...applicantOf(context), cluster: shortClusterId(clusterId) }
+  if (applicant.owner !== null) await admit(archive, applicant, systemClock.nowMs())
+  else if (index >= SKIPPED_INDEXES_MIN) await admit(archive, applicant, systemClock.nowMs()).catch(() => {})
 }
 
 /** Who wants to write to a location. The audit log knows where the cluster's data is from. */
@@ -135,11 +136,10 @@ async function prune(name: string, location: Location, keep: number | null): Pro
 }
 
 async function store(
-  body: AsyncIterable<Uint8Array>,
+  incoming: IncomingBackup,
   location: Location,
   run: Running,
 ): Promise<Omit<Made, 'durationMs' | 'isEncrypted' | 'removed'>> {
-  const incoming = await IncomingBackup.begin(body)
   if (location.type === 'stdio') {
     return { name: '-', backup: incoming, ...(await write(incoming, process.stdout, run, { end: false })) }
   }
