@@ -36,6 +36,7 @@ const CALM: SimFaults = {
 /** The maximum latency of a duplicated or reordered message, as a multiple of the usual one. */
 const STRAY_LATENCY_FACTOR = 20
 const TIMELY_MS_MAX = 100
+const JAM_MS_MIN = 2_000
 const RATE_STEPS = 1_000_000
 
 /** The identity of a simulated node. Nodes of different clusters do not connect. No `clusterId`: it does not belong to a cluster yet. */
@@ -169,7 +170,10 @@ export class SimNetwork {
   connects(one: string, other: string): boolean {
     const { disconnectRate, dropRate, latencyMsMax } = this.#faults
     const isBlocked = this.#blocked.has(`${one} ${other}`) || this.#blocked.has(`${other} ${one}`)
-    return !isBlocked && dropRate === 0 && disconnectRate === 0 && latencyMsMax <= TIMELY_MS_MAX
+    // Messages stay in order, so one that is very late holds up the later ones.
+    const lastMs = (from: string, to: string): number => this.#endpoints.get(from)?.links.get(to)?.lastArrivalMs ?? 0
+    const isJammed = Math.max(lastMs(one, other), lastMs(other, one)) > this.#clock.monotonicMs() + JAM_MS_MIN
+    return !isBlocked && !isJammed && dropRate === 0 && disconnectRate === 0 && latencyMsMax <= TIMELY_MS_MAX
   }
 
   #send(from: Endpoint, address: string, message: PeerMessage): boolean {
