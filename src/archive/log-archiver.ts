@@ -14,7 +14,7 @@ import { IDLE_MS_MAX, writeEnd } from './history.ts'
 import { IncomingBackup } from './incoming-backup.ts'
 import { LOG_FOLDER, listLog, objectName, periodsOf, severalAtOnce } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
-import { readPages } from './log-page.ts'
+import { isQuiet, readPages } from './log-page.ts'
 import type { LogPage } from './log-page.ts'
 import { NodeWatch } from './node-watch.ts'
 
@@ -22,6 +22,8 @@ import { NodeWatch } from './node-watch.ts'
 const POLL_MS = 100
 const RETRY_MS = 1_000
 const SEGMENT_MS = 5_000
+/** A segment that changes no data is replaced by a longer one up to this size, which is about an hour. */
+const QUIET_PAGES_MAX = 1_200
 const SEGMENT_BYTES = 8 * 2 ** 20
 /** How much of the log can wait in memory for a slow archive, and what a page takes besides its bytes. */
 const WAITING_BYTES_MAX = 64 * 2 ** 20
@@ -73,6 +75,10 @@ interface Run {
   timeMs: number
   base: LogObject | undefined
   stored: LogObject | undefined
+  /** The pages of `stored`, if the next segment can replace it. */
+  quiet?: readonly LogPage[] | undefined
+  /** The end of the last page that has changed data. */
+  changedThrough?: number
 }
 
 class ContentGone extends Error {}
@@ -144,8 +150,8 @@ export class LogArchiver {
   #position(): Position {
     const run = this.#run
     const stored = run?.base && run.stored
-    // Without new entries, the archive is as recent as the last answer.
-    if (stored) this.#archivedMs = stored.through === run.through ? run.timeMs : stored.timeMs
+    // Without new changes, the archive is as recent as the last answer.
+    if (stored) this.#archivedMs = stored.through >= (run.changedThrough ?? 0) ? run.timeMs : stored.timeMs
     return { after: run?.through, archivedMs: this.#archivedMs, archivedIndex: run?.stored && (stored?.through ?? 0) }
   }
 
@@ -188,12 +194,13 @@ export class LogArchiver {
     if (run?.cluster === shortClusterId(page.clusterId) && page.after === run.through && !isEmpty(page))
       this.#accept(run, page)
     // A new value, so that it also counts while a segment is being stored.
-    if (page.ending === 'stopping') this.#segmentAtMs = this.#deps.clock.monotonicMs()
+    if (page.ending === 'stopping') this.#segmentAtMs = this.#idleAtMs = this.#deps.clock.monotonicMs()
     return page.ending
   }
 
   #accept(run: Run, page: LogPage): void {
     run.through = page.through
+    if (!isQuiet(page)) run.changedThrough = page.through
     run.timeMs = Math.max(run.timeMs, page.timeMs)
     const previous = this.#waiting.at(-1)
     // An empty page only has a time, so the next one replaces it.
@@ -214,7 +221,7 @@ export class LogArchiver {
     if (first.run.cluster !== this.#admitted || (nowMs < this.#segmentAtMs && this.#waitingBytes < SEGMENT_BYTES))
       return false
     const { run } = first
-    const isIdle = this.#waiting.length === 1 && isEmpty(first.page) && run.stored !== undefined
+    const isIdle = this.#run === run && run.stored !== undefined && run.stored.through >= (run.changedThrough ?? 0)
     if (isIdle && nowMs < this.#idleAtMs) return false
     let sizeBytes = 0
     const count = this.#waiting.findIndex(
@@ -222,7 +229,9 @@ export class LogArchiver {
     )
     const items = this.#waiting.splice(0, count === -1 ? Infinity : count)
     const { through, timeMs } = (items.at(-1) ?? first).page
-    const segment = { cluster: run.cluster, after: first.page.after, through, timeMs, kind: 'log' }
+    const replaced = isIdle ? run.quiet : undefined
+    const pages = [...(replaced?.filter((page) => !isEmpty(page)) ?? []), ...items.map(({ page }) => page)]
+    const segment = { cluster: run.cluster, after: (pages[0] ?? first.page).after, through, timeMs, kind: 'log' }
     try {
       await severalAtOnce(
         items.flatMap(({ page }) => page.files),
@@ -230,7 +239,7 @@ export class LogArchiver {
       )
       await this.#write(
         segment,
-        items.map(({ page }) => page.bytes),
+        pages.map(({ bytes }) => bytes),
         async () => 0,
       )
     } catch (error) {
@@ -240,10 +249,11 @@ export class LogArchiver {
     this.#forget(items)
     const previous = run.stored
     run.stored = segment
+    run.quiet = isIdle && pages.length < QUIET_PAGES_MAX ? pages : undefined
     if (count === -1 && !isIdle && this.#segmentAtMs === dueMs) this.#segmentAtMs = nowMs + SEGMENT_MS
     this.#idleMs = isIdle ? Math.min(2 * this.#idleMs, IDLE_MS_MAX) : SEGMENT_MS
     this.#idleAtMs = nowMs + this.#idleMs
-    if (previous?.kind === 'log' && isEmpty(previous) && previous.timeMs < timeMs)
+    if (previous?.kind === 'log' && (replaced || isEmpty(previous)) && objectName(previous) !== objectName(segment))
       await this.#folder.remove(objectName(previous))
     return true
   }

@@ -46,7 +46,7 @@ const inOrder = (a: LogObject, b: LogObject): number =>
 export async function followLog(folder: Archive, cluster: string, known: readonly LogObject[]): Promise<LogObject[]> {
   if (known.length < OBJECTS_A_PAGE) return listLog(folder, `${cluster}-`)
   const objects = new Map(known.map((object) => [objectName(object), object]))
-  for (let end = known.findLast(({ kind }) => kind === 'log')?.through ?? 0; ;) {
+  for (let end = known.findLast(({ kind }) => kind === 'log')?.after ?? 0; ;) {
     const next = await listLog(folder, `${cluster}-${end}-`)
     for (const object of next) objects.set(objectName(object), object)
     const through = next.at(-1)?.through ?? end

@@ -7,6 +7,8 @@ import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from '../contract/frames.ts'
 
 const VERSION = 1
+/** Larger pages are not worth decoding. */
+const QUIET_BYTES_MAX = 4_096
 const KINDS = ['command', 'noop', 'membership'] as const
 
 export interface LogEntry {
@@ -61,6 +63,10 @@ export async function readPages(chunks: AsyncIterable<Uint8Array>): Promise<LogP
   if (frames.pendingSizeBytes > 0 || pages.length === 0) throw snapshotCorrupt('its log is incomplete')
   return pages
 }
+
+/** Whether the page changes no data. An idle leader appends an empty entry every few seconds. */
+export const isQuiet = (page: LogPage): boolean =>
+  page.bytes.length <= QUIET_BYTES_MAX && page.entries().every(({ data, kind }) => kind === 'noop' && data.length === 0)
 
 function entriesIn(reader: ByteReader, { after, through }: PageHead): LogEntry[] {
   return Array.from({ length: through - after }, (_, at) => ({

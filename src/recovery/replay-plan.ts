@@ -6,7 +6,7 @@ import { IDLE_MS_MAX, chooseHead, lineOf, readHistory } from '../archive/history
 import type { StoredCluster } from '../archive/history.ts'
 import { manifestOf, openDirectory } from '../archive/location.ts'
 import type { Source } from '../archive/location.ts'
-import { LAG_MS_MAX, LOG_FOLDER, followLog, objectName, periodsOf } from '../archive/log-catalog.ts'
+import { LAG_MS_MAX, LOG_FOLDER, followLog, listLog, objectName, periodsOf } from '../archive/log-catalog.ts'
 import type { LogObject, Period } from '../archive/log-catalog.ts'
 import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
@@ -151,12 +151,23 @@ function planWith(folder: Archive, { objects }: StoredCluster, period: Period, b
 
 export async function readSegment(folder: Archive, segment: LogObject): Promise<LogPage[]> {
   try {
-    const pages = await readPages(decompressed(await folder.read(objectName(segment))))
+    const stream = await folder.read(objectName(segment)).catch((error: unknown) => ({ error }))
+    if ('error' in stream) return await readReplacement(folder, segment, stream.error)
+    const pages = await readPages(decompressed(stream))
     if (pages[0]?.after === segment.after && pages.at(-1)?.through === segment.through) return pages
     throw new InsiError('SNAPSHOT_CORRUPT', 'It has other entries than its name says.')
   } catch (error) {
     throw namingDamage(segment, error)
   }
+}
+
+/** While a cluster is idle, its archiver keeps replacing the last segment with a longer one. Throws `error` if there is none. */
+async function readReplacement(folder: Archive, segment: LogObject, error: unknown): Promise<LogPage[]> {
+  const others = await listLog(folder, `${segment.cluster}-${segment.after}-`)
+  const longer = others.findLast(({ kind }) => kind === 'log')
+  if (longer === undefined || longer.through < segment.through || objectName(longer) === objectName(segment))
+    throw error
+  return readSegment(folder, longer)
 }
 
 /** Adds which object is damaged, and what to do. Other errors stay as they are. */

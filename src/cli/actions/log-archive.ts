@@ -13,7 +13,7 @@ import { openSource } from '../../archive/location.ts'
 import { LogArchiver } from '../../archive/log-archiver.ts'
 import { LAG_MS_MAX, LOG_FOLDER, followLog, periodsOf } from '../../archive/log-catalog.ts'
 import type { LogObject } from '../../archive/log-catalog.ts'
-import { readPages } from '../../archive/log-page.ts'
+import { isQuiet, readPages } from '../../archive/log-page.ts'
 import { must } from '../../base/assert.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
@@ -148,7 +148,7 @@ async function requireArchived(context: CommandContext, log: Listing, sinceMs = 
     endMs ??= systemClock.monotonicMs() + WAIT_MS_MAX
     const end = periodsOf(log.objects, cluster).findLast(({ bases }) => bases[0].timeMs <= sinceMs)?.end
     const isStopped = now.timeMs - (end?.timeMs ?? 0) > LAG_MS_MAX
-    if (end !== undefined && !isStopped && end.through >= now.through) return end.timeMs
+    if (end !== undefined && !isStopped && (await hasAllChanges(context, end.through, now.through))) return end.timeMs
     if (isStopped || systemClock.monotonicMs() > endMs)
       throw noWayBack(
         'the archive lacks the latest writes',
@@ -156,6 +156,13 @@ async function requireArchived(context: CommandContext, log: Listing, sinceMs = 
       )
     await delay(systemClock, POLL_MS, signal)
   }
+}
+
+/** The archiver is in no hurry to store entries that change nothing. */
+async function hasAllChanges(context: CommandContext, archived: number, wanted: number): Promise<boolean> {
+  if (archived >= wanted) return true
+  const [rest] = await readPages(await context.http().open(CLUSTER.log, { after: archived, local: true }))
+  return rest?.after === archived && rest.through >= wanted && isQuiet(rest)
 }
 
 async function showWayBack(context: CommandContext, entity: string, place: string): Promise<void> {

@@ -336,7 +336,7 @@ test('only the configured number of backups of a cluster is kept, and those of o
   const future = (kept[1] ?? '').replace(/-\d{8}T/, '-20991231T')
   await rename(path.join(backups, kept[1] ?? ''), path.join(backups, future))
   expect(await cluster.insic('--root', 'cluster', 'backup', '--keep', '1', backups)).toMatchObject({ code: 0 })
-  const [newest = ''] = (await readdir(backups)).filter((name) => name !== foreign)
+  const [newest = ''] = (await readdir(backups)).filter((name) => ![foreign, 'history'].includes(name))
   expect(newest > future).toBe(true)
 })
 

@@ -6,6 +6,7 @@ import { LogArchiver } from '../../../src/archive/log-archiver.ts'
 import { listLog, objectName } from '../../../src/archive/log-catalog.ts'
 import { readPages } from '../../../src/archive/log-page.ts'
 import { systemClock } from '../../../src/base/clock.ts'
+import { readSegment } from '../../../src/recovery/replay-plan.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
@@ -87,6 +88,25 @@ test(
   },
   TIMEOUT_MS,
 )
+
+test('an idle cluster does not add segments, and a restore can still read one that was replaced', async () => {
+  const nextSegment = async () => {
+    const index = fetchedIndex
+    await eventually('the leader appends an entry', () => fetchedIndex > index || undefined)
+    return eventually('it is stored', async () => {
+      elapsedMs += MINUTE_MS
+      return (await stored('log')).find(({ through }) => through > index)
+    })
+  }
+  await nextSegment()
+  const [first, second] = [await nextSegment(), await nextSegment()]
+  expect(second.after).toBe(first.after)
+  await eventually('the first is removed', async () =>
+    (await stored('log')).map(objectName).includes(objectName(first)) ? undefined : true,
+  )
+  const pages = await readSegment(new DirectoryArchive(`${place}/log`), first)
+  expect(pages.at(-1)?.through).toBeGreaterThanOrEqual(second.through)
+})
 
 test(
   'what was fetched is stored before the archiver stops',

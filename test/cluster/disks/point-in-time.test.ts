@@ -4,7 +4,7 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
 import { listLog, objectName, periodsOf } from '../../../src/archive/log-catalog.ts'
-import { encodePage } from '../../../src/archive/log-page.ts'
+import { encodePage, isQuiet } from '../../../src/archive/log-page.ts'
 import { must } from '../../../src/base/assert.ts'
 import { drillRestore, planReplay, replayLog } from '../../../src/recovery/recovery.ts'
 import { readSegment } from '../../../src/recovery/replay-plan.ts'
@@ -167,20 +167,6 @@ test(
 )
 
 test(
-  'a restore from a backup says that the log has more, and latest has that',
-  async () => {
-    await root('cluster', 'backup', place)
-    await (await redis(shop)).send('SET', 'after the backup', 1)
-    await archivedUntil(Date.now())
-    expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
-      /later writes, up to 20.*--at latest/,
-    )
-    expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
-  },
-  TIMEOUT_MS,
-)
-
-test(
   'a point inside a large commit has all of it or nothing',
   async () => {
     const plan = await planOfFlush()
@@ -236,10 +222,13 @@ test(
   'a damaged object is named, and prevents a restore in place that would need it for the way back',
   async () => {
     const { base, objects, segments } = await planOfFlush()
+    // The archiver may be replacing a later one, which changes nothing.
+    let last = segments[0]
+    for (const segment of segments) if (!(await readSegment(folder(), segment)).every(isQuiet)) last = segment
     for (const [object, flag] of [
       [base, '--as=copy'],
       [objects.find(({ timeMs }) => timeMs === 0), '--as=copy'],
-      [segments.at(-1), '--yes'],
+      [last, '--yes'],
     ] as const) {
       const name = `log/${objectName(must(object, 'there is one'))}`
       const intact = await readFile(place + name)
@@ -294,3 +283,17 @@ if (HAS_ALL_CASES)
     },
     TIMEOUT_MS,
   )
+
+test(
+  'a restore from a backup says that the log has more, and latest has that',
+  async () => {
+    await root('cluster', 'backup', place)
+    await (await redis(shop)).send('SET', 'after the backup', 1)
+    await archivedUntil(Date.now())
+    expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
+      /later writes, up to 20.*--at latest/,
+    )
+    expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
+  },
+  TIMEOUT_MS,
+)
