@@ -51,7 +51,9 @@
 {{- /* A parent chart may create it during the installation. */ -}}
 {{- $isCreated := or (eq $name $root.Release.Namespace) (and $root.Release.IsInstall (not $root.Chart.IsRoot)) -}}
 {{- range $root.Values.extraObjects -}}
-{{- $object := tpl (kindIs "string" . | ternary . (toYaml .)) $root | fromYaml -}}
+{{- $text := kindIs "string" . | ternary . (toYaml .) -}}
+{{- /* Other objects can use templates that call this one. */ -}}
+{{- $object := tpl (ternary $text "{}" (regexMatch `kind\W+Namespace\b` $text)) $root | fromYaml -}}
 {{- if and (eq (toString $object.kind) "Namespace") (eq (dig "metadata" "name" "" $object) $name) }}{{ $isCreated = true }}{{ end -}}
 {{- end -}}
 {{- if and (not $isCreated) (ne (lookup "v1" "Namespace" "" $name | dig "status" "phase" "") "Active") -}}

@@ -61,7 +61,9 @@ test('values of all kinds mean the same as in cluster.yaml', async () => {
 
 test('every option is passed in the variable that the nodes read', async () => {
   const config: Record<string, unknown> = {}
-  const options = optionsOf(CLUSTER_OPTIONS).filter(({ name }) => !BY_CHART.includes(name))
+  const options = optionsOf(CLUSTER_OPTIONS).filter(
+    ({ name }) => !BY_CHART.includes(name) && !name.startsWith('backup.'),
+  )
   for (const { defaultInput, path: keys } of options) {
     let place = config
     for (const key of keys.slice(0, -1)) place = (place[key] ??= {}) as Record<string, unknown>

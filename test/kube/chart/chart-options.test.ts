@@ -294,7 +294,7 @@ describe('backups', () => {
   const values = ['backup.enabled=true', 'backup.existingClaim=kept']
 
   test('a job replaces pods on drained machines, and has time for two backups of two hours with verification', async () => {
-    const replaced = { action: 'Count', onPodConditions: [{ type: 'DisruptionTarget' }] }
+    const replaced = { action: 'Count', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }
     const rulesOf = ({ spec }: Manifest) => {
       const job = (spec as { jobTemplate: { spec: Record<string, unknown> } }).jobTemplate.spec
       expect(job['activeDeadlineSeconds']).toBe(4 * 2 * 3600)
