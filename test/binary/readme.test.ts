@@ -20,7 +20,7 @@ const blocksOf = (language: string): string[] =>
 
 /** Commands that take minutes, need other tools or a terminal, and what checks them instead. */
 const ELSEWHERE = {
-  '.ci/run': /^(npm ci && )?npm (test|run (test:cluster|test:changed|lint))\b/,
+  '.ci/run': /^(npm ci && )?npm (test|run (test:long|test:cluster|test:changed|lint))\b/,
   'test/container': /^docker build /,
   'test/kube': /^helm (install|test) /,
   'test/cluster/fwit-t.test.ts': /^npx fwit-t /,
