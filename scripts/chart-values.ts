@@ -369,7 +369,7 @@ export const CHART_VALUES: ValueTree = {
     ),
     restoreFrom: string(
       '',
-      "Another cluster's S3 location to restore from, as long as this one has no backups of its own. It is only read.",
+      "Another cluster's S3 location to restore from, until this cluster has its own backups. Nothing is written there.",
       { pattern: '^$|^s3://[^/]+/(.*/)?$' },
     ),
     restoreCluster: string(

@@ -212,7 +212,7 @@ backup:
   # location is empty. A time such as 2026-11-23T09:15:00Z: that moment, once, and latest afterward. never: nothing.
   # Empty: the nodes wait if the location has data.
   restore: ''
-  # Another cluster's S3 location to restore from, as long as this one has no backups of its own. It is only read.
+  # Another cluster's S3 location to restore from, until this cluster has its own backups. Nothing is written there.
   restoreFrom: ''
   # The first characters of the ID of the cluster to restore, in quotes. Only needed if the location has several lines
   # of history.

@@ -28,9 +28,7 @@ export class LocationTaken extends ArchiveError {
   readonly isCertain: boolean
 
   constructor(problem: string, isCertain: boolean) {
-    super(
-      `${problem}, so nothing is stored there. Give this cluster a location of its own (backup.location in the chart)`,
-    )
+    super(`${problem}, so nothing is stored there. Give this cluster its own location (backup.location in the chart)`)
     this.isCertain = isCertain
   }
 }

@@ -1,4 +1,4 @@
-// How long an archiver goes on after it was told to stop.
+// How long an archiver keeps running after it was told to stop.
 import { NodeWatch } from '../../../src/archive/node-watch.ts'
 import type { LogPage } from '../../../src/archive/log-page.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
