@@ -1,6 +1,5 @@
 // Copies the log of a running cluster to the location of its backups. See docs/architecture/log-archive.md.
 import { setMaxListeners } from 'node:events'
-import { pipeline } from 'node:stream/promises'
 import { must } from '../base/assert.ts'
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
@@ -8,14 +7,14 @@ import { LocationTaken, admit } from './admission.ts'
 import type { Applicant } from './admission.ts'
 import { shortClusterId } from './archive.ts'
 import type { Archive } from './archive.ts'
-import { compressor } from './compression.ts'
-import { encrypted } from './encryption.ts'
 import { IDLE_MS_MAX, writeEnd } from './history.ts'
 import { IncomingBackup } from './incoming-backup.ts'
-import { LOG_FOLDER, listLog, objectName, periodsOf, severalAtOnce } from './log-catalog.ts'
+import { LOG_FOLDER, listLog, objectName, periodsOf } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 import { isQuiet, readPages } from './log-page.ts'
 import type { LogPage } from './log-page.ts'
+import { LogWriter } from './log-writer.ts'
+import type { Bytes, LogFile } from './log-writer.ts'
 import { NodeWatch } from './node-watch.ts'
 
 /** A busy node keeps applied entries for less than a second. */
@@ -25,6 +24,8 @@ const SEGMENT_MS = 5_000
 /** A segment that changes no data is replaced by a longer one up to this size, which is about an hour. */
 const QUIET_PAGES_MAX = 1_200
 const SEGMENT_BYTES = 8 * 2 ** 20
+/** How long entries wait for the files of a segment. */
+const EARLY_MS = 2_000
 /** How much of the log can wait in memory for a slow archive, and what a page takes besides its bytes. */
 const WAITING_BYTES_MAX = 64 * 2 ** 20
 const PAGE_BYTES = 1024
@@ -38,8 +39,6 @@ const REFUSAL_MS = 600_000
 const STOP_MS_MAX = 10_000
 /** The pause between bases doubles up to this, so that constant gaps or errors neither fill the archive nor keep a node busy. */
 const BASE_PAUSE_MS_MAX = 1_800_000
-
-type Bytes = AsyncIterable<Uint8Array>
 
 /** What a request for a page tells the node. */
 export interface Position {
@@ -57,7 +56,7 @@ export interface ArchiverDeps extends Omit<Applicant, 'cluster'> {
     page(position: Position, nodeId?: string): Promise<Bytes>
     nodeIds(): Promise<readonly string[]>
     base(signal: AbortSignal): Promise<Bytes>
-    file(file: LogPage['files'][number]): Promise<Bytes>
+    file(file: LogFile): Promise<Bytes>
     estimateBytes(): Promise<number>
   }
   readonly tell: (level: 'INFO' | 'WARN', message: string, fields: Readonly<Record<string, string>>) => void
@@ -79,14 +78,22 @@ interface Run {
   quiet?: readonly LogPage[] | undefined
   /** The end of the last page that has changed data. */
   changedThrough?: number
+  /** The end of the last early segment. */
+  earlyThrough?: number
 }
 
-class ContentGone extends Error {}
+interface Item {
+  readonly page: LogPage
+  readonly run: Run
+}
 
 export class LogArchiver {
   readonly #deps: ArchiverDeps
   readonly #folder: Archive
-  readonly #waiting: { readonly page: LogPage; readonly run: Run }[] = []
+  readonly #writer: LogWriter
+  readonly #waiting: Item[] = []
+  /** The next segment, while its files are being copied. */
+  #copying: { readonly items: readonly Item[]; readonly sinceMs: number } | undefined
   readonly #stopping = new AbortController()
   readonly #givingUp = new AbortController()
   #waitingBytes = 0
@@ -100,6 +107,7 @@ export class LogArchiver {
   /** Monotonic times. */
   #segmentAtMs = 0
   #idleAtMs = 0
+  #earlyAtMs = 0
   #admitAtMs = 0
   #checkAtMs = 0
   #listAtMs = 0
@@ -108,6 +116,13 @@ export class LogArchiver {
   constructor(deps: ArchiverDeps) {
     this.#deps = deps
     this.#folder = deps.archive.folder(LOG_FOLDER)
+    this.#writer = new LogWriter({
+      folder: this.#folder,
+      read: (file) => deps.source.file(file),
+      onGone: ({ index }) =>
+        deps.tell('WARN', 'A file was rejected, deleted or damaged before it was archived', { entry: String(index) }),
+      signal: this.#givingUp.signal,
+    })
   }
 
   /** Resolves after the signal has aborted. What was fetched is stored first, because the nodes may no longer have it. */
@@ -117,7 +132,12 @@ export class LogArchiver {
     for (const one of [signal, this.#givingUp.signal]) setMaxListeners(0, one)
     signal.addEventListener('abort', () => clock.after(STOP_MS_MAX, () => this.#givingUp.abort(), { unref: true }))
     const nodes = new NodeWatch({ clock, signal, nodeIds: () => source.nodeIds(), ask: (id) => this.#fetchFrom(id) })
-    const steps = [() => this.#fetch(nodes), () => this.#storeSegment(), () => this.#storeBaseIfDue()]
+    const steps = [
+      () => this.#fetch(nodes),
+      () => this.#storeSegment(),
+      () => this.#storeEarly(),
+      () => this.#storeBaseIfDue(),
+    ]
     const [haveNodesStopped] = await Promise.all([
       nodes.outlast(this.#deps.signal, this.#deps.lingerMs).finally(() => this.#stopping.abort()),
       ...steps.map((step) => this.#repeat(step)),
@@ -209,7 +229,7 @@ export class LogArchiver {
     this.#waitingBytes += page.bytes.length + PAGE_BYTES
   }
 
-  #forget(items: readonly { readonly page: LogPage }[]): void {
+  #forget(items: readonly Item[]): void {
     for (const { page } of items) this.#waitingBytes -= page.bytes.length + PAGE_BYTES
   }
 
@@ -223,25 +243,15 @@ export class LogArchiver {
     const { run } = first
     const isIdle = this.#run === run && run.stored !== undefined && run.stored.through >= (run.changedThrough ?? 0)
     if (isIdle && nowMs < this.#idleAtMs) return false
-    let sizeBytes = 0
-    const count = this.#waiting.findIndex(
-      (item, at) => item.run !== run || (at > 0 && (sizeBytes += item.page.bytes.length) > SEGMENT_BYTES),
-    )
-    const items = this.#waiting.splice(0, count === -1 ? Infinity : count)
-    const { through, timeMs } = (items.at(-1) ?? first).page
+    const items = this.#waiting.splice(0, fitting(this.#waiting).length)
+    const isAll = this.#waiting.length === 0
     const replaced = isIdle ? run.quiet : undefined
     const pages = [...(replaced?.filter((page) => !isEmpty(page)) ?? []), ...items.map(({ page }) => page)]
-    const segment = { cluster: run.cluster, after: (pages[0] ?? first.page).after, through, timeMs, kind: 'log' }
+    let segment: LogObject
     try {
-      await severalAtOnce(
-        items.flatMap(({ page }) => page.files),
-        (file) => this.#storeFile(run.cluster, file),
-      )
-      await this.#write(
-        segment,
-        pages.map(({ bytes }) => bytes),
-        async () => 0,
-      )
+      this.#copying = { items, sinceMs: nowMs }
+      await this.#writer.copyFiles(run.cluster, filesOf(items)).finally(() => (this.#copying = undefined))
+      segment = await this.#writer.writePages(run.cluster, 'log', pages)
     } catch (error) {
       this.#waiting.unshift(...items)
       throw error
@@ -250,11 +260,30 @@ export class LogArchiver {
     const previous = run.stored
     run.stored = segment
     run.quiet = isIdle && pages.length < QUIET_PAGES_MAX ? pages : undefined
-    if (count === -1 && !isIdle && this.#segmentAtMs === dueMs) this.#segmentAtMs = nowMs + SEGMENT_MS
+    if (isAll && !isIdle && this.#segmentAtMs === dueMs) this.#segmentAtMs = nowMs + SEGMENT_MS
     this.#idleMs = isIdle ? Math.min(2 * this.#idleMs, IDLE_MS_MAX) : SEGMENT_MS
     this.#idleAtMs = nowMs + this.#idleMs
     if (previous?.kind === 'log' && (replaced || isEmpty(previous)) && objectName(previous) !== objectName(segment))
       await this.#folder.remove(objectName(previous))
+    return true
+  }
+
+  /** While a large file holds up the segments, stores their entries and small files anyway, in case everything is lost meanwhile. */
+  async #storeEarly(): Promise<boolean> {
+    const [copying, nowMs] = [this.#copying, this.#deps.clock.monotonicMs()]
+    const run = copying?.items[0]?.run
+    if (!copying || !run || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#earlyAtMs)) return false
+    const { changedThrough = 0, earlyThrough = 0 } = run
+    if (changedThrough <= earlyThrough) return false
+    const due = [...copying.items, ...this.#waiting].filter(
+      (item) => item.run === run && item.page.through > earlyThrough,
+    )
+    const items = fitting(due)
+    const small = filesOf(items).filter(({ sizeBytes }) => sizeBytes <= SEGMENT_BYTES)
+    await this.#writer.copyFiles(run.cluster, small)
+    const pages = items.map(({ page }) => page)
+    run.earlyThrough = (await this.#writer.writePages(run.cluster, 'early', pages)).through
+    if (items.length === due.length) this.#earlyAtMs = nowMs + EARLY_MS
     return true
   }
 
@@ -271,26 +300,6 @@ export class LogArchiver {
     }
     this.#admitted = cluster
     return true
-  }
-
-  async #storeFile(cluster: string, file: LogPage['files'][number]): Promise<void> {
-    const { contentId, index, sizeBytes } = file
-    const { source, tell } = this.#deps
-    const content = async function* (): Bytes {
-      let missingBytes = sizeBytes
-      for await (const chunk of await source.file(file)) {
-        missingBytes -= chunk.length
-        yield chunk
-      }
-      if (missingBytes > 0) throw new ContentGone()
-    }
-    try {
-      const object = { cluster, after: index, through: index, timeMs: 0, kind: contentId }
-      await this.#write(object, content(), async () => sizeBytes)
-    } catch (error) {
-      if (!(error instanceof ContentGone)) throw error
-      tell('WARN', 'A file was rejected, deleted or damaged before it was archived', { entry: String(index) })
-    }
   }
 
   /** Each run needs a base. So does each backup, so that the log before it can be removed later. */
@@ -337,22 +346,24 @@ export class LogArchiver {
         timeMs: Date.parse(createdAt),
         kind: 'base',
       }
-      await this.#write(base, incoming.bytes(), () => source.estimateBytes())
+      await this.#writer.write(base, incoming.bytes(), () => source.estimateBytes())
       run.base = base
       tell('INFO', 'Stored a full copy of the data', { name: objectName(base) })
     } finally {
       ended.abort()
     }
   }
-
-  #write(object: LogObject, bytes: Bytes | Buffer[], estimateBytes: () => Promise<number>): Promise<void> {
-    const { signal } = this.#givingUp
-    return this.#folder.write(
-      objectName(object),
-      (target) => pipeline(bytes, compressor(), encrypted, target, { signal }),
-      estimateBytes,
-    )
-  }
 }
+
+/** The first items that can share a segment. */
+function fitting(items: readonly Item[]): readonly Item[] {
+  let sizeBytes = 0
+  const count = items.findIndex(
+    ({ page, run }, at) => run !== items[0]?.run || (at > 0 && (sizeBytes += page.bytes.length) > SEGMENT_BYTES),
+  )
+  return count === -1 ? items : items.slice(0, count)
+}
+
+const filesOf = (items: readonly Item[]): LogFile[] => items.flatMap(({ page }) => page.files)
 
 const isEmpty = ({ after, through }: LogObject | LogPage): boolean => after === through

@@ -6,7 +6,7 @@ export const LOG_FOLDER = 'log'
 export const LAG_MS_MAX = 60_000
 const REQUESTS_AT_ONCE = 8
 const OBJECTS_A_PAGE = 1_000
-const NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,15})\.(base|log|[0-9a-f]{32})$/
+const NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,15})\.(base|log|early|[0-9a-f]{32})$/
 
 export interface LogObject {
   /** The first characters of the cluster ID. */
@@ -15,7 +15,7 @@ export interface LogObject {
   readonly after: number
   readonly through: number
   readonly timeMs: number
-  /** `base`, `log` for a segment, or the content ID of a blob. */
+  /** `base`, `log` for a segment, `early` for one that may lack its large files, or the content ID of a blob. */
   readonly kind: string
 }
 
@@ -49,7 +49,7 @@ export async function followLog(folder: Archive, cluster: string, known: readonl
   for (let end = known.findLast(({ kind }) => kind === 'log')?.after ?? 0; ;) {
     const next = await listLog(folder, `${cluster}-${end}-`)
     for (const object of next) objects.set(objectName(object), object)
-    const through = next.at(-1)?.through ?? end
+    const through = next.findLast(({ kind }) => kind === 'log')?.through ?? end
     if (through === end) return [...objects.values()].sort(inOrder)
     end = through
   }
@@ -68,6 +68,16 @@ export function periodsOf(objects: readonly LogObject[], cluster: string): Perio
   return runs.flatMap(({ bases: [first, ...more], ...run }) =>
     first ? { ...run, bases: [first, ...more] as const } : [],
   )
+}
+
+/** The early segments that continue a log after the entry `through`. */
+export function earlySegments(objects: readonly LogObject[], through: number): LogObject[] {
+  const found: LogObject[] = []
+  for (const object of objects) {
+    const end = found.at(-1)?.through ?? through
+    if (object.kind === 'early' && object.after <= end && end < object.through) found.push(object)
+  }
+  return found
 }
 
 /** Removes what is only needed to restore times before `timeMs`. */

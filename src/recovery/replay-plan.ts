@@ -6,7 +6,15 @@ import { IDLE_MS_MAX, chooseHead, lineOf, readHistory } from '../archive/history
 import type { StoredCluster } from '../archive/history.ts'
 import { manifestOf, openDirectory } from '../archive/location.ts'
 import type { Source } from '../archive/location.ts'
-import { LAG_MS_MAX, LOG_FOLDER, followLog, listLog, objectName, periodsOf } from '../archive/log-catalog.ts'
+import {
+  LAG_MS_MAX,
+  LOG_FOLDER,
+  earlySegments,
+  followLog,
+  listLog,
+  objectName,
+  periodsOf,
+} from '../archive/log-catalog.ts'
 import type { LogObject, Period } from '../archive/log-catalog.ts'
 import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
@@ -108,15 +116,17 @@ export async function planFromLine(
   const backedUp = mayBeNewer ? (await manifestOf(fromBackup(backup))).index : 0
   if (period) {
     const base = must(period.bases.at(-1), 'a period has a base')
+    const early = earlySegments(head.objects, period.end.through)
+    const [end, segments] = [early.at(-1) ?? period.end, [...period.segments, ...early]]
     const plan =
-      backup && backedUp > period.end.through
+      backup && backedUp > end.through
         ? fromBackup(backup)
-        : { ...planWith(folder, head, period, base), reachedMs: Math.max(period.end.timeMs, base.timeMs) }
-    const through = Math.max(backedUp, period.end.through)
+        : { ...planWith(folder, head, { ...period, segments }, base), reachedMs: Math.max(end.timeMs, base.timeMs) }
+    const through = Math.max(backedUp, end.through)
     const stranded = head.objects.findLast((object) => object.kind === 'log' && object.through > through)
     if (stranded === undefined) return plan
     throw new ArchiveError(
-      `the archived log has writes up to ${timeText(stranded.timeMs)}, but a part before them is missing. Bring that back, or give those writes up: --at ${timeText(plan.reachedMs)}`,
+      `the archived log has writes up to ${timeText(stranded.timeMs)}, but a part before them is missing. Bring that back, or give those writes up: --at ${timeText('open' in plan ? plan.reachedMs : Math.max(period.end.timeMs, base.timeMs))}`,
     )
   }
   if (backup) return fromBackup(backup)

@@ -22,7 +22,6 @@ const KEY = await generateIdentity()
 const VALUES = [
   ...COMMON_VALUES,
   'replicaCount=3',
-  'pod.terminationGracePeriodSeconds=30',
   `tenants.shop.secret.namespace=${shop}`,
   'tenants.shop.secret.name=shop-insi',
   'backup.enabled=true',

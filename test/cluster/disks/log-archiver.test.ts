@@ -6,13 +6,15 @@ import { LogArchiver } from '../../../src/archive/log-archiver.ts'
 import { listLog, objectName } from '../../../src/archive/log-catalog.ts'
 import { readPages } from '../../../src/archive/log-page.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { readSegment } from '../../../src/recovery/replay-plan.ts'
+import { planReplay, readSegment } from '../../../src/recovery/replay-plan.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
 const TIMEOUT_MS = 120_000
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000]
 const WRONG_CLOCK = `const { now } = Date; if (process.argv.includes('node1')) Date.now = () => now() + ${HOUR_MS}`
+const LARGE_BYTES = 9 * 2 ** 20
+const largeFile = Promise.withResolvers<void>()
 const stopping = new AbortController()
 let cluster: ProcessCluster
 let place: string
@@ -45,7 +47,10 @@ beforeAll(async () => {
         return open(`/cluster/log${after === undefined ? '' : `?after=${after}`}`)
       },
       base: () => open('/cluster/log/base'),
-      file: () => Promise.reject(new Error('there are no files')),
+      async file({ contentId, sizeBytes }) {
+        if (sizeBytes === LARGE_BYTES) await largeFile.promise
+        return open(`/cluster/log/file?content_id=${contentId}&size_bytes=${sizeBytes}`)
+      },
       estimateBytes: async () => 0,
     },
     tell: (_, message) => told.push(message),
@@ -54,6 +59,7 @@ beforeAll(async () => {
   await afterBases(1)
 }, TIMEOUT_MS)
 afterAll(async () => {
+  largeFile.resolve()
   stopping.abort()
   await running
   await cluster.destroy()
@@ -71,6 +77,32 @@ test(
     elapsedMs += MINUTE_MS
     await afterBases(2)
     expect(await stored('base')).toHaveLength(1)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'while a large file is being copied, later writes and small files can be restored',
+  async () => {
+    const headers = { authorization: await cluster.createKey('videos') }
+    const upload = async (sizeBytes: number): Promise<number> => {
+      const url = `http://127.0.0.1:${cluster.node('node1').publicPort}/db/api/v1/blob/set?key=${sizeBytes}`
+      expect((await fetch(url, { method: 'PUT', headers, body: Buffer.alloc(sizeBytes) })).status).toBe(200)
+      return must((await readPages(await open('/cluster/log')))[0], 'there is a page').through
+    }
+    const latest = (index: number, kind: string) =>
+      eventually(`the entry ${index} can be restored`, async () => {
+        elapsedMs += 1_000
+        const plan = await planReplay(place, null, 'latest')
+        const last = 'segments' in plan ? plan.segments.at(-1) : undefined
+        if (!('objects' in plan) || last?.kind !== kind || last.through < index) return undefined
+        return plan.objects.filter((object) => object.kind.length === 32).length
+      })
+    expect(await latest(await upload(LARGE_BYTES), 'early')).toBe(0)
+    const index = await upload(100)
+    expect(await latest(index, 'early')).toBe(1)
+    largeFile.resolve()
+    expect(await latest(index, 'log')).toBe(2)
   },
   TIMEOUT_MS,
 )
