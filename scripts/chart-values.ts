@@ -129,6 +129,7 @@ export const PATCHED_OBJECTS = [
   'Deployment-archive',
   'Deployment-reconciler',
   'Ingress',
+  'Job-backup-check',
   'Job-secret',
   'NetworkPolicy',
   'NetworkPolicy-reconciler',

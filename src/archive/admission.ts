@@ -1,6 +1,6 @@
 // Decides whether a cluster may write to a location, and records it there. A copy of a cluster must not write to the location of the
 // original.
-import { ArchiveError, shortClusterId } from './archive.ts'
+import { ArchiveError, isMissingDirectory, shortClusterId } from './archive.ts'
 import type { Archive } from './archive.ts'
 import { describe, headsOf, readHistory, readRecords, writeRecord } from './history.ts'
 
@@ -43,7 +43,7 @@ export async function admit(archive: Archive, applicant: Applicant, nowMs: numbe
   if (known) return known.owner === null && owner !== null ? writeRecord(archive, { ...known, owner }) : undefined
   const history = await readHistory(archive).catch((error: unknown) => {
     // The first write creates a directory.
-    if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT') return []
+    if (isMissingDirectory(error)) return []
     throw error
   })
   const others = history.filter((one) => one.cluster !== cluster)

@@ -71,3 +71,7 @@ export function matches(stored: Pick<NamedBackup, 'cluster'>, cluster: string): 
 export function byAge(one: NamedBackup, other: NamedBackup): number {
   return Date.parse(one.createdAt) - Date.parse(other.createdAt)
 }
+
+/** Whether an operation has failed because the directory does not exist. */
+export const isMissingDirectory = (error: unknown): boolean =>
+  ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'

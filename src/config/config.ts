@@ -78,7 +78,8 @@ function nodeOf(node: NodeFile) {
   }
 }
 
-function backupOf({ location, owner, restore, restoreCluster, restoreFrom }: ClusterFile['backup'], pathOf: PathOf) {
+function backupOf(options: ClusterFile['backup'], pathOf: PathOf) {
+  const { checkedBy, location, owner, restore, restoreCluster, restoreFrom } = options
   const locationOf = (name: string, text: string | undefined): string | null =>
     text === undefined || text.startsWith('s3://')
       ? (text ?? null)
@@ -87,6 +88,7 @@ function backupOf({ location, owner, restore, restoreCluster, restoreFrom }: Clu
     restore === 'latest' || restore === 'never' ? restore : parseTime(restore ?? '')
   return {
     location: locationOf('location', location),
+    checkedBy: checkedBy ?? null,
     restore: point,
     restoreFrom: locationOf('restoreFrom', restoreFrom),
     restoreCluster: restoreCluster ?? null,

@@ -371,6 +371,10 @@ export const clusterSchema = z.strictObject({
       description:
         'Directory or s3://BUCKET/PREFIX/ with the backups of this cluster. No empty cluster is created while it has data or cannot be read.',
     }),
+    checkedBy: option(string().optional(), {
+      description:
+        'For a location that the nodes cannot read: the name of what runs `insic cluster check-location` there. Without `restore`, no empty cluster is created until that has found no data.',
+    }),
     restore: option(
       string({ expected: `latest, never, or ${TIME_EXAMPLES}` })
         .refine((text) => ['latest', 'never'].includes(text) || parseTime(text) !== null, {

@@ -158,6 +158,19 @@ export const CLUSTER = {
     produces: BINARY_CONTENT_TYPE,
     meaning: 'Streams the file that a log entry refers to, for `insic cluster archive`.',
   }),
+  checkLocation: route('write', ROOT, {
+    name: 'cluster.checkLocation',
+    countedAs: 'cluster.backup',
+    path: '/cluster/check-location',
+    unreplicated: true,
+    unaudited: 'It only affects a node that has no cluster yet.',
+    fields: [
+      optionalField('empty', 'boolean', 'The location has no data.'),
+      optionalField('problem', 'text', 'Otherwise, why no empty cluster may be created.'),
+    ],
+    output: object({ hasCluster: boolean() }),
+    meaning: 'Tells a node without a cluster what its backup location has, for `insic cluster check-location`.',
+  }),
   join: route('node', ROOT, {
     name: 'join',
     path: '/join',

@@ -30,6 +30,7 @@ export const FIELD_SCHEMAS = {
   offset: { type: 'integer', minimum: 0 },
   count: { type: 'integer', minimum: 0, maximum: ITERATE_LIMIT_MAX },
   name: { type: 'string', minLength: 1, maxLength: NAME_CHARS_MAX },
+  text: TEXT,
   token: TEXT,
   secret: { type: ['string', 'null'] },
   topic: TEXT,

@@ -25,6 +25,8 @@ export interface HttpDeps extends Pick<
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string
   readonly openLongString: OpenLongString
+  /** Null means that the backup location is empty. */
+  readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>
 }
 

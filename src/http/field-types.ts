@@ -369,6 +369,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   size: { parse: uint48Field },
   offset: { parse: offsetField },
   count: { parse: countField },
+  text: { parse: requiredText },
   token: { parse: requiredText },
   secret: { parse: (fields, name) => fields.get(name) !== null && requiredText(fields, name), mayBeEmpty: true },
   name: { parse: nameField, mayBeEmpty: true },

@@ -147,7 +147,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     ...observerOf(metrics, history),
     onJoin: (change) => services.audit.onJoin(change),
   }
-  const { replica, state, transport } = await openReplica(
+  const { founding, replica, state, transport } = await openReplica(
     context,
     { directory, disk, reserve },
     observer,
@@ -201,6 +201,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const http = createHttp({
     ...shared,
     openLongString,
+    onLocationChecked: (problem) => founding.report(problem),
     runRedis: (request) => runRequest(redisDeps, request),
     log: log.child({ part: 'http' }),
     logLevel: context.logLevel,
@@ -292,7 +293,7 @@ async function openReplica(
   { directory, disk, reserve }: { directory: string; disk: Disk; reserve: DiskReserve },
   observer: ReplicaObserver,
   onFatal: (error: Error) => void,
-): Promise<{ replica: Replica; state: StateMachine; transport: TlsPeerTransport }> {
+): Promise<{ founding: Founder; replica: Replica; state: StateMachine; transport: TlsPeerTransport }> {
   const space = await diskSpaceOf(directory)
   const {
     identity,
@@ -366,7 +367,7 @@ async function openReplica(
     },
     { ...replicaOptions(config, nodeId, node, space), commandVersion: COMMAND_VERSION },
   )
-  return { replica, state, transport }
+  return { founding, replica, state, transport }
 }
 
 /** Forwards the replica's reports to the metrics and the history. The caller adds onJoin(), which needs the services. */

@@ -2,20 +2,12 @@
 // inside the node's own. The next start of the node takes it over.
 import { readdir, rename, rm } from 'node:fs/promises'
 import path from 'node:path'
-import { ArchiveError } from '../archive/archive.ts'
+import { ArchiveError, isMissingDirectory } from '../archive/archive.ts'
 import { decompressed } from '../archive/compression.ts'
-import {
-  SILENCE_MS,
-  SeveralLines,
-  chooseHead,
-  successorsOf,
-  describe,
-  hasData,
-  headsOf,
-  readHistory,
-} from '../archive/history.ts'
+import { SILENCE_MS, SeveralLines, chooseHead, hasData, readHistory, successorsOf } from '../archive/history.ts'
 import { IncomingBackup } from '../archive/incoming-backup.ts'
 import { openDirectory } from '../archive/location.ts'
+import { refuseNamedBackups, requireVacant } from '../archive/vacancy.ts'
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
@@ -56,6 +48,9 @@ export class Founder implements Founding {
   #doing = 'it is reading the backup location'
   #problem: string | undefined
   #hasWaited = false
+  /** What backup.checkedBy has reported. Null means that the location is empty. */
+  #reported: string | null | undefined
+  #paused = new AbortController()
 
   constructor(deps: FounderDeps) {
     this.#deps = deps
@@ -74,6 +69,12 @@ export class Founder implements Founding {
     throw signal.reason
   }
 
+  /** Takes the result of `insic cluster check-location`. */
+  report(problem: string | null): void {
+    this.#reported = problem
+    this.#paused.abort()
+  }
+
   /** Keeps what has been restored, so that the next start can continue. */
   async stop(): Promise<void> {
     this.#ended.abort()
@@ -89,11 +90,12 @@ export class Founder implements Founding {
   async #keepTrying(): Promise<void> {
     const { signal } = this.#ended
     for (let pauseMs = RETRY_MS_MIN; this.#outcome === undefined && !signal.aborted;) {
+      this.#paused = new AbortController()
       try {
         this.#outcome = await this.#attempt()
       } catch (error) {
         this.#problem = problemOf(error, this.#deps.backup.restore)
-        await delay(this.#deps.clock, pauseMs, signal).catch(() => {})
+        await delay(this.#deps.clock, pauseMs, AbortSignal.any([signal, this.#paused.signal])).catch(() => {})
         pauseMs = Math.min(RETRY_MS_MAX, 2 * pauseMs)
       }
     }
@@ -103,14 +105,10 @@ export class Founder implements Founding {
     const { backup, clock, log, node } = this.#deps
     const { owner, restore, restoreCluster } = backup
     const { signal } = this.#ended
-    let found = restore === 'never' ? null : await this.#find()
-    if (found === null || restore === 'never') return 'empty'
-    if (restore === null) {
-      const clusters = headsOf(found.history).map(describe).join(' and ')
-      throw new ArchiveError(
-        `${found.location} has the data of the cluster ${clusters}. To get it back, set backup.restore to latest`,
-      )
-    }
+    if (restore === 'never') return 'empty'
+    if (restore === null) return this.#requireVacant().then(() => 'empty')
+    let found = await this.#find()
+    if (found === null) return 'empty'
     // The last archiver may still be storing writes. Until it is silent, the new one would not be admitted either.
     const own = found.history.filter((one) => found?.location === backup.location && (one.owner ?? owner) === owner)
     const silenceMs = Math.min(SILENCE_MS, Math.max(0, ...own.map(({ silentAtMs }) => silentAtMs - clock.nowMs())))
@@ -150,6 +148,18 @@ export class Founder implements Founding {
     return 'restored'
   }
 
+  async #requireVacant(): Promise<void> {
+    const { checkedBy, location, restoreFrom } = this.#deps.backup
+    if (restoreFrom !== null)
+      throw new ArchiveError('backup.restoreFrom is set. To use it, set backup.restore to latest')
+    if (location !== null) await requireVacant(location)
+    if (checkedBy === null || this.#reported === null) return
+    throw new ArchiveError(
+      this.#reported ??
+        `${checkedBy} has not reported that the backup location is empty. To restore from there, set backup.restore to latest`,
+    )
+  }
+
   /** The cluster's own location comes first, because it has everything since the first restore from another one. Null if all are empty. */
   async #find() {
     const { location: own, restoreFrom } = this.#deps.backup
@@ -158,11 +168,7 @@ export class Founder implements Founding {
       const history = await readHistory(archive)
       const isLast = location === (restoreFrom ?? own)
       if (history.some(hasData) || (isLast && history.length > 0)) return { archive, history, location }
-      const named = (await archive.names()).find((name) => name.endsWith('.insi'))
-      if (named !== undefined)
-        throw new ArchiveError(
-          `${location} only has backups that were named by hand, such as ${named}. Use insid restore with one of them`,
-        )
+      await refuseNamedBackups(archive, location)
     }
     if (restoreFrom === null) return null
     throw new ArchiveError(`${restoreFrom} has no backup or archived log. Check backup.restoreFrom`)
@@ -173,8 +179,7 @@ export class Founder implements Founding {
 function problemOf(error: unknown, restore: Config['backup']['restore']): string {
   if (error instanceof SeveralLines) return `${error.problem}. Set backup.restoreCluster to one of them`
   const reason = messageOf(error).replace(/\.$/, '').replaceAll('--at ', 'backup.restore=')
-  const isMissing = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
-  const advice = isMissing ? '. Mount or create the directory' : ''
+  const advice = isMissingDirectory(error) ? '. Mount or create the directory' : ''
   return `does not start an empty cluster: ${reason}${advice}${restore === null ? '. To start empty, set backup.restore to never' : ''}`
 }
 

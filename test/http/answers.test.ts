@@ -109,6 +109,7 @@ test('so do the cluster routes', async () => {
   await call('cluster.add', { ...plan, raft_address: '127.0.0.1:7001' })
   for (const step of ['promote', 'demote', 'remove']) await call(`cluster.${step}`, plan)
   await call('cluster.leaveGate', {})
+  await call('cluster.checkLocation', { empty: true })
 })
 
 test('no route is missing', () => {

@@ -85,6 +85,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   offset: ['1', 1.5, true, {}, 2 ** 60],
   count: ['1', 1.5, true, {}, 2 ** 60],
   name: [1, true, {}, null],
+  text: [1, true, {}, null],
   token: [1, true, {}, null],
   secret: [1, true, {}, ['a']],
   topic: [1, true, {}],

@@ -206,5 +206,6 @@ test('every write accepts the header or says that it cannot', async () => {
     'cluster.demote',
     'cluster.remove',
     'cluster.leaveGate',
+    'cluster.checkLocation',
   ])
 })

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { documentedCommands } from './support/documented-commands.ts'
 import { eventually } from '../support/eventually.ts'
-import { helm, requireCluster, run } from './support/cluster-tools.ts'
+import { CHART, helm, requireCluster, run } from './support/cluster-tools.ts'
 import { record } from './support/measurements.ts'
 import { COMMON_VALUES, Release, pods } from './support/release.ts'
 
@@ -23,9 +23,10 @@ const CLAIM = {
 const release = new Release()
 
 beforeAll(async () => {
-  await release.create()
+  await release.createNamespace()
   await run('kubectl', ['--namespace', release.namespace, 'create', '-f', '-'], JSON.stringify(CLAIM))
-  await release.upgrade(...BACKUPS)
+  await release.install(...BACKUPS)
+  await release.createKey()
 }, TEST_TIMEOUT_MS)
 afterAll(() => release.remove(), TEST_TIMEOUT_MS)
 
@@ -119,6 +120,25 @@ test(
     expect(await release.uidsOf(pods(3))).toEqual(running)
     // The claim now contains backups of two clusters.
     expect(await backUp()).toContain(`${acknowledged} values,`)
+  },
+  TEST_TIMEOUT_MS,
+)
+
+test(
+  'a new cluster does not start empty beside the backups in a claim',
+  async () => {
+    const values = [...COMMON_VALUES, ...BACKUPS, 'backup.archiveLog=true', 'replicaCount=1', 'fullnameOverride=other']
+    await helm('install', 'other', CHART, '--namespace', release.namespace, '--set', values.join())
+    await eventually(
+      'it says why it waits',
+      async () => {
+        expect(await release.field('configmap/other-status', '.data.reason')).toMatch(/has the data of .* latest/)
+        return true
+      },
+      { timeoutMs: 120_000, pollMs: 1_000 },
+    )
+    await helm('uninstall', 'other', '--namespace', release.namespace)
+    await release.kubectl('delete', 'pod', '-l', 'app.kubernetes.io/instance=other', '--grace-period=1')
   },
   TEST_TIMEOUT_MS,
 )

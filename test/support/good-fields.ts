@@ -12,6 +12,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   offset: 0,
   count: 10,
   name: 'a name',
+  text: 'some words',
   token: 'insi_ASIiIiIiIkIigiIiIiIiIiIBWHQIO4ZzNGDx7KPtylTXUQ',
   secret: null,
   topic: 'a topic',

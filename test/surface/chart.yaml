@@ -483,6 +483,7 @@ objectPatches:
     Deployment-archive?: object
     Deployment-reconciler?: object
     Ingress?: object
+    Job-backup-check?: object
     Job-secret?: object
     NetworkPolicy?: object
     NetworkPolicy-reconciler?: object

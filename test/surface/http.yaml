@@ -2588,6 +2588,20 @@ routes:
       size_bytes: integer
     status: '200'
     response: not JSON
+  cluster.checkLocation:
+    path: /db/api/v1/cluster/check-location
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    fields:
+      empty: boolean
+      problem: string
+    status: '200'
+    response:
+      has_cluster: boolean
   join:
     path: /db/api/v1/join
     methods:

@@ -250,6 +250,12 @@ cluster.yaml:
     spellings:
       - location
     environment: INSI_BACKUP_LOCATION
+  backup.checkedBy:
+    type: text
+    spellings:
+      - checkedBy
+      - checked_by
+    environment: INSI_BACKUP_CHECKED_BY
   backup.restore:
     type: text
     spellings:

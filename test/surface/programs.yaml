@@ -529,6 +529,8 @@ insic:
       flags:
         --keep: integer
         --cluster: text
+    cluster check-location:
+      requires: <location> <node>
     cluster leave-gate:
       requires: nothing
       accepts:

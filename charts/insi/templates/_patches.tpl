@@ -28,7 +28,7 @@
 {{- $object := index . 1 -}}
 {{- $suffix := trimPrefix (include "insi.fullname" $root) $object.metadata.name -}}
 {{- if eq $object.kind "Job" -}}
-{{- $suffix = "-secret" -}}
+{{- $suffix = regexReplaceAll "-[0-9a-f]+$" $suffix "" -}}
 {{- else if eq (get $object.metadata.labels "app.kubernetes.io/component") "tenant" -}}
 {{- $suffix = "-tenants" -}}
 {{- end -}}

@@ -10,6 +10,11 @@
 {{- with .Values.backup }}{{ if and .existingClaim .restore (ne .restore "never") }}true{{ end }}{{ end -}}
 {{- end -}}
 
+{{- /* Whether a Job reads the claim for them instead. */ -}}
+{{- define "insi.restore.usesCheck" -}}
+{{- with .Values.backup }}{{ if and .enabled .existingClaim (not .restore) }}true{{ end }}{{ end -}}
+{{- end -}}
+
 {{- /* The variables of every pod that uses the location. They are not flags, because earlier images would reject those. */ -}}
 {{- define "insi.restore.access" -}}
 - name: INSI_BACKUP_OWNER
@@ -35,6 +40,10 @@
 {{- range $name, $value := $options }}
 {{- if $value }}{{ include "insi.options" (list "INSI_BACKUP" (dict $name $value)) }}{{ end }}
 {{- end }}
+{{- end }}
+{{- if include "insi.restore.usesCheck" . }}
+- name: INSI_BACKUP_CHECKED_BY
+  value: {{ printf "the Job %s-backup-check" (include "insi.fullname" .) | quote }}
 {{- end }}
 {{- if $usesS3 }}
 {{- $own := list "NODE_OPTIONS" -}}

@@ -19,6 +19,10 @@ insic cluster prune-backups --keep {{ int .Values.backup.keep }} --cluster "${cl
 exec insic --config /etc/insi/cluster.yaml --root cluster archive {{ include "insi.backup.place" . }}
 {{- end -}}
 
+{{- define "insi.backup.check" -}}
+exec insic --config /etc/insi/cluster.yaml cluster check-location /backups/ {{ include "insi.fullname" . }}-0
+{{- end -}}
+
 {{- /* Arguments: the root, and the size of the temporary directory. */ -}}
 {{- define "insi.backup.volumes" -}}
 {{- with index . 0 -}}
@@ -77,6 +81,33 @@ exec insic --config /etc/insi/cluster.yaml --root cluster archive {{ include "in
       mountPath: /backups
     {{- end }}
 {{- end -}}
+{{- end -}}
+
+{{- define "insi.backup.checkSpec" -}}
+backoffLimit: 10
+template:
+  metadata:
+    labels:
+      {{- include "insi.selector" (list . "backup") | nindent 6 }}
+  spec:
+    restartPolicy: OnFailure
+    serviceAccountName: {{ include "insi.fullname" . }}
+    automountServiceAccountToken: false
+    {{- include "insi.pod" . | nindent 4 }}
+    {{- if .Values.backup.archiveLog }}
+    # Most claims can only be used on one machine at a time.
+    affinity:
+      podAffinity:
+        requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels:
+                {{- include "insi.selector" (list . "archive") | nindent 16 }}
+    {{- end }}
+    containers:
+      {{- include "insi.backup.container" (list . "check" "insi.backup.check") | nindent 6 }}
+    volumes:
+      {{- include "insi.backup.volumes" (list . "64Mi") | nindent 6 }}
 {{- end -}}
 
 {{- define "insi.objects.backup" -}}
@@ -154,6 +185,21 @@ spec:
           # Verification needs as much space as the data of a node takes up.
           volumes:
             {{- include "insi.backup.volumes" (list . .Values.persistence.size) | nindent 12 }}
+{{- if and (include "insi.restore.usesCheck" .) (gt (int (include "insi.replicas" .)) 0) }}
+{{- $spec := include "insi.backup.checkSpec" . }}
+---
+# Tells a new cluster whether the claim has backups, and ends.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # A Job cannot be changed, so a change creates another one.
+  name: {{ $name }}-backup-check-{{ printf "%s%s" $spec (get .Values.objectPatches "Job-backup-check" | toJson) | sha256sum | trunc 8 }}
+  namespace: {{ .Release.Namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list . "backup") | nindent 4 }}
+spec:
+  {{- $spec | nindent 2 }}
+{{- end }}
 {{- if .Values.backup.archiveLog }}
 ---
 apiVersion: apps/v1

@@ -158,6 +158,16 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     examples: { 'insic cluster prune-backups --keep 7 /backups/': 'keeps the newest seven' },
     load: async () => (await import('../actions/backup.ts')).pruneBackups,
   },
+  'cluster check-location': {
+    summary: 'Tell a new node whether a backup location that it cannot read is empty.',
+    details:
+      'For nodes with the option backup.checkedBy. The chart runs it for backups on a volume claim. Runs until the node has a cluster, or has been told that the location has data.',
+    args: [LOCATION, parameter('<node>', 'The default leader.')],
+    access: 'configuration',
+    failure: 'Checking the location failed',
+    examples: { 'insic cluster check-location /backups/ node0': 'lets node0 start if there are no backups' },
+    load: async () => (await import('../actions/check-location.ts')).checkLocation,
+  },
   'cluster leave-gate': {
     summary: 'Prepare a node for shutdown: hand over its leadership and wait until the cluster can do without it.',
     details:

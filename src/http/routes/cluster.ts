@@ -37,6 +37,10 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
       ({ followerId, followerAddr }, { caller }) => cluster.join(followerId, followerAddr, caller.audit),
       JOIN_WORDS,
     ),
+    ...routeHandler(CLUSTER.checkLocation, ({ empty, problem }) => {
+      deps.onLocationChecked(empty ? null : (problem ?? 'the backup location is not empty'))
+      return { hasCluster: deps.replicator.status().clusterId !== null }
+    }),
     'cluster.backup': (ctx) => sendBackup(ctx, deps, 'backup'),
     'cluster.logBase': (ctx) => sendBackup(ctx, deps, 'base'),
     'cluster.log': async (ctx) => {

@@ -62,9 +62,8 @@ async function lose(cluster: ProcessCluster, archiver: InsidProcess, between = a
   expect(await archiver.ended).toMatchObject({ code: 0 })
 }
 
-async function waitsWith(more: Readonly<Record<string, string>>, reason: RegExp): Promise<void> {
-  const cluster = await start(1, more)
-  await eventually(
+const saysWhyItWaits = (cluster: ProcessCluster, reason: RegExp) =>
+  eventually(
     'the node says why it waits',
     async () => {
       expect((await cluster.call('node0', '/readyz', { private: true })).text).toMatch(reason)
@@ -72,6 +71,10 @@ async function waitsWith(more: Readonly<Record<string, string>>, reason: RegExp)
     },
     SOON,
   )
+
+async function waitsWith(more: Readonly<Record<string, string>>, reason: RegExp): Promise<void> {
+  const cluster = await start(1, more)
+  await saysWhyItWaits(cluster, reason)
   await cluster.kill('node0')
 }
 
@@ -121,6 +124,31 @@ test(
     await empty.ready(undefined, SOON.timeoutMs)
     expect(await empty.get('node0', 'step')).toBeUndefined()
     await empty.kill('node0')
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a node that cannot read the location waits until it is told that the location is empty',
+  async () => {
+    const cluster = await ProcessCluster.create({ nodeCount: 1 })
+    clusters.push(cluster)
+    cluster.start('node0', { INSI_BACKUP_CHECKED_BY: 'the job' })
+    const check = (place: string): InsidProcess => {
+      const words = ['--config', cluster.configPath, 'cluster', 'check-location', place, 'node0']
+      archivers.push(startInsid(words, { cwd: cluster.layout.home, program: 'insic' }))
+      return archivers.at(-1) as InsidProcess
+    }
+    await saysWhyItWaits(cluster, /the job has not reported .* set backup.restore to never/)
+    expect(await check(location).ended).toMatchObject({ code: 0 })
+    await saysWhyItWaits(cluster, /has the data of the cluster .* set backup.restore to latest/)
+    const other = `${cluster.layout.home}/other/`
+    const second = check(other)
+    await saysWhyItWaits(cluster, /cannot be read/)
+    await mkdir(other)
+    expect(await second.ended).toMatchObject({ code: 0 })
+    await cluster.ready(undefined, SOON.timeoutMs)
+    await cluster.kill('node0')
   },
   TIMEOUT_MS,
 )
@@ -185,23 +213,26 @@ test(
 )
 
 test(
-  'with only backups and no owner, latest follows each restore',
+  'with only backups and no owner, latest follows each restore, also after a line was chosen',
   async () => {
     location = `${location}only-backups/`
     await mkdir(location)
     const options = { INSI_BACKUP_RESTORE: 'latest', INSI_BACKUP_OWNER: '' }
-    for (const [before, after] of [
-      [undefined, '1'],
-      ['1', '2'],
-      ['2', '3'],
-    ] as const) {
-      const cluster = await start(1, options)
+    const live = async (before: string | undefined, after: string, more = {}): Promise<void> => {
+      const cluster = await start(1, { ...options, ...more })
       await cluster.ready()
       expect(await cluster.get('node0', 'step')).toBe(before)
       await cluster.set('node0', 'step', after)
       expect(await cluster.insic('--root', 'cluster', 'backup', location)).toMatchObject({ code: 0 })
       await cluster.kill('node0')
     }
+    await live(undefined, '1')
+    const chosen = { INSI_BACKUP_RESTORE_CLUSTER: (await readdir(location)).join().split('-')[1] ?? '' }
+    await live('1', '2')
+    await live('2', '3')
+    await live(undefined, 'second line', { INSI_BACKUP_RESTORE: 'never' })
+    await waitsWith(options, /Set backup.restoreCluster/)
+    await live('3', '4', chosen)
     location = `${location}named/`
     await mkdir(location)
     await writeFile(`${location}now.insi`, '')

@@ -12,7 +12,7 @@ interface Manifest {
 }
 
 const OPERATOR = ['--api-versions', 'monitoring.coreos.com/v1']
-/** With these values, the chart creates every object that it can create. */
+/** With these values, the chart creates every object that it can create, except those for a claim. */
 const EVERYTHING = [
   'ingress.enabled=true',
   'reconciler.replicas=2',
@@ -23,6 +23,8 @@ const EVERYTHING = [
   'tls.enabled=true',
   'tls.certManager.issuerRef.name=internal',
 ]
+
+const CLAIM = ['backup.enabled=true', 'backup.existingClaim=backups']
 
 function objects(yaml: string): Manifest[] {
   // Kubernetes uses YAML 1.1, in which 0440 is octal.
@@ -50,13 +52,16 @@ const nameOf = ({ kind, metadata }: Manifest): string =>
     .replace(/^insi/, '')
     .replace(/^-tls$/, '')
     .replace(/^-(default|tenants\.insi)$/, '-tenants')
-    .replace(/(-secret)-[0-9a-f]{8}$/, '$1')
+    .replace(/(-secret|-check)-[0-9a-f]{8}$/, '$1')
 const mark = { metadata: { annotations: { patched: 'yes' } } }
 const marks = Object.fromEntries(PATCHED_OBJECTS.map((name) => [name, mark]))
 
 test('every object can be patched under a name that the schema knows, and the patch changes nothing else', async () => {
-  const plain = await rendered(EVERYTHING, {})
-  const patched = await rendered(EVERYTHING, marks)
+  const all = async (patches: object) => [
+    ...(await rendered(EVERYTHING, patches)),
+    ...(await rendered(CLAIM, patches)).filter((one) => nameOf(one) === 'Job-backup-check'),
+  ]
+  const [plain, patched] = [await all({}), await all(marks)]
   expect(patched.map(nameOf).toSorted()).toEqual([...PATCHED_OBJECTS].toSorted())
   for (const [at, manifest] of patched.entries()) {
     const before = plain[at]

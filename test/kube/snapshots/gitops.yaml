@@ -952,6 +952,8 @@ spec:
               value: /run/insi/tls/tls.key
             - name: INSI_IDENTITY_MARKER_FILE
               value: /run/insi/identity/clusterId
+            - name: INSI_BACKUP_CHECKED_BY
+              value: "the Job insi-backup-check"
           ports:
             - name: ops
               containerPort: 9090
@@ -1058,6 +1060,120 @@ spec:
         resources:
           requests:
             storage: 8Gi
+---
+# Source: insi/templates/backup.yaml
+# Tells a new cluster whether the claim has backups, and ends.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # A Job cannot be changed, so a change creates another one.
+  name: insi-backup-check-42c8d6d8
+  namespace: insi
+  labels:
+    app.kubernetes.io/name: insi
+    app.kubernetes.io/instance: insi
+    app.kubernetes.io/component: backup
+    helm.sh/chart: insi-0.3.0
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: insi
+spec:
+  backoffLimit: 10
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: insi
+        app.kubernetes.io/instance: insi
+        app.kubernetes.io/component: backup
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: insi
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      # Most claims can only be used on one machine at a time.
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: insi
+                  app.kubernetes.io/instance: insi
+                  app.kubernetes.io/component: archive
+      containers:
+        - name: check
+          image: insi:0.3.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+            readOnlyRootFilesystem: true
+          command: [sh, -euc]
+          args:
+            - |
+              exec insic --config /etc/insi/cluster.yaml cluster check-location /backups/ insi-0
+          env:
+            - name: INSI_INSTANCE_SECRET_FILE
+              value: /run/insi/secret/instanceSecret
+            # Exists only while the secret is being changed.
+            - name: INSI_PREVIOUS_INSTANCE_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: insi
+                  key: previousInstanceSecret
+                  optional: true
+            - name: INSI_TLS_CERT
+              value: /run/insi/tls/tls.crt
+            - name: INSI_TLS_KEY
+              value: /run/insi/tls/tls.key
+            - name: INSI_CLIENT_SKIP_VERIFY
+              value: 'true'
+            - name: INSI_BACKUP_OWNER
+              value: "insi/insi"
+          resources:
+            limits:
+              cpu: "1"
+              memory: 512Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/insi
+              readOnly: true
+            - name: secret
+              mountPath: /run/insi/secret
+              readOnly: true
+            - name: scratch
+              mountPath: /tmp
+            - name: backups
+              mountPath: /backups
+      volumes:
+        - name: config
+          configMap:
+            name: insi
+        - name: secret
+          secret:
+            secretName: insi
+            defaultMode: 0440
+            items:
+              - key: instanceSecret
+                path: instanceSecret
+        - name: scratch
+          emptyDir:
+            sizeLimit: 64Mi
+        - name: backups
+          persistentVolumeClaim:
+            claimName: insi-backups
 ---
 # Source: insi/templates/secret-job.yaml
 apiVersion: batch/v1

@@ -58,7 +58,7 @@ export class Release {
   async create(...values: string[]): Promise<string> {
     await this.createNamespace()
     const notes = await this.install(...values)
-    await this.#createKey()
+    await this.createKey()
     return notes
   }
 
@@ -74,10 +74,10 @@ export class Release {
     } finally {
       await rm(directory, { recursive: true })
     }
-    await this.#createKey()
+    await this.createKey()
   }
 
-  async #createKey(): Promise<void> {
+  async createKey(): Promise<void> {
     const made = await this.insic('insi-0', 'admin', 'create-key', 'load')
     this.#apiKey = /insi_\S+/.exec(made)?.[0] ?? ''
     expect(this.#apiKey).not.toBe('')

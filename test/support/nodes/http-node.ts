@@ -131,6 +131,7 @@ export class HttpNode {
     this.listeners = createHttp({
       ...deps,
       openLongString,
+      onLocationChecked: () => {},
       runRedis: (request) => runRequest(this.connectionDeps, request),
       nodeId: 'node0',
       services: this.services,

@@ -1,0 +1,31 @@
+// cluster check-location: reads a backup location for a node that cannot, so that it does not create an empty cluster beside data.
+import { LocationHasData, requireVacant } from '../../archive/vacancy.ts'
+import { delay, systemClock } from '../../base/clock.ts'
+import { messageOf } from '../../base/errors.ts'
+import { CLUSTER } from '../../contract/cluster-routes.ts'
+import { argument } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { errorText } from '../error-text.ts'
+
+const POLL_MS = 1_000
+
+/** Keeps reporting, because the node forgets it when it restarts. Data ends that, so that a restore can mount the location. */
+export async function checkLocation(context: CommandContext): Promise<void> {
+  const [location, nodeId] = [argument(context, 0), argument(context, 1)]
+  const node = await context.nodeClient(nodeId)
+  const signal = context.interruption()
+  for (let lastError = ''; ; await delay(systemClock, POLL_MS, signal)) {
+    const found = await requireVacant(location).catch((error: unknown) => error)
+    const problem = found === undefined ? undefined : messageOf(found)
+    try {
+      const { hasCluster } = await node.ask(CLUSTER.checkLocation, { empty: found === undefined, problem })
+      if (hasCluster) return context.result([`${nodeId} has a cluster.`], { has_cluster: true })
+      if (found instanceof LocationHasData)
+        return context.result([`${nodeId} waits: ${found.message}.`], { has_cluster: false })
+    } catch (error) {
+      const text = errorText(error)
+      if (text !== lastError) context.output.log('WARN', 'Could not tell the node, will retry', { error: text })
+      lastError = text
+    }
+  }
+}
