@@ -92,8 +92,8 @@ export class LogArchiver {
   readonly #folder: Archive
   readonly #writer: LogWriter
   readonly #waiting: Item[] = []
-  /** The next segment, while its files are being copied. */
-  #copying: { readonly items: readonly Item[]; readonly sinceMs: number } | undefined
+  /** The next segment, until its files have been copied. Between two attempts, its items are waiting again. */
+  #copying: { readonly run: Run; readonly items: readonly Item[]; readonly sinceMs: number } | undefined
   readonly #stopping = new AbortController()
   readonly #givingUp = new AbortController()
   #waitingBytes = 0
@@ -249,11 +249,13 @@ export class LogArchiver {
     const pages = [...(replaced?.filter((page) => !isEmpty(page)) ?? []), ...items.map(({ page }) => page)]
     let segment: LogObject
     try {
-      this.#copying = { items, sinceMs: nowMs }
-      await this.#writer.copyFiles(run.cluster, filesOf(items)).finally(() => (this.#copying = undefined))
+      this.#copying = { run, items, sinceMs: this.#copying?.sinceMs ?? nowMs }
+      await this.#writer.copyFiles(run.cluster, filesOf(items))
+      this.#copying = undefined
       segment = await this.#writer.writePages(run.cluster, 'log', pages)
     } catch (error) {
       this.#waiting.unshift(...items)
+      this.#copying &&= { ...this.#copying, items: [] }
       throw error
     }
     this.#forget(items)
@@ -271,8 +273,8 @@ export class LogArchiver {
   /** While a large file holds up the segments, stores their entries and small files anyway, in case everything is lost meanwhile. */
   async #storeEarly(): Promise<boolean> {
     const [copying, nowMs] = [this.#copying, this.#deps.clock.monotonicMs()]
-    const run = copying?.items[0]?.run
-    if (!copying || !run || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#earlyAtMs)) return false
+    if (!copying || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#earlyAtMs)) return false
+    const { run } = copying
     const { changedThrough = 0, earlyThrough = 0 } = run
     if (changedThrough <= earlyThrough) return false
     const due = [...copying.items, ...this.#waiting].filter(

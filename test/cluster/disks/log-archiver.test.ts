@@ -14,7 +14,7 @@ const TIMEOUT_MS = 120_000
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000]
 const WRONG_CLOCK = `const { now } = Date; if (process.argv.includes('node1')) Date.now = () => now() + ${HOUR_MS}`
 const LARGE_BYTES = 9 * 2 ** 20
-const largeFile = Promise.withResolvers<void>()
+let largeFile = Promise.withResolvers<void>()
 const stopping = new AbortController()
 let cluster: ProcessCluster
 let place: string
@@ -82,7 +82,7 @@ test(
 )
 
 test(
-  'while a large file is being copied, later writes and small files can be restored',
+  'while a large file is being copied, or cannot be, later writes and small files can be restored',
   async () => {
     const headers = { authorization: await cluster.createKey('videos') }
     const upload = async (sizeBytes: number): Promise<number> => {
@@ -99,10 +99,13 @@ test(
         return plan.objects.filter((object) => object.kind.length === 32).length
       })
     expect(await latest(await upload(LARGE_BYTES), 'early')).toBe(0)
-    const index = await upload(100)
-    expect(await latest(index, 'early')).toBe(1)
+    expect(await latest(await upload(100), 'early')).toBe(1)
+    largeFile.reject(new Error('there is no room'))
+    const index = await upload(200)
+    expect(await latest(index, 'early')).toBe(2)
+    largeFile = Promise.withResolvers()
     largeFile.resolve()
-    expect(await latest(index, 'log')).toBe(2)
+    expect(await latest(index, 'log')).toBe(3)
   },
   TIMEOUT_MS,
 )
