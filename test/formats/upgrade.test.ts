@@ -198,7 +198,7 @@ test(
       expect(await send(countAll)).toBe('1')
       expect(await send(setLong)).toMatchObject(refused)
       await start(released)
-      expect(await send(countAll)).toBe('2')
+      expect(await send(['INCR', 5000])).toBe(2)
 
       const upgradedMs = Date.now()
       await start(INSID, [2, 0, 0])
