@@ -6,7 +6,6 @@ import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
 const KEYS = Array.from({ length: 300 }, (_, number) => `key-${number}`)
-const STEP_TIMEOUT_MS = 60_000
 
 let cluster: ProcessCluster
 beforeAll(async () => {
@@ -19,7 +18,7 @@ beforeAll(async () => {
   await stopAll()
   cluster.startAll()
   await cluster.ready()
-}, STEP_TIMEOUT_MS)
+})
 afterAll(() => cluster.destroy())
 
 async function stopAll(): Promise<void> {
@@ -46,12 +45,12 @@ test('a single flipped bit in the state of every node loses nothing', async () =
   await stopAll()
   for (const nodeId of cluster.nodeIds) await damage(nodeId, 1, 0x10)
   cluster.startAll()
-  await cluster.ready(cluster.nodeIds, STEP_TIMEOUT_MS)
+  await cluster.ready()
   for (const nodeId of cluster.nodeIds) {
     expect(cluster.output(nodeId)).toContain('repaired the state without any loss')
     for (const key of KEYS) expect(await cluster.get(nodeId, key)).toBe(`value of ${key}`)
   }
-}, 120_000)
+})
 
 test('when no node has an intact state, repairing one recovers what its old files still contain', async () => {
   await stopAll()
@@ -59,17 +58,17 @@ test('when no node has an intact state, repairing one recovers what its old file
   cluster.startAll()
   for (const nodeId of cluster.nodeIds) {
     const hasSetAside = (): true | undefined => cluster.output(nodeId).includes('It was set aside') || undefined
-    await eventually(`${nodeId} waits for the others`, hasSetAside, { timeoutMs: STEP_TIMEOUT_MS })
+    await eventually(`${nodeId} waits for the others`, hasSetAside)
   }
   await stopAll()
   expect((await cluster.insid('repair', '--as', 'node0')).code).toBe(1)
   expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0, stderr: '' })
   cluster.startAll()
-  await cluster.ready(cluster.nodeIds, STEP_TIMEOUT_MS)
+  await cluster.ready()
   let foundCount = 0
   for (const key of KEYS) if ((await cluster.call('node1', `/db/api/v1/get?key=${key}`)).status === 200) foundCount++
   expect(foundCount).toBeGreaterThan(KEYS.length / 2)
-}, 180_000)
+})
 
 test('a single node whose log was never truncated replays what its state has lost', async () => {
   const single = await ProcessCluster.running(1)
@@ -88,4 +87,4 @@ test('a single node whose log was never truncated replays what its state has los
   } finally {
     await single.destroy()
   }
-}, 90_000)
+})

@@ -10,6 +10,8 @@ import { TcpProxy } from '../../support/connections/tcp-proxy.ts'
 const BYTES_PER_SECOND = 1_250_000
 const VALUE = 'x'.repeat(500_000)
 const WRITES = 10
+/** The connections alone take most of the time that a write usually gets. */
+const PATIENT = { leaderWaitMs: 120_000, proposalTimeoutMs: 120_000 }
 
 let cluster: ReplicaCluster
 beforeEach(async () => {
@@ -18,7 +20,7 @@ beforeEach(async () => {
 afterEach(stopCluster)
 
 async function startCluster(options: Partial<ReplicaOptions>): Promise<void> {
-  cluster = await ReplicaCluster.create(3, options)
+  cluster = await ReplicaCluster.create(3, { ...PATIENT, ...options })
   for (const nodeId of cluster.nodeIds) {
     cluster.proxies.set(nodeId, await TcpProxy.start(Number(cluster.addressOf(nodeId).split(':')[1])))
   }
