@@ -26,10 +26,12 @@ test('a follower installs a snapshot while a thread has its store open, and then
   cluster.process(away)?.kill('SIGSTOP')
   try {
     // More entries than can wait in its connection.
-    for (let count = 0; count < 200; count += 1) {
-      if (count === 150) expect(await writer.send('RPUSH', 'later', ...MEMBERS)).toBe(MEMBERS.length)
-      expect(await writer.send('SET', 'filler', count)).toBe('OK')
-    }
+    for (let count = 0; count < 100; count += 1) expect(await writer.send('SET', 'filler', count)).toBe('OK')
+    expect(await writer.send('RPUSH', 'later', ...MEMBERS)).toBe(MEMBERS.length)
+    // While the follower counts as active, a truncation stops at its last entry. Another may already be under way. The third is final.
+    const truncationCount = (): number => cluster.output(leader).split('truncated the log').length
+    const expectedCount = truncationCount() + 3
+    while (truncationCount() < expectedCount) expect(await writer.send('SET', 'filler', 0)).toBe('OK')
   } finally {
     cluster.process(away)?.kill('SIGCONT')
   }
