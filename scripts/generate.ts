@@ -8,6 +8,7 @@ import { renderChartFiles } from './generate-chart-values.ts'
 import { renderCliDocs } from './generate-cli-docs.ts'
 import { renderConfigDocs } from './generate-config-docs.ts'
 import { renderDashboards } from './generate-dashboards.ts'
+import { renderLimitsDocs } from './generate-limits-docs.ts'
 import { renderMetricsDocs } from './generate-metrics-docs.ts'
 import { renderRedisDocs } from './generate-redis-docs.ts'
 import { renderRunbooks } from './generate-runbooks.ts'
@@ -19,6 +20,7 @@ export const generatedFiles = async (): Promise<GeneratedFile[]> => [
   ...(await renderApiDocs()),
   await renderCliDocs(),
   ...(await renderConfigDocs()),
+  await renderLimitsDocs(),
   await renderMetricsDocs(),
   await renderRedisDocs(),
   ...renderRunbooks(),

@@ -6,6 +6,9 @@ export function processEnvironment(): Environment {
   return { ...process.env }
 }
 
+/** Kubernetes sets this variable in every container. */
+export const isInKubernetes = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined
+
 /** Whether output to `stream` can be colored: it is a terminal, NO_COLOR is not set and TERM is not "dumb". */
 export function mayColor(environment: Environment, stream: { readonly isTTY?: boolean }): boolean {
   const { NO_COLOR: noColor, TERM: terminal } = environment

@@ -51,6 +51,9 @@ export const UNREAD_BYTES_MAX = 256 * 1024 * 1024
 export const UNREAD_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 export const SMALL_RESPONSE_BYTES_MAX = 64 * 1024
 
+/** HTTP requests in progress on one connection. */
+export const PIPELINED_REQUESTS_MAX = 100
+
 /** How long a client can take to send its whole request. */
 export const REQUEST_TIMEOUT_MS = 60_000
 
@@ -222,6 +225,12 @@ export const SCRUB_PAUSE_MS = 4 * 3_600_000
 
 /** Commands of one Redis connection that are processed together. */
 export const REDIS_COMMANDS_AT_ONCE_MAX = 1_000
+
+/** Keys that KEYS returns. */
+export const REDIS_KEYS_MAX = 1_000_000
+
+/** The arguments of a Redis command about the server or the connection. */
+export const SERVED_BYTES_MAX = 1024 * 1024
 
 /** Characters that are compared again while a Redis pattern is matched with a page of keys. */
 export const REDIS_PATTERN_EFFORT_MAX = 5_000_000

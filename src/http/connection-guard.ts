@@ -4,16 +4,16 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ERRORS } from '../contract/errors.ts'
-import { HEADER_BYTES_MAX } from '../contract/limits.ts'
+import { HEADER_BYTES_MAX, PIPELINED_REQUESTS_MAX } from '../contract/limits.ts'
+import type { Owner } from '../services/fairness/byte-budget.ts'
+import type { LimitKey } from '../services/observe/limit-list.ts'
 import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
 import { errorBody } from './middleware/errors.ts'
-import { memoryOfRequest } from './middleware/hold-memory.ts'
+import { memoryOfRequest, ownersOfSockets } from './middleware/hold-memory.ts'
 
 /** Limits for unfinished request headers and for pipelined requests that wait for earlier ones, across all connections of a listener. They are lower if the heap is small. */
 export const UNFINISHED_HEADERS_BYTES_MAX = 32 * 1024 * 1024
 const WAITING_REQUESTS_BYTES_MAX = 128 * 1024 * 1024
-/** Requests that can be in progress on one connection. Further pipelined requests are rejected. */
-export const PIPELINED_REQUESTS_MAX = 100
 
 /** How often connections are checked for unread responses and incomplete headers. */
 const SWEEP_INTERVAL_MS = 250
@@ -37,9 +37,19 @@ interface Held {
   unreadSinceMs: number
 }
 
+export interface GuardOptions {
+  /** A connection is closed if the client does not read its response for this long. */
+  readonly answerTimeoutMs: number
+  /** The limit of the heap. Default: none. */
+  readonly heapBytes?: number
+  /** Called when a limit closes a connection. */
+  readonly onLimit?: (owner: Owner, limit: LimitKey) => void
+}
+
 export class ConnectionGuard {
   readonly #clock: Clock
   readonly #answerTimeoutMs: number
+  readonly #note: (socket: Socket, limit: LimitKey) => void
   readonly #sockets = new Map<Socket, Held>()
   readonly #unfinishedBytesMax: number
   readonly #waitingBytesMax: number
@@ -47,9 +57,10 @@ export class ConnectionGuard {
   #waitingBytes = 0
   #sweep: Timer | undefined
 
-  constructor(clock: Clock, options: { readonly answerTimeoutMs: number; readonly heapBytes?: number }) {
+  constructor(clock: Clock, options: GuardOptions) {
     const { answerTimeoutMs, heapBytes = Number.POSITIVE_INFINITY } = options
     this.#clock = clock
+    this.#note = (socket, limit) => options.onLimit?.(ownersOfSockets.get(socket) ?? null, limit)
     this.#answerTimeoutMs = answerTimeoutMs
     this.#unfinishedBytesMax = Math.min(UNFINISHED_HEADERS_BYTES_MAX, heapBytes * HEAP_SHARES.unfinishedHeaders)
     this.#waitingBytesMax = Math.min(WAITING_REQUESTS_BYTES_MAX, heapBytes * HEAP_SHARES.pipelined)
@@ -105,6 +116,7 @@ export class ConnectionGuard {
     if (this.#waitingBytes > this.#waitingBytesMax) this.#bound(this.#waitingBytesMax, (_, one) => one.waitingBytes)
     if (socket.destroyed) return false
     if (held.underWay.size >= PIPELINED_REQUESTS_MAX) {
+      this.#note(socket, 'pipeline')
       refuse(response)
       return false
     }
@@ -160,7 +172,10 @@ export class ConnectionGuard {
       if (socket.writableLength === 0 || sentBytes !== held.sentBytes) {
         held.sentBytes = sentBytes
         held.unreadSinceMs = nowMs
-      } else if (nowMs - held.unreadSinceMs >= this.#answerTimeoutMs) socket.destroy()
+      } else if (nowMs - held.unreadSinceMs >= this.#answerTimeoutMs) {
+        this.#note(socket, 'unreadTime')
+        socket.destroy()
+      }
     }
   }
 
@@ -170,6 +185,7 @@ export class ConnectionGuard {
     let totalBytes = sizes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     if (totalBytes <= bytesMax) return
     for (const { socket, sizeBytes } of sizes.toSorted((one, other) => other.sizeBytes - one.sizeBytes)) {
+      this.#note(socket, 'waitingMemory')
       socket.destroy()
       this.release(socket)
       totalBytes -= sizeBytes

@@ -8,6 +8,7 @@ import { REDIS } from '../contract/redis-routes.ts'
 import type { Listener, Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
+import type { GuardOptions } from './connection-guard.ts'
 import { createApp } from './app.ts'
 import type { AppDeps, Handlers, HttpDeps } from './context.ts'
 import { findEndpoint } from './endpoints.ts'
@@ -72,12 +73,14 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const isPublic = name === 'public'
     const hasConsole = console === 'public' ? name !== 'ops' : console === 'private' && name === 'private'
     // Load balancers send no new connections to a node that is not ready. Clients with an open one have to leave as well.
-    const { cluster, health, heapBytes } = deps.services
+    const { cluster, health, heapBytes, refusals } = deps.services
     const isLeaving = isPublic ? () => cluster.isLeaving || health.isWorseThanOthers : () => false
     const upgrades = isPublic ? isSocketRequest : () => false
     const routes = routesOf(name, hasConsole)
     const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, limits) })
-    const server = new HttpServer(app.listener(), deps, { ...limits, ...address, heapBytes, tls, upgrades, isLeaving })
+    const onLimit: GuardOptions['onLimit'] = (owner, limit) => refusals.note(owner, limit, 'connection')
+    const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit }
+    const server = new HttpServer(app.listener(), deps, options)
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

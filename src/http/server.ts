@@ -13,10 +13,11 @@ import { HEADER_BYTES_MAX } from '../contract/limits.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { ConnectionGuard } from './connection-guard.ts'
+import type { GuardOptions } from './connection-guard.ts'
 import type { HttpDeps } from './context.ts'
 import { errorBody } from './middleware/errors.ts'
 
-export interface HttpServerOptions {
+export interface HttpServerOptions extends GuardOptions {
   readonly host: string
   readonly port: number
   /** Null for plain HTTP. */
@@ -24,12 +25,8 @@ export interface HttpServerOptions {
   readonly headersTimeoutMs: number
   readonly requestTimeoutMs: number
   readonly keepAliveTimeoutMs: number
-  /** A connection is closed if the client does not read its response for this long. */
-  readonly answerTimeoutMs: number
   readonly connectionsMax: number
   readonly drainTimeoutMs: number
-  /** The limit of the heap. Default: none. */
-  readonly heapBytes?: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */

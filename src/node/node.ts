@@ -17,6 +17,7 @@ import type { Log, LogLevelControl } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
+import { isInKubernetes } from '../config/environment.ts'
 import { heapBytesMax } from '../config/heap-size.ts'
 import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
@@ -165,6 +166,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     config,
     cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache)),
     heapBytes,
+    isInKubernetes: isInKubernetes(),
     clock: systemClock,
     random: systemRandom,
     log,

@@ -28,7 +28,7 @@ import { PurgeDriver } from './entities/purge-driver.ts'
 import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
-import { createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
+import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
 import { LockWaits } from './core/lock-waits.ts'
@@ -78,6 +78,8 @@ export interface ServicesDeps
   readonly cacheState: CacheState
   /** The limit of the heap. */
   readonly heapBytes: number
+  /** Decides how refusals say to raise a limit. */
+  readonly isInKubernetes?: boolean
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Release version. */
@@ -142,7 +144,7 @@ export function createServices(given: ServicesDeps) {
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
-  const reports = createReports({ ...shared, health })
+  const reports = createReports({ ...shared, health, commandBytesMax, cacheBytesMax: given.heapBytes * HEAP_SHARES.cache })
   const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
   const watcherSeats = new StreamSeats({

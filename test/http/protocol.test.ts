@@ -8,7 +8,7 @@ import type { HttpNodeOptions } from '../support/nodes/http-node.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 import { eventually } from '../support/eventually.ts'
 import { sendRaw } from '../support/connections/raw-http.ts'
-import { PIPELINED_REQUESTS_MAX } from '../../src/http/connection-guard.ts'
+import { PIPELINED_REQUESTS_MAX } from '../../src/contract/limits.ts'
 
 let node: HttpNode
 afterEach(() => node.stop())

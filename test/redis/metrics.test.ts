@@ -172,7 +172,7 @@ test('the number of series for refusals is limited, and they end', async () => {
   const { clock, refusals } = node.http.services
   for (let entityId = 2; entityId < 27; entityId += 1) {
     await node.http.createKey(`"tenant" ${entityId}`)
-    refusals.note({ entityId }, 'rate', 'value.get')
+    refusals.note({ entityId }, 'dataRate', 'value.get')
   }
   refusals.note({ entityId: 1 }, 'disk', 'value.set')
   expect([

@@ -6,7 +6,7 @@ import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
 import type { Load, NodeRequests, Overview } from '../../contract/node-routes.ts'
 import { fixedLines, singleLine, tableLines } from '../columns.ts'
 import type { CommandContext } from '../command.ts'
-import { cut } from '../output.ts'
+import { cut, wrapped } from '../output.ts'
 import type { Output, Line } from '../output.ts'
 import { memberRole, memberState } from './cluster.ts'
 
@@ -85,10 +85,11 @@ function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerm
 }
 
 function problemLines({ problems }: Overview, lineChars: number): Line[] {
-  return problems.map(({ check, nodeId, runbook, text }) => {
-    const end = `. See ${runbook}`
-    return { text: cut(singleLine(`${nodeId}, ${check}: ${text}`), lineChars - end.length) + end, color: 'yellow' }
+  const lines = problems.map(({ check, cure, nodeId, runbook, text }): Line => {
+    const advice = check === 'tenants' ? `${cure} ` : ''
+    return { text: singleLine(`${nodeId}, ${check}: ${text}. ${advice}See ${runbook}`), color: 'yellow' }
   })
+  return wrapped(lines, lineChars)
 }
 
 function memberLines({ cluster }: Overview, nodes: readonly NodeRequests[], output: Output): Line[] {

@@ -7,7 +7,7 @@ import type { Authenticator } from '../../services/authorization/authenticator.t
 import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
-import { memoryOfRequest } from './hold-memory.ts'
+import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
 const BEARER = /^Bearer +/i
@@ -97,6 +97,7 @@ function presentedNone(ctx: RequestContext): boolean {
 function admit(ctx: RequestContext, caller: Caller): void {
   if (ctx.state.endpoint?.route.auth === 'root' && caller.kind !== 'root') throw insiError('ROOT_REQUIRED')
   ctx.state.caller = caller
+  ownersOfSockets.set(ctx.req.socket, caller)
 }
 
 /** Clients expect specific messages for ping and streams, and `Unauthorized` for all other routes. */

@@ -5,7 +5,6 @@ import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
-import { reasonOf } from '../../services/observe/refusals.ts'
 import { sendError } from '../answers.ts'
 import type { HttpDeps, Middleware } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
@@ -44,21 +43,24 @@ export function errors({ clock, log, services }: HttpDeps): Middleware {
       }
       const { status, headers, code, message } = errorAnswer(error)
       const { caller, endpoint, requestId } = ctx.state
-      if (caller !== null && endpoint !== null)
-        services.refusals.note(caller, reasonOf(code), endpoint.route.name, requestId)
+      const failure = { code, text: message, details: error instanceof InsiError ? error.details : undefined }
+      if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
+      // Programs search the message, so it never contains the name of a tenant.
+      const explained = (text: string): string => services.refusals.explained(text, caller, failure)
       const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null
       if (skipped !== null) {
         const fields = { requestId, route: endpoint?.route.name, err: error }
         log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
       }
-      if (refuseStream(ctx, code, message)) return
+      if (refuseStream(ctx, code, explained(message))) return
       const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
       const more = isUpstashPath
         ? { error: NO_PATH_COMMANDS }
         : endpoint?.route.commands === true
-          ? { error: message }
+          ? { error: explained(message) }
           : {}
-      sendError(ctx, status, errorBody(code, message, requestId, more), headers)
+      const hint = explained(ERRORS[code].hint)
+      sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
     }
   }
 }

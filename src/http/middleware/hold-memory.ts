@@ -1,7 +1,12 @@
 // Counts the memory of each request toward its entity, and rejects the request if the entity has too much in progress.
 import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Owner } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+
+/** Who has sent the latest request of each connection. */
+export const ownersOfSockets = new WeakMap<Socket, Owner>()
 
 /** What Node.js, Koa and the services keep for a request or a stream, and for each of its headers, besides their text. */
 const REQUEST_BYTES = 8 * 1024

@@ -58,7 +58,7 @@ export function limitOperations(
     if (denial === null) return
     admission.countRejected(caller)
     const { burst, limit } = denial
-    if (rateClass === 'data' || limit === 0 || count <= burst) throw rateLimited(denial)
+    if (rateClass === 'data' || limit === 0 || count <= burst) throw rateLimited(denial, { rateClass })
     const message = `The request publishes ${count} events at once, but the limit of the key is ${limit} per second`
     throw insiError('INVALID_FIELD', message)
   }
@@ -67,7 +67,7 @@ export function limitOperations(
 }
 
 /** Retry-After is in whole seconds. It is never 0, because clients would retry immediately. */
-function rateLimited({ limit, burst, retryAfterMs }: RateDenial): Error {
+function rateLimited({ limit, burst, retryAfterMs }: RateDenial, ofKey?: { readonly rateClass: RateClass }): Error {
   const retryAfterSeconds = Math.max(1, Math.ceil(retryAfterMs / MS_PER_SECOND))
-  return insiError('RATE_LIMITED', undefined, { retryAfterSeconds, limit, burst })
+  return insiError('RATE_LIMITED', undefined, { retryAfterSeconds, limit, burst, ...ofKey })
 }

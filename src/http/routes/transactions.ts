@@ -8,7 +8,6 @@ import type { OPERATION_RESULT } from '../../contract/transaction-routes.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { rejectionText } from '../../services/keys/key-values.ts'
-import { reasonOf } from '../../services/observe/refusals.ts'
 import type { ParsedOperation } from '../../services/core/operation-commands.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
@@ -27,9 +26,14 @@ export function transactionHandlers({ services }: HttpDeps): Handlers {
         if (operations.length === 0) throw insiError('MISSING_FIELD', BATCH.missing('operations'))
         await limit(services.admission, caller, operations)
         const results = await transactions.batch(caller, operations, signal)
-        for (const one of results)
-          if (!one.ok) services.refusals.note(caller, reasonOf(one.code), TRANSACTIONS.batch.name)
-        return { results: results.map((result, at) => resultOf(result, operations[at])) }
+        const shown = results.map((result, at) => {
+          const one = resultOf(result, operations[at])
+          if (result.ok) return one
+          const failure = { code: result.code, text: '' }
+          services.refusals.note(caller, failure, TRANSACTIONS.batch.name)
+          return { ...one, hint: services.refusals.explained(ERRORS[result.code].hint, caller, failure) }
+        })
+        return { results: shown }
       },
       BATCH,
     ),

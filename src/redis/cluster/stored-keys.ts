@@ -1,7 +1,7 @@
 // Lists and counts the stored keys of a database. It only sees those that the caller may use.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Random } from '../../base/random.ts'
-import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
+import { ITERATE_LIMIT_MAX, REDIS_KEYS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { permittedPrefixes } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -14,8 +14,6 @@ import { globOf, literalStart } from '../protocol/glob.ts'
 import type { RedisDeps } from './deps.ts'
 import type { ClusterQuestions } from './questions.ts'
 
-/** Keys that KEYS returns. */
-const REDIS_KEYS_MAX = 1_000_000
 const NO_BYTES = Buffer.alloc(0)
 export const ALL_KEYS = Buffer.from('*')
 

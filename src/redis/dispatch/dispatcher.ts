@@ -8,7 +8,7 @@ import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
-import { NO_AUTH, RedisError, errorReplyText, isTemporary, isUnavailable } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, isTemporary, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
@@ -245,7 +245,7 @@ export class Dispatcher implements Dispatching {
     // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
     if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
       connection.hasDatabase = false
-    connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${errorReplyText(error)}`)
+    connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') connection.endSoon()
   }
 

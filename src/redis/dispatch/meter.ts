@@ -5,8 +5,6 @@ import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
-import { reasonOf } from '../../services/observe/refusals.ts'
-import type { RefusalReason } from '../../services/observe/refusals.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { TableEntry } from '../commands/command.ts'
 import { isArityMet } from '../protocol/arguments.ts'
@@ -14,13 +12,6 @@ import { errorReplyText, isServerError, isTemporary } from '../protocol/errors.t
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
 
-/** The limits that have no error code. Only their texts arrive from other nodes. */
-const REASONS_BY_TEXT: readonly (readonly [RegExp, RefusalReason])[] = [
-  [/^NOPERM /, 'permission'],
-  [/^ERR [a-z ]+ takes too long/, 'time'],
-  [/^ERR (the command (needs too much|has too many)|more than \d+ keys|a command can wait for at most)/, 'size'],
-  [/^ERR the rate limit/, 'rate'],
-]
 /** Enough of an encoded error to classify it. */
 const ERROR_START_BYTES = 80
 
@@ -104,15 +95,14 @@ export class Meter {
     const requestId = this.#requestIdOf(name)
     const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
     const code = error instanceof InsiError ? error.code : ''
-    const reason = reasonOf(code) ?? REASONS_BY_TEXT.find(([pattern]) => pattern.test(text))?.[1]
+    const isRefused = services.refusals.note(connection.owner, { code, text }, fullName.toUpperCase(), requestId)
     const isLoading = isTemporary(error) && !connection.memory.isForRequest
     const word = isLoading ? 'LOADING' : (/^[A-Z]{1,32}(?=\s|$)/.exec(text)?.[0] ?? 'ERR')
     if (connection.isLoggedIn) {
       const { stats } = connection.tenant
       stats.countError(word)
       if (command !== undefined)
-        stats.countCall(fullName, isRejected || reason ? 'rejected' : 'failed', this.#durationMs)
-      services.refusals.note(connection.caller, reason, fullName.toUpperCase(), requestId)
+        stats.countCall(fullName, isRejected || isRefused ? 'rejected' : 'failed', this.#durationMs)
     }
     const isOwnFault = !Buffer.isBuffer(error) && isServerError(error)
     if (isOwnFault) {

@@ -1,6 +1,6 @@
 // Prepares a command for its way: finds it in the table, plans it, and checks the caller's permissions.
 import { asError } from '../../base/errors.ts'
-import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
+import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
@@ -48,7 +48,6 @@ export interface Errand {
 /** The client must read replies of this size before more commands run. */
 export const REPLY_BYTES_AT_ONCE = 1024 * 1024
 
-const SERVED_BYTES_MAX = 1024 * 1024
 
 const NONE = [] as const
 

@@ -27,7 +27,7 @@ const LARGE_IDLE_MS_MAX = 60_000
 
 const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
   new RedisError(
-    `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it, or raise limits.commandTime`,
+    `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
   )
 
 interface Thread extends Omit<ThreadData, 'store'> {

@@ -20,7 +20,7 @@ const MIB = 1024 * 1024
 export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
   new NoRoom(
     `ERR the command needs too much memory: at least ${Math.ceil(neededBytes / MIB)} MiB. The limit is ${Math.floor(bytesMax / MIB)} MiB. ` +
-      'Nothing was changed. Split it, or raise limits.commandMemory',
+      'Nothing was changed. Split it',
   )
 
 /** Arguments and replies can take half of the memory of a command, because they are copied. */
@@ -31,7 +31,7 @@ export function checkValueSize(sizeBytes: number, bytesMax: number): void {
   if (sizeBytes <= bytesMax) return
   throw insiError(
     'VALUE_TOO_LARGE',
-    `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it, or raise limits.valueSizeMax`,
+    `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it`,
   )
 }
 
@@ -72,6 +72,12 @@ export function errorReplyText(error: unknown): string {
   if (!(error instanceof InsiError) || !isErrorCode(error.code)) return 'ERR internal error'
   return codeText(error.code, messageOf(error))
 }
+
+/** For finding the limit that has caused an error. */
+export const failureOf = (error: unknown) => ({
+  code: error instanceof InsiError ? error.code : '',
+  text: errorReplyText(error),
+})
 
 export function codeText(code: ErrorCode, message = ERRORS[code].meaning): string {
   const { retryable } = ERRORS[code]

@@ -14,7 +14,7 @@ import { hasLostAccess } from '../../services/events/stream-access.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
-import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, errorReplyText, tooMuchToCopy } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, failureOf, tooMuchToCopy } from '../protocol/errors.ts'
 import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
@@ -130,7 +130,9 @@ export class RedisConnection {
     this.id = id
     this.#socket = socket
     this.memory = new ConnectionMemory(deps.services.memory)
-    this.#sender = new ReplySender(socket, this.memory, deps)
+    this.#sender = new ReplySender(socket, this.memory, deps, (limit) =>
+      deps.services.refusals.note(this.#caller, limit, 'connection', `redis-${id}`),
+    )
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.transaction = new Transaction(deps.services, this.memory.transaction)
@@ -174,6 +176,17 @@ export class RedisConnection {
   /** As of the last call of authenticated(). */
   get caller(): Caller {
     return must(this.#caller ?? undefined, 'the client has logged in')
+  }
+
+  /** Null before the login. */
+  get owner(): Caller | null {
+    return this.#caller
+  }
+
+  /** The reply to an error. It names the limit that has caused it, if any. */
+  errorText(error: unknown): string {
+    const failure = failureOf(error)
+    return this.deps.services.refusals.explained(failure.text, this.#caller, failure)
   }
 
   /** The same for all connections with the same restricted key or signed token. Null for a key without restrictions. */
@@ -421,7 +434,8 @@ export class RedisConnection {
         } else break
       }
     } catch (error) {
-      this.out.error(errorReplyText(error))
+      this.deps.services.refusals.note(this.#caller, failureOf(error), 'connection', `redis-${this.id}`)
+      this.out.error(this.errorText(error))
       this.out.sendTo(this.#socket)
       this.#isEnding = true
     } finally {

@@ -2,6 +2,7 @@
 // would block both sides, so their replies are held in memory.
 import type { Socket } from 'node:net'
 import { SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import type { LimitKey } from '../../services/observe/limit-list.ts'
 import type { ConnectionMemory } from './connection-memory.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -17,17 +18,24 @@ export class ReplySender {
   readonly #socket: Socket
   readonly #memory: ConnectionMemory
   readonly #deps: SenderDeps
+  readonly #note: (limit: LimitKey) => void
   #waitingWriteCount = 0
   #isWaiting = false
   #wake = (): void => {}
 
-  constructor(socket: Socket, memory: ConnectionMemory, deps: SenderDeps) {
+  constructor(socket: Socket, memory: ConnectionMemory, deps: SenderDeps, note: (limit: LimitKey) => void) {
+    this.#note = note
     this.#socket = socket
     this.#memory = memory
     this.#deps = deps
     const wake = (): void => this.#wake()
     socket.on('pause', wake).on('close', wake)
-    socket.on('timeout', () => socket.destroy())
+    socket.on('timeout', () => this.#close(this.#isWaiting && socket.isPaused() ? 'unreadMemory' : 'unreadTime'))
+  }
+
+  #close(limit: LimitKey): void {
+    if (!this.#socket.destroyed) this.#note(limit)
+    this.#socket.destroy()
   }
 
   get isHolding(): boolean {
@@ -51,14 +59,11 @@ export class ReplySender {
   async #waitOrHold(sizeBytes: number): Promise<void> {
     const socket = this.#socket
     const { heldReplies, replies } = this.#memory
-    if (sizeBytes > SMALL_RESPONSE_BYTES_MAX && !replies.add(sizeBytes)) {
-      socket.destroy()
-      return
-    }
+    if (sizeBytes > SMALL_RESPONSE_BYTES_MAX && !replies.add(sizeBytes)) return this.#close('unreadMemory')
     const { clock, config } = this.#deps
     const { answerTimeoutMs } = config.limits
     // It can take long to read what is held, so only a pause counts then.
-    const late = this.isHolding ? null : clock.after(answerTimeoutMs, () => socket.destroy(), { unref: true })
+    const late = this.isHolding ? null : clock.after(answerTimeoutMs, () => this.#close('unreadTime'), { unref: true })
     const countedBytes = Math.max(sizeBytes, HELD_WRITE_BYTES_MIN)
     const write = { isSent: false, isHeld: false }
     // Its callback comes after those of all earlier writes.

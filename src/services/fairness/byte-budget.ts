@@ -13,13 +13,13 @@ const accountOf = (owner: Owner, lifetime: Lifetime): number =>
 
 export class ByteBudget {
   readonly totalBytesMax: number
-  readonly #accountBytesMax: number
+  readonly accountBytesMax: number
   readonly #accounts = new Map<number, number>()
   totalBytes = 0
 
   constructor(totalBytesMax: number, accountBytesMax = totalBytesMax / 2) {
     this.totalBytesMax = totalBytesMax
-    this.#accountBytesMax = accountBytesMax
+    this.accountBytesMax = accountBytesMax
   }
 
   begin(owner: Owner, lifetime: Lifetime = 'brief'): HeldBytes {
@@ -28,12 +28,12 @@ export class ByteBudget {
 
   /** Whether this much would fit if nothing else were held. */
   canEverHold(sizeBytes: number): boolean {
-    return sizeBytes <= this.#accountBytesMax
+    return sizeBytes <= this.accountBytesMax
   }
 
   hasRoom(account: number, sizeBytes: number): boolean {
     const ownBytes = this.bytesOf(account) + sizeBytes
-    return ownBytes <= this.#accountBytesMax && ownBytes <= this.totalBytesMax - this.totalBytes - sizeBytes
+    return ownBytes <= this.accountBytesMax && ownBytes <= this.totalBytesMax - this.totalBytes - sizeBytes
   }
 
   bytesOf(account: number): number {

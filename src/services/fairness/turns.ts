@@ -24,6 +24,9 @@ interface TurnLimits<Key> {
   readonly patience?: Patience<Key>
 }
 
+const tooManyWaiting = (): Error =>
+  insiError('OVERLOADED', 'This API key has too many large requests in progress. Nothing was changed')
+
 export class Turns<Key = EntityId> {
   readonly #limits: TurnLimits<Key>
   /** Only contains entities that have work. */
@@ -44,12 +47,12 @@ export class Turns<Key = EntityId> {
     const line = this.#lines.get(entityId) ?? { running: 0, waiting: new Fifo() }
     this.#lines.set(entityId, line)
     if (line.waiting.length === 0 && this.#fits(line, weight)) line.running += weight
-    else if (line.waiting.length >= waitingMax) throw insiError('OVERLOADED')
+    else if (line.waiting.length >= waitingMax) throw tooManyWaiting()
     else await new Promise<void>((begin) => line.waiting.push({ weight, begin }))
     try {
       const startMs = Math.max(sinceMs, patience?.excusedUntilMs?.(entityId) ?? sinceMs)
       if (patience !== undefined && patience.clock.monotonicMs() - startMs > patience.waitMsMax) {
-        throw insiError('OVERLOADED', 'This API key has too many large requests in progress. Nothing was changed')
+        throw tooManyWaiting()
       }
       return await work()
     } finally {

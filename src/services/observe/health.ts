@@ -264,7 +264,7 @@ function member({ obstacle, otherSecretNodes: others = [], role }: ReplicaStatus
 /** What to do first about the problems that nodes notice themselves, by the name of the alert and of its page in docs/runbooks. */
 export const CURES = {
   InsiQuotaReached:
-    'Raise the limit, or let the application delete data. For a tenant of the chart, change `tenants.NAME.limits` in its values.',
+    'Raise the quota, or let the application use less. The log and `insic --root top` show its size, and the command or chart value that raises it.',
   InsiTenantRefused: 'The log names the route or command. Change the application, or the limit that its error names.',
   InsiNoLeader:
     'A majority of the nodes must be running and able to reach each other on the raft port. Bring nodes back, and do not delete any disks.',

@@ -7,6 +7,7 @@ import type { Parts } from '../core/parts.ts'
 import { CachedQueues } from './cached-queues.ts'
 import type { HealthService } from './health.ts'
 import { Refusals } from './refusals.ts'
+import type { RefusalsDeps } from './refusals.ts'
 import { LoadHistory, SlowRequests } from './request-history.ts'
 
 const REPORT_WAIT_MS = 500
@@ -15,7 +16,7 @@ export type NodeReports = ReturnType<typeof createReports>
 
 export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
 
-interface ReportsDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
+interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
   readonly health: HealthService
   readonly machineLoad: () => Promise<MachineLoad>
 }

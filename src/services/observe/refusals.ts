@@ -1,96 +1,112 @@
-// Tells operators whose requests a limit has refused: in the metrics, the log and the problems of the node.
-import type { ErrorCode } from '../../contract/errors.ts'
+// Says which limit has refused or disconnected a tenant, and how to raise it: to the client, and in the metrics, the log and the problems of
+// the node.
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import type { Caller } from '../core/caller.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
+import type { EntityRecord } from '../../state/tables/entity-table.ts'
 import type { Parts } from '../core/parts.ts'
+import type { Owner } from '../fairness/byte-budget.ts'
 import { CURES } from './health.ts'
+import { LIMITS, bytes, limitOf, otherReasonOf } from './limit-list.ts'
+import type { Failure, Limit, LimitFacts, LimitKey, RefusalReason } from './limit-list.ts'
 import type { LoadHistory } from './request-history.ts'
 
-/** Only those with a runbook are problems. The others are normal for some applications, or have their own alerts. */
+/** `text` is for refusals without a limit. Those are only problems if `isProblem`, because the others are normal or have their own alerts. */
 const REASONS = {
-  disk: { text: 'its disk quota is full', runbook: 'InsiQuotaReached' },
-  memory: { text: 'its memory quota is full', runbook: 'InsiQuotaReached' },
-  events: { text: 'its quota of events is used up', runbook: 'InsiQuotaReached' },
-  subscribers: { text: 'it has too many subscribers', runbook: 'InsiQuotaReached' },
-  size: { text: 'they are too large', runbook: 'InsiTenantRefused' },
-  time: { text: 'they take too long', runbook: 'InsiTenantRefused' },
-  flush: { text: 'it is protected against flushing', runbook: 'InsiTenantRefused' },
-  permission: { text: 'the API key lacks a permission', runbook: null },
-  rate: { text: 'they exceed a rate limit', runbook: null },
-  capacity: { text: 'the node is full or overloaded', runbook: null },
+  disk: { runbook: 'InsiQuotaReached' },
+  memory: { runbook: 'InsiQuotaReached' },
+  events: { runbook: 'InsiQuotaReached' },
+  subscribers: { runbook: 'InsiQuotaReached' },
+  size: { text: 'they are too large', isProblem: true },
+  time: { text: 'they take too long', isProblem: true },
+  flush: { text: 'it is protected against flushing', isProblem: true },
+  permission: { text: 'the API key lacks a permission' },
+  rate: { text: 'they exceed a rate limit' },
+  capacity: { text: 'the node is full or overloaded' },
 } as const
-export type RefusalReason = keyof typeof REASONS
-
-const REASONS_BY_CODE: Readonly<Record<string, RefusalReason>> = {
-  DISK_LIMIT_EXCEEDED: 'disk',
-  MEMORY_LIMIT_EXCEEDED: 'memory',
-  EVENTS_LIMIT_EXCEEDED: 'events',
-  SUBSCRIBER_LIMIT_EXCEEDED: 'subscribers',
-  KEY_TOO_LARGE: 'size',
-  VALUE_TOO_LARGE: 'size',
-  BODY_TOO_LARGE: 'size',
-  TOO_MUCH_STORED_DATA: 'size',
-  FLUSH_PROTECTED: 'flush',
-  PERMISSION_DENIED: 'permission',
-  RATE_LIMITED: 'rate',
-  DISK_FULL: 'capacity',
-  CACHE_FULL: 'capacity',
-  OVERLOADED: 'capacity',
-  TOO_MANY_CONNECTIONS: 'capacity',
-} satisfies Partial<Record<ErrorCode, RefusalReason>>
-
-/** Undefined for errors that are not refusals. */
-export const reasonOf = (code: string): RefusalReason | undefined => REASONS_BY_CODE[code]
+type About = { readonly runbook?: keyof typeof CURES; readonly text?: string; readonly isProblem?: boolean }
 
 /** For each reason, so that a common one cannot hide the others. */
 const TENANTS_MAX = 20
 const OTHER_TENANTS = '(others)'
+/** Before a client is authenticated. */
+const NO_TENANT = '(unknown)'
 const LOG_INTERVAL_MS = 60_000
 // Both count from the last refusal.
 const SHOWN_MS = 5 * 60_000
 const REMEMBERED_MS = 15 * 60_000
 
+/** Only a number is taken from an error, because its text can contain a key. */
+const STATED_SIZE = /The limit [a-z ]*is (\d{1,15})( bytes| MiB| ms)?/
+
+/** A limit, or an error that may come from one. */
+export type Cause = LimitKey | Failure
+
+export interface RefusalsDeps extends Parts<'clock' | 'log' | 'reader'>, Omit<LimitFacts, 'quotas'> {
+  readonly isInKubernetes?: boolean
+}
+
 interface Refused {
   readonly tenant: string
   readonly reason: RefusalReason
-  readonly sinceMs: number
+  /** By the name of the limit. */
+  readonly limits: Map<string | undefined, Shown>
   lastMs: number
-  loggedMs: number
   count: number
 }
 
+interface Shown {
+  readonly sinceMs: number
+  lastMs: number
+  loggedMs: number
+  /** Null if it is not a problem. */
+  problem: Pick<NodeProblems['problems'][number], 'cure' | 'runbook' | 'text'> | null
+}
+
 export class Refusals {
-  readonly #deps: Parts<'clock' | 'log' | 'reader'>
+  readonly #deps: RefusalsDeps
   readonly #load: LoadHistory
   readonly #byReason = new Map<RefusalReason, Map<string, Refused>>()
 
-  constructor(deps: Parts<'clock' | 'log' | 'reader'>, load: LoadHistory) {
+  constructor(deps: RefusalsDeps, load: LoadHistory) {
     this.#deps = deps
     this.#load = load
   }
 
-  /** Does nothing without a reason. The error is not logged, because its text can contain a key. */
-  note(
-    { entityId }: Pick<Caller, 'entityId'>,
-    reason: RefusalReason | undefined,
-    route: string,
-    requestId?: string,
-  ): void {
-    if (reason === undefined) return
-    const { clock, log, reader } = this.#deps
-    const [entity, nowMs] = [reader.entity(entityId)?.name ?? OTHER_TENANTS, clock.nowMs()]
-    const tenants = this.#tenantsOf(reason)
-    const tenant = tenants.has(entity) || tenants.size < TENANTS_MAX ? entity : OTHER_TENANTS
-    const one = tenants.get(tenant) ?? { tenant, reason, sinceMs: nowMs, lastMs: 0, loggedMs: -Infinity, count: 0 }
-    tenants.set(tenant, one)
-    one.count += 1
-    one.lastMs = nowMs
-    this.#load.countRefused()
-    if (nowMs - one.loggedMs < LOG_INTERVAL_MS) return
-    one.loggedMs = nowMs
-    const { runbook, text } = REASONS[reason]
-    const fields = { entity, reason, route, requestId, count: one.count, ...(runbook && { hint: CURES[runbook] }) }
-    log[runbook === null ? 'info' : 'warn'](fields, `requests of a tenant are refused, because ${text}`)
+  /** `text`, followed by the tenant, the limit, its size and how to raise it. Only `text` if no limit is the cause. */
+  explained(text: string, owner: Owner, cause: Cause): string {
+    const entity = this.#entityOf(owner)
+    const limit = limitFor(cause, entity)
+    if (limit === undefined) return text
+    const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
+    const size = this.#sizeOf(limit, cause, entity)
+    return `${text.replace(/\.$/, '')}. ${who} has reached the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
+  }
+
+  /** Returns false, and does nothing, for an error that is not a refusal. */
+  note(owner: Owner, cause: Cause, route: string, requestId?: string): boolean {
+    const entity = this.#entityOf(owner)
+    const limit = limitFor(cause, entity)
+    const reason = limit?.reason ?? (typeof cause === 'string' ? undefined : otherReasonOf(cause))
+    if (reason === undefined) return false
+    const { clock, log } = this.#deps
+    const [name, nowMs] = [entity?.name ?? (owner === null ? NO_TENANT : OTHER_TENANTS), clock.nowMs()]
+    const one = this.#count(name, reason, nowMs)
+    const shown = one.limits.get(limit?.name) ?? { sinceMs: nowMs, lastMs: 0, loggedMs: -Infinity, problem: null }
+    one.limits.set(limit?.name, shown)
+    shown.lastMs = nowMs
+    if (nowMs - shown.loggedMs < LOG_INTERVAL_MS) return true
+    shown.loggedMs = nowMs
+    const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
+    const size = limit && this.#sizeOf(limit, cause, entity)
+    const because = limit === undefined ? text : `it has reached the ${limit.name}`
+    const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
+    const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
+    shown.problem = isProblem ? { text: problem, runbook, cure: hint } : null
+    const fields = { entity: name, reason, limit: size, route, requestId, count: one.count, ...(isProblem && { hint }) }
+    log[isProblem && reason !== 'rate' ? 'warn' : 'info'](fields, `requests of a tenant are refused, because ${because}`)
+    return true
   }
 
   get recent(): readonly Readonly<Refused>[] {
@@ -98,16 +114,69 @@ export class Refusals {
   }
 
   get current(): readonly Readonly<Refused>[] {
-    return this.recent.filter(({ lastMs }) => this.#deps.clock.nowMs() - lastMs < SHOWN_MS)
+    return this.recent.filter(this.#isCurrent)
   }
 
   problems(): NodeProblems['problems'] {
-    return this.current.flatMap(({ reason, sinceMs, tenant }) => {
-      const { runbook, text: cause } = REASONS[reason]
-      if (runbook === null) return []
-      const text = `requests of ${tenant} were refused, because ${cause}`
-      return { check: 'tenants', text, since: new Date(sinceMs).toISOString(), runbook, cure: CURES[runbook] }
-    })
+    return this.current
+      .flatMap(({ limits }) => [...limits.values()].filter(this.#isCurrent))
+      .flatMap(({ problem, sinceMs }) =>
+        problem === null ? [] : { check: 'tenants', since: new Date(sinceMs).toISOString(), ...problem },
+      )
+  }
+
+  readonly #isCurrent = ({ lastMs }: { readonly lastMs: number }): boolean =>
+    this.#deps.clock.nowMs() - lastMs < SHOWN_MS
+
+  #entityOf(owner: Owner): EntityRecord | undefined {
+    return owner === null ? undefined : this.#deps.reader.entity(owner.entityId)
+  }
+
+  #sizeOf(limit: Limit, cause: Cause, entity: EntityRecord | undefined): string {
+    if (typeof cause !== 'string') {
+      const rate = cause.code === 'RATE_LIMITED' ? cause.details?.['limit'] : undefined
+      if (rate !== undefined) return `${rate} a second`
+      const [, amount, unit = ''] = STATED_SIZE.exec(cause.text) ?? []
+      if (amount !== undefined) return unit === ' bytes' ? bytes(Number(amount)) : amount + unit
+    }
+    const { cacheBytesMax, commandBytesMax, config, memory } = this.#deps
+    return limit.size({ cacheBytesMax, commandBytesMax, config, memory, quotas: entity?.limits ?? UNLIMITED })
+  }
+
+  #adviceFor({ remedy }: Limit, entity: EntityRecord | undefined): string {
+    const { config, isInKubernetes = false, reader } = this.#deps
+    const inFile = (option: string): string => `To raise it, set \`${option}\` in cluster.yaml.`
+    const inChart = (value: string): string => `To raise it, set the chart value \`${value}\`.`
+    if (remedy === 'none') return 'It cannot be raised.'
+    if (remedy === 'another key') return 'To raise it, create a key with a higher rate: `insic key add`.'
+    if (remedy === 'larger disks') return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'
+    if (remedy === 'more memory') {
+      return isInKubernetes
+        ? inChart('resources.limits.memory')
+        : 'To raise it, give the node more memory and a larger heap (`--max-old-space-size`).'
+    }
+    if ('option' in remedy) return isInKubernetes ? inChart(`config.${remedy.option}`) : inFile(remedy.option)
+    if (entity === undefined || reader.key(entity.keyUuid)?.name !== DECLARED_KEY_NAME)
+      return `To raise it, run \`insic --root api set-limits KEY ${remedy.flag}\`.`
+    // The nodes or the reconciler would undo a command.
+    const { name } = entity
+    const option = `${name}.limits.${remedy.quota}`
+    const declared = config.entities.find((one) => one.name === name)
+    if (declared !== undefined && Object.keys(declared.limits).length > 0)
+      return isInKubernetes ? inChart(`config.entities.${option}`) : inFile(`entities.${option}`)
+    if (isInKubernetes) return inChart(`tenants.${option}`)
+    return `To raise it, run \`insic admin ensure-key ${/^\w[\w-]*$/.test(name) ? name : shellQuoted(name)} ${remedy.flag}\`.`
+  }
+
+  #count(name: string, reason: RefusalReason, nowMs: number): Refused {
+    const tenants = this.#tenantsOf(reason)
+    const tenant = tenants.has(name) || tenants.size < TENANTS_MAX ? name : OTHER_TENANTS
+    const one = tenants.get(tenant) ?? { tenant, reason, limits: new Map(), lastMs: 0, count: 0 }
+    tenants.set(tenant, one)
+    one.count += 1
+    one.lastMs = nowMs
+    this.#load.countRefused()
+    return one
   }
 
   #tenantsOf(reason: RefusalReason): Map<string, Refused> {
@@ -118,3 +187,6 @@ export class Refusals {
     return tenants
   }
 }
+
+const limitFor = (cause: Cause, entity: EntityRecord | undefined): Limit | undefined =>
+  typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, entity?.limits ?? UNLIMITED)

@@ -55,6 +55,7 @@ export interface HttpNodeOptions {
   readonly logLevel?: LogLevelControl
   /** Certificate and key of the public and private listeners. By default, they use plain HTTP. */
   readonly tls?: TlsMaterial
+  readonly services?: Partial<ServicesDeps>
 }
 
 class PlainLevel implements LogLevelControl {
@@ -114,7 +115,7 @@ export class HttpNode {
       blobFiles: blobs.files,
     }
     this.parts = deps
-    this.servicesDeps = { ...unwatched(deps.clock), ...deps, version: '1.2.3', rateObserver: this.metrics.rates }
+    this.servicesDeps = { ...unwatched(deps.clock), ...deps, version: '1.2.3', rateObserver: this.metrics.rates, ...options.services }
     this.services = createServices(this.servicesDeps)
     state.setChangeListener(this.services.changes)
     this.services.subscriptions.start()

@@ -1,5 +1,6 @@
 // What one node shows about all nodes.
 import { silentLog } from '../../../../src/base/log.ts'
+import type { LimitFacts } from '../../../../src/services/observe/limit-list.ts'
 import { createReports } from '../../../../src/services/observe/node-reports.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import { unwatched } from '../../../support/nodes/unwatched.ts'
@@ -28,6 +29,7 @@ test('nodes are sorted, and those that do not respond or have a different releas
     clock,
     reader: state.reader,
     health: services.health,
+    ...({} as Omit<LimitFacts, 'quotas'>),
     replicator: { channel, status: () => replicator.status() } as never,
   })
   expect((await requestsOfAll()).map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])

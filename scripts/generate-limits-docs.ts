@@ -1,0 +1,69 @@
+// The tables in docs/LIMITS.md.
+import { readFile } from 'node:fs/promises'
+import path from 'node:path'
+import { parseConfig } from '../src/config/load.ts'
+import * as FIXED from '../src/contract/limits.ts'
+import { JSON_VALUES_MAX } from '../src/http/request-fields.ts'
+import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from '../src/services/fairness/client-memory.ts'
+import { LIMITS, bytes, count } from '../src/services/observe/limit-list.ts'
+import type { Limit, Remedy } from '../src/services/observe/limit-list.ts'
+import { ALIASES_PER_ENTITY_MAX } from '../src/state/apply/api-keys.ts'
+import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
+import type { GeneratedFile } from './markdown.ts'
+
+const FILE = 'docs/LIMITS.md'
+const CHART_HEAP_BYTES = 1_228 * 2 ** 20
+const DEFAULTS = `instanceSecret: generated
+nodes: { node0: { publicBinding: 'localhost:1', privateBinding: 'localhost:2', raftBinding: 'localhost:3' } }`
+
+/** Limits that an error reports as invalid input, or that refuse nothing. */
+const OTHERS = [
+  ['The request line and headers', bytes(FIXED.HEADER_BYTES_MAX)],
+  ['Values in a JSON body', count(JSON_VALUES_MAX)],
+  ['Operations of a batch', count(FIXED.BATCH_COMMANDS_MAX)],
+  ['Comparisons of a txn, and operations of each branch', count(FIXED.TXN_OPERATIONS_MAX)],
+  ['A page of keys', `${count(FIXED.ITERATE_LIMIT_MAX)} keys, or ${bytes(FIXED.ITERATE_PAGE_BYTES_MAX)}`],
+  ['A topic or channel', bytes(FIXED.TOPIC_BYTES_MAX)],
+  ['Levels of arrays and objects in an event', count(FIXED.EVENT_LEVELS_MAX)],
+  ['API keys of a tenant', `${count(FIXED.KEYS_PER_ENTITY_MAX)}, of which ${ALIASES_PER_ENTITY_MAX} can be aliases`],
+  ['Prefixes, topics and types in the rules of an API key', `${FIXED.GRANT_PATTERNS_MAX} of each`],
+  ['Redis databases', count(FIXED.DATABASE_COUNT)],
+]
+
+const REMEDIES = {
+  'more memory': '[More memory](MEMORY.md)',
+  'larger disks': 'Larger disks',
+  'another key': code('insic key add'),
+  none: '–',
+}
+
+function remedyText(remedy: Remedy): string {
+  if (typeof remedy === 'string') return REMEDIES[remedy]
+  return 'option' in remedy ? code(remedy.option) : `${code(remedy.flag)}, ${code(remedy.quota)}`
+}
+
+function sectionOf({ reason, remedy }: Limit): string {
+  if (typeof remedy === 'object' && 'quota' in remedy) return 'quotas'
+  return reason === 'capacity' ? 'nodes' : 'requests'
+}
+
+export async function renderLimitsDocs(): Promise<GeneratedFile> {
+  const { config } = parseConfig(DEFAULTS, { path: 'cluster.yaml' })
+  const commandBytesMax = defaultCommandBytes(CHART_HEAP_BYTES)
+  const memory = createClientMemory(CHART_HEAP_BYTES, commandBytesMax)
+  const cacheBytesMax = CHART_HEAP_BYTES * HEAP_SHARES.cache
+  const facts = { config, memory, commandBytesMax, cacheBytesMax, quotas: config.entityDefaults }
+  let document = await readFile(path.join(ROOT, FILE), 'utf8')
+  for (const [section, limits] of Map.groupBy<string, Limit>(Object.values(LIMITS), sectionOf)) {
+    const rows = limits.map(({ effect, name, remedy, size }) => [
+      name.charAt(0).toUpperCase() + name.slice(1),
+      size(facts),
+      remedyText(remedy),
+      effect,
+    ])
+    const content = table(['Limit', 'Default', 'To raise it', 'Past the limit'], rows)
+    document = replaceSection(document, section, content, 'src/services/observe/limit-list.ts')
+  }
+  const others = table(['What', 'Limit'], OTHERS)
+  return markdownFile(FILE, replaceSection(document, 'others', others, 'scripts/generate-limits-docs.ts'))
+}

@@ -1,0 +1,351 @@
+// Every limit that refuses or disconnects a client: its name, its size, how to raise it, and which errors report it. refusals.ts puts that
+// into errors, the log and the problems of the node, and `node scripts/generate.ts` into docs/LIMITS.md.
+//
+// To add a limit, add an entry. If it throws an error, `isCauseOf` is enough. If it closes a connection, call Refusals.note() with its key.
+import type { ErrorDetails } from '../../base/errors.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import type { Config } from '../../config/config.ts'
+import type { ErrorCode } from '../../contract/errors.ts'
+import * as FIXED from '../../contract/limits.ts'
+import type { EntityLimits } from '../../state/commands/commands.ts'
+import { HEAP_SHARES } from '../fairness/client-memory.ts'
+import type { ClientMemory } from '../fairness/client-memory.ts'
+
+/** The label in `insi_refusals_total`. */
+export type RefusalReason =
+  'disk' | 'memory' | 'events' | 'subscribers' | 'size' | 'time' | 'flush' | 'permission' | 'rate' | 'capacity'
+
+/** An error. Only its code and its text arrive from other nodes. `code` is empty for errors that only Redis clients get. */
+export interface Failure {
+  readonly code: string
+  readonly text: string
+  readonly details?: ErrorDetails | undefined
+}
+
+/** What the sizes depend on. */
+export interface LimitFacts {
+  readonly config: Config
+  readonly memory: ClientMemory
+  readonly commandBytesMax: number
+  readonly cacheBytesMax: number
+  /** Those of the tenant. */
+  readonly quotas: EntityLimits
+}
+
+export type Remedy =
+  /** The flag of insic, and the name in cluster.yaml and in the chart. */
+  | { readonly flag: string; readonly quota: string }
+  | { readonly option: string }
+  | 'more memory'
+  | 'larger disks'
+  | 'another key'
+  | 'none'
+
+export interface Limit {
+  readonly reason: RefusalReason
+  /** Follows "has reached the". */
+  readonly name: string
+  /** A size that the error states takes precedence. */
+  readonly size: (facts: LimitFacts) => string
+  readonly remedy: Remedy
+  /** What a client sees past the limit, for the page. */
+  readonly effect: string
+  readonly isCauseOf?: (failure: Failure, quotas: EntityLimits) => boolean
+}
+
+const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
+
+export function bytes(sizeBytes: number | null): string {
+  if (sizeBytes === null) return 'unlimited'
+  const unit = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log2(sizeBytes) / 10)))
+  const amount = sizeBytes / 1024 ** unit
+  return `${amount < 100 ? Number(amount.toFixed(2)) : Math.floor(amount)} ${UNITS[unit]}`
+}
+
+export const count = (amount: number | null, unit = ''): string =>
+  amount === null ? 'unlimited' : String(amount).replaceAll(/\B(?=(\d{3})+$)/g, ',') + unit
+const seconds = (durationMs: number): string => `${durationMs / 1000} s`
+
+const error =
+  (code: ErrorCode | '', pattern?: RegExp) =>
+  (failure: Failure): boolean =>
+    failure.code === code && (pattern?.test(failure.text) ?? true)
+
+const rateOf =
+  (rateClass: string, quota: 'dataRequestsPerSecond' | 'eventRequestsPerSecond') =>
+  ({ code, details }: Failure, quotas: EntityLimits): boolean =>
+    code === 'RATE_LIMITED' && details?.['rateClass'] === rateClass && details['limit'] === quotas[quota]
+
+/** The first entry that recognizes an error is its cause. */
+export const LIMITS = {
+  disk: {
+    reason: 'disk',
+    name: 'disk quota',
+    size: ({ quotas }) => bytes(quotas.diskBytes),
+    remedy: { flag: '--disk BYTES', quota: 'disk' },
+    effect: '`DISK_LIMIT_EXCEEDED`, or `OOM`',
+    isCauseOf: error('DISK_LIMIT_EXCEEDED'),
+  },
+  memory: {
+    reason: 'memory',
+    name: 'memory quota for its cache',
+    size: ({ quotas }) => bytes(quotas.memoryBytes),
+    remedy: { flag: '--mem BYTES', quota: 'memory' },
+    effect: 'Entries are evicted. With `cache.eviction: refuse`, `MEMORY_LIMIT_EXCEEDED`, or `OOM`',
+    isCauseOf: error('MEMORY_LIMIT_EXCEEDED'),
+  },
+  events: {
+    reason: 'events',
+    name: 'quota of events',
+    size: ({ quotas }) => count(quotas.eventsPerDay, ' a day'),
+    remedy: { flag: '--events COUNT', quota: 'eventsPerDay' },
+    effect: '`EVENTS_LIMIT_EXCEEDED`',
+    isCauseOf: error('EVENTS_LIMIT_EXCEEDED'),
+  },
+  subscribers: {
+    reason: 'subscribers',
+    name: 'quota of subscribers',
+    size: ({ quotas }) => count(quotas.subscribers),
+    remedy: { flag: '--subs COUNT', quota: 'subscribers' },
+    effect: '`SUBSCRIBER_LIMIT_EXCEEDED`',
+    isCauseOf: error('SUBSCRIBER_LIMIT_EXCEEDED'),
+  },
+  dataRate: {
+    reason: 'rate',
+    name: 'rate limit for values and the cache',
+    size: ({ quotas }) => count(quotas.dataRequestsPerSecond, ' a second'),
+    remedy: { flag: '--rps-data COUNT', quota: 'dataRequestsPerSecond' },
+    effect: '`RATE_LIMITED`. Redis commands wait',
+    isCauseOf: rateOf('data', 'dataRequestsPerSecond'),
+  },
+  eventRate: {
+    reason: 'rate',
+    name: 'rate limit for events',
+    size: ({ quotas }) => count(quotas.eventRequestsPerSecond, ' a second'),
+    remedy: { flag: '--rps-event COUNT', quota: 'eventRequestsPerSecond' },
+    effect: '`RATE_LIMITED`. Redis commands wait',
+    isCauseOf: rateOf('events', 'eventRequestsPerSecond'),
+  },
+  keyRate: {
+    reason: 'rate',
+    name: 'rate limit of an API key',
+    size: () => 'unlimited',
+    remedy: 'another key',
+    effect: '`RATE_LIMITED`. Redis commands wait',
+    isCauseOf: ({ code, details }) => code === 'RATE_LIMITED' && details?.['rateClass'] !== undefined,
+  },
+  addressRate: {
+    reason: 'rate',
+    name: 'rate limit of a client address',
+    size: () => 'unlimited',
+    remedy: { option: 'rateLimiters' },
+    effect: '`RATE_LIMITED`. Redis commands wait',
+    isCauseOf: error('RATE_LIMITED'),
+  },
+
+  key: {
+    reason: 'size',
+    name: 'size limit for a key',
+    size: () => bytes(FIXED.KEY_BYTES_MAX),
+    remedy: 'none',
+    effect: '`KEY_TOO_LARGE`',
+    isCauseOf: error('KEY_TOO_LARGE'),
+  },
+  redisValue: {
+    reason: 'size',
+    name: 'size limit for a Redis value, member or field',
+    size: ({ config }) => bytes(config.limits.redisValueSizeBytesMax),
+    remedy: { option: 'limits.valueSizeMax' },
+    effect: '`ERR Value is too large`',
+    isCauseOf: error('VALUE_TOO_LARGE', /Split it/),
+  },
+  value: {
+    reason: 'size',
+    name: 'size limit for a value or event over HTTP',
+    size: ({ config }) => bytes(config.limits.valueSizeBytesMax),
+    remedy: { option: 'limits.valueSizeMax' },
+    effect: `\`VALUE_TOO_LARGE\`. It is never more than ${bytes(PEER_VALUE_SIZE_BYTES_MAX)}`,
+    isCauseOf: error('VALUE_TOO_LARGE', new RegExp(`(Value|Data) is too large: .* is (?!${PEER_VALUE_SIZE_BYTES_MAX} )`)),
+  },
+  message: {
+    reason: 'size',
+    name: 'size limit for a published Redis message',
+    size: () => bytes(PEER_VALUE_SIZE_BYTES_MAX),
+    remedy: 'none',
+    effect: '`ERR The message is too large`. Celery publishes its results',
+    isCauseOf: error('VALUE_TOO_LARGE', /The message is too large/),
+  },
+  body: {
+    reason: 'size',
+    name: 'size limit for a request body',
+    size: ({ config }) => `up to ${bytes(config.limits.bodySizeBytesMax)}, depending on the route`,
+    remedy: { option: 'limits.bodySizeMax' },
+    effect: '`BODY_TOO_LARGE`. It also grows with `limits.valueSizeMax`',
+    isCauseOf: error('BODY_TOO_LARGE', /The request body/),
+  },
+  operations: {
+    reason: 'size',
+    name: 'size limit for the operations of a batch or txn',
+    size: () => bytes(FIXED.OPERATIONS_BYTES_MAX),
+    remedy: 'none',
+    effect: '`BODY_TOO_LARGE`',
+    isCauseOf: error('BODY_TOO_LARGE'),
+  },
+  storedData: {
+    reason: 'size',
+    name: 'limit on the stored data of a batch or txn',
+    size: () =>
+      `${bytes(FIXED.STORED_BYTES_PER_REQUEST_MAX)}, of which it returns ${bytes(FIXED.READ_BYTES_PER_REQUEST_MAX)}`,
+    remedy: 'none',
+    effect: '`TOO_MUCH_STORED_DATA`',
+    isCauseOf: error('TOO_MUCH_STORED_DATA'),
+  },
+  commandMemory: {
+    reason: 'size',
+    name: 'memory limit for a Redis command, script or transaction',
+    size: ({ commandBytesMax }) => bytes(commandBytesMax),
+    remedy: { option: 'limits.commandMemory' },
+    effect: '`ERR the command needs too much memory`',
+    isCauseOf: error('', /^ERR the command needs too much/),
+  },
+  commandTime: {
+    reason: 'time',
+    name: 'time limit for a Redis command, script or transaction',
+    size: ({ config }) => seconds(config.limits.commandTimeMs),
+    remedy: { option: 'limits.commandTime' },
+    effect: '`ERR the command or script takes too long`',
+    isCauseOf: error('', /^ERR the command or script takes too long/),
+  },
+  foundKeys: {
+    reason: 'size',
+    name: 'limit on the results of KEYS',
+    size: () => count(FIXED.REDIS_KEYS_MAX),
+    remedy: 'none',
+    effect: 'An error. Use `SCAN`',
+    isCauseOf: error('', /^ERR more than \d+ keys/),
+  },
+  serverArguments: {
+    reason: 'size',
+    name: 'limit on the arguments of a command about the server or the connection',
+    size: () => `${count(FIXED.BRIEF_KEYS_MAX)}, with ${bytes(FIXED.SERVED_BYTES_MAX)} in total`,
+    remedy: 'none',
+    effect: 'An error',
+    isCauseOf: error('', /^ERR the command (has too many arguments|is too large)\. The limit/),
+  },
+
+  connections: {
+    reason: 'capacity',
+    name: 'limit on the connections of a node',
+    size: ({ config }) => count(config.limits.connectionsMax),
+    remedy: { option: 'limits.connectionsMax' },
+    effect: '`ERR max number of clients reached`, or the connection is closed',
+    isCauseOf: ({ text }) => /^ERR max number of clients reached: the last/.test(text),
+  },
+  streams: {
+    reason: 'capacity',
+    name: 'limit on the subscribers of a node',
+    size: ({ config }) => count(config.sessions.maxConnections),
+    remedy: { option: 'sessions.maxConnections' },
+    effect: '`TOO_MANY_CONNECTIONS`',
+    isCauseOf: error('TOO_MANY_CONNECTIONS'),
+  },
+  unreadTime: {
+    reason: 'capacity',
+    name: 'time limit for reading a response',
+    size: ({ config }) => seconds(config.limits.answerTimeoutMs),
+    remedy: { option: 'limits.answerTimeout' },
+    effect: 'The connection is closed',
+  },
+  pipeline: {
+    reason: 'capacity',
+    name: 'limit on the HTTP requests in progress on a connection',
+    size: () => count(FIXED.PIPELINED_REQUESTS_MAX),
+    remedy: 'none',
+    effect: '`OVERLOADED`, and the connection is closed',
+  },
+  pendingWrites: {
+    reason: 'capacity',
+    name: 'limit on the writes that wait on a node',
+    size: ({ config }) => count(config.limits.pendingProposalsMax),
+    remedy: { option: 'limits.pendingProposalsMax' },
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /too many writes/),
+  },
+  waitingRequests: {
+    reason: 'capacity',
+    name: 'limit on the large requests and lists that wait for their turn',
+    size: () => `${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)}, for ${seconds(FIXED.WAITING_MS_MAX)}`,
+    remedy: 'none',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /too many large requests/),
+  },
+  requestMemory: {
+    reason: 'capacity',
+    name: 'memory limit for requests and connections',
+    size: ({ memory }) => bytes(memory.requests.accountBytesMax),
+    remedy: 'more memory',
+    effect: `\`OVERLOADED\`. A Redis command first waits for ${seconds(FIXED.WAITING_MS_MAX)}`,
+    isCauseOf: ({ text }) => /connections use too much memory on this node|for the memory of this node/.test(text),
+  },
+  waitingMemory: {
+    reason: 'capacity',
+    name: 'memory limit for pipelined HTTP requests and incomplete headers',
+    size: () => `1/${1 / HEAP_SHARES.pipelined} and 1/${1 / HEAP_SHARES.unfinishedHeaders} of the heap, at most`,
+    remedy: 'more memory',
+    effect: 'The largest connections are closed',
+  },
+  arrivingMemory: {
+    reason: 'capacity',
+    name: 'memory limit for requests that are arriving',
+    size: ({ memory }) => bytes(memory.arriving.accountBytesMax),
+    remedy: { option: 'limits.commandMemory' },
+    effect: `\`OVERLOADED\`. A Redis connection waits for ${seconds(FIXED.WAITING_MS_MAX)}, and is then closed`,
+    isCauseOf: ({ text }) => /(bodies|commands) are arriving at the same time/.test(text),
+  },
+  unreadMemory: {
+    reason: 'capacity',
+    name: 'memory limit for unread responses',
+    size: ({ memory }) => bytes(memory.unread.accountBytesMax),
+    remedy: { option: 'limits.commandMemory' },
+    effect: '`OVERLOADED` for a read, and `OUTCOME_UNKNOWN` for a write. A Redis connection is closed',
+    isCauseOf: ({ text }) => text.startsWith('Too many responses are waiting'),
+  },
+  cache: {
+    reason: 'capacity',
+    name: 'memory limit for the cache of all tenants',
+    size: ({ cacheBytesMax }) => bytes(cacheBytesMax),
+    remedy: 'more memory',
+    effect: 'Entries are evicted. With `cache.eviction: refuse`, `CACHE_FULL`, or `OOM`',
+    isCauseOf: error('CACHE_FULL'),
+  },
+  disks: {
+    reason: 'capacity',
+    name: 'capacity of the disks',
+    size: () => 'their size, except for a reserve',
+    remedy: 'larger disks',
+    effect: '`DISK_FULL`, or `OOM`',
+    isCauseOf: error('DISK_FULL'),
+  },
+} as const satisfies Readonly<Record<string, Limit>>
+
+export type LimitKey = keyof typeof LIMITS
+
+/** Refusals that have no size to raise. */
+const OTHER_REASONS: readonly (readonly [(failure: Failure) => boolean, RefusalReason])[] = [
+  [error('FLUSH_PROTECTED'), 'flush'],
+  [error('PERMISSION_DENIED'), 'permission'],
+  [error('VALUE_TOO_LARGE'), 'size'],
+  [error('OVERLOADED'), 'capacity'],
+  [error('', /^NOPERM /), 'permission'],
+  [error('', /^ERR [a-z ]+ takes too long/), 'time'],
+  [error('', /^ERR a command can wait for at most/), 'size'],
+  [error('', /^ERR the rate limit/), 'rate'],
+]
+
+const ALL: readonly Limit[] = Object.values(LIMITS)
+
+export const limitOf = (failure: Failure, quotas: EntityLimits): Limit | undefined =>
+  ALL.find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
+
+export const otherReasonOf = (failure: Failure): RefusalReason | undefined =>
+  OTHER_REASONS.find(([isCauseOf]) => isCauseOf(failure))?.[1]

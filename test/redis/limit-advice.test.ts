@@ -1,0 +1,90 @@
+// A refusal names the tenant, the limit, its size and how to raise it: to the client, in the log, and among the problems of the node.
+import net from 'node:net'
+import { connect } from '../../src/client/node-client.ts'
+import { eventually } from '../support/eventually.ts'
+import { RecordingLog } from '../support/memory/recording-log.ts'
+import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import type { HttpNodeOptions } from '../support/nodes/http-node.ts'
+import { RedisNode } from '../support/nodes/redis-node.ts'
+
+const LARGE = 'x'.repeat(2_000)
+
+let node: RedisNode
+let log: RecordingLog
+
+/** Resolves with the key of a tenant that `admin ensure-key` has created. */
+async function start(options: HttpNodeOptions = {}, limits: object = { diskBytes: 1_024 }): Promise<string> {
+  node = await RedisNode.start({ ...options, log: (log = new RecordingLog()) })
+  const [url, privateUrl] = (['public', 'private'] as const).map((one) => `http://127.0.0.1:${node.http.port(one)}`)
+  const root = connect({ url, privateUrl, apiKey: ROOT_KEY })
+  return (await root.entities.ensure('wiki', { limits }).finally(() => root.close())).key
+}
+afterEach(() => node.stop())
+
+const redisError = async (key: string, ...args: string[]): Promise<string> =>
+  ((await (await node.connect(key)).send(...args)) as Error).message
+const post = async (token: string, path: string, body: object): Promise<unknown> =>
+  (await node.http.call('public', `/db/api/v1/${path}`, { token, body })).json()
+const containing = (text: string) => expect.stringContaining(text) as string
+
+test.each([
+  [false, 'To raise it, run `insic admin ensure-key wiki --disk BYTES`.'],
+  [true, 'To raise it, set the chart value `tenants.wiki.limits.disk`.'],
+])('a quota, with Kubernetes: %s', async (isInKubernetes, advice) => {
+  const key = await start({ services: { isInKubernetes } })
+  const explanation = `Tenant "wiki" has reached the disk quota (1 KiB). ${advice}`
+  expect(await redisError(key, 'SET', 'a', LARGE)).toBe(
+    `OOM command not allowed: Disk usage limit exceeded. ${explanation}`,
+  )
+  const set = { key: 'a', value: LARGE }
+  const refused = { message: 'Disk usage limit exceeded', hint: containing(explanation) }
+  expect(await post(key, 'set', set)).toMatchObject(refused)
+  expect(await post(key, 'batch', { operations: [{ op: 'set', ...set }] })).toMatchObject({ results: [refused] })
+  expect(log.lines.filter(({ message }) => message.includes('disk quota'))).toMatchObject([
+    { fields: { entity: 'wiki', limit: '1 KiB', hint: advice } },
+  ])
+  expect(node.http.services.refusals.problems()).toMatchObject([
+    { text: 'requests of wiki were refused, because it has reached the disk quota (1 KiB)', cure: advice },
+  ])
+})
+
+test('a tenant that ensure-key would not find gets another command', async () => {
+  await start({ config: 'entityDefaults: { disk: 1KiB }' })
+  expect(await redisError(await node.http.createKey('a\r\n+b'), 'SET', 'a', LARGE)).toContain(
+    String.raw`Tenant "a\r\n+b" has reached the disk quota (1 KiB). To raise it, run ` + '`insic --root api set-limits KEY',
+  )
+})
+
+test.each([
+  [false, 'set `limits.valueSizeMax` in cluster.yaml.'],
+  [true, 'set the chart value `config.limits.valueSizeMax`.'],
+])('an option, with Kubernetes: %s', async (isInKubernetes, advice) => {
+  const key = await start({ config: 'limits: { valueSizeMax: 1KiB }', services: { isInKubernetes } }, {})
+  const end = `(1 KiB). To raise it, ${advice}`
+  expect(await redisError(key, 'HSET', 'a', 'field', LARGE)).toContain(end)
+  expect(await post(key, 'set', { key: 'a', value: LARGE })).toMatchObject({ hint: containing(end) })
+})
+
+test('a rate limit', async () => {
+  const key = await start({}, { dataRequestsPerSecond: 0 })
+  expect(await post(key, 'get', { key: 'a' })).toMatchObject({
+    message: 'Too Many Requests',
+    hint: containing('(0 a second). To raise it, run `insic admin ensure-key wiki --rps-data COUNT`.'),
+  })
+})
+
+test('clients that are disconnected because they do not read', async () => {
+  const key = await start({ config: 'limits: { answerTimeout: 100ms }' }, {})
+  const client = await node.connect(key)
+  await client.send('SET', 'a', 'x'.repeat(900_000))
+  client.socket.pause().write('GET a\r\n'.repeat(50))
+  const { refusals } = node.http.services
+  await eventually('the Redis client is disconnected', () => refusals.recent[0])
+  const socket = net.connect(node.http.port('public'), '127.0.0.1').on('error', () => {})
+  socket.write(`GET /db/api/v1/get?key=a HTTP/1.1\r\nHost: insi\r\nAuthorization: ${key}\r\n\r\n`.repeat(20))
+  await eventually('the HTTP client is disconnected', () => refusals.recent[0]?.count === 2 || undefined)
+  socket.destroy()
+  expect(refusals.problems()).toMatchObject([
+    { text: containing('wiki were refused, because it has reached the time limit for reading a response (0.1 s)') },
+  ])
+})
