@@ -381,7 +381,7 @@ groups:
           release: insi
         annotations:
           summary: Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).
-          description: Raise the limit, or let the application delete data. For a tenant of the chart, change `tenants.NAME.limits` in its values.
+          description: Raise the quota, or let the application use less. The log and `insic --root top` show its size, and the command or chart value that raises it.
           runbook: docs/runbooks/InsiQuotaReached.md
       - alert: InsiTenantRefused
         expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="insi",pod!="",reason=~"size|time|flush"}[5m])) > 0

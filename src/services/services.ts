@@ -144,7 +144,12 @@ export function createServices(given: ServicesDeps) {
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
   const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
-  const reports = createReports({ ...shared, health, commandBytesMax, cacheBytesMax: given.heapBytes * HEAP_SHARES.cache })
+  const reports = createReports({
+    ...shared,
+    health,
+    commandBytesMax,
+    cacheBytesMax: given.heapBytes * HEAP_SHARES.cache,
+  })
   const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
   const watcherSeats = new StreamSeats({

@@ -458,7 +458,7 @@ test('the cluster page names a tenant at its quota, and says what to do', async 
   const small = await root.entities.ensure('small', { limits: { diskBytes: 1 } })
   await expect(root.withKey(small.key).redis(['RPUSH', 'jobs', 'job'])).rejects.toThrow('OOM')
   const page = await opened('#page=cluster', cluster.rootKey)
-  await shows(page, 'requests of small were refused, because its disk quota is full')
+  await shows(page, 'requests of small were refused, because it has reached the disk quota')
   expect(await text(page)).not.toContain('All nodes are working')
   await page.run(
     "[...document.querySelectorAll('.problem')].find((one) => one.innerText.includes('of small')).querySelector('button').click()",

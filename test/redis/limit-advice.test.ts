@@ -15,8 +15,10 @@ let log: RecordingLog
 /** Resolves with the key of a tenant that `admin ensure-key` has created. */
 async function start(options: HttpNodeOptions = {}, limits: object = { diskBytes: 1_024 }): Promise<string> {
   node = await RedisNode.start({ ...options, log: (log = new RecordingLog()) })
-  const [url, privateUrl] = (['public', 'private'] as const).map((one) => `http://127.0.0.1:${node.http.port(one)}`)
-  const root = connect({ url, privateUrl, apiKey: ROOT_KEY })
+  const [publicUrl = '', privateUrl = ''] = (['public', 'private'] as const).map(
+    (one) => `http://127.0.0.1:${node.http.port(one)}`,
+  )
+  const root = connect({ publicUrl, privateUrl }, ROOT_KEY)
   return (await root.entities.ensure('wiki', { limits }).finally(() => root.close())).key
 }
 afterEach(() => node.stop())
@@ -51,7 +53,8 @@ test.each([
 test('a tenant that ensure-key would not find gets another command', async () => {
   await start({ config: 'entityDefaults: { disk: 1KiB }' })
   expect(await redisError(await node.http.createKey('a\r\n+b'), 'SET', 'a', LARGE)).toContain(
-    String.raw`Tenant "a\r\n+b" has reached the disk quota (1 KiB). To raise it, run ` + '`insic --root api set-limits KEY',
+    String.raw`Tenant "a\r\n+b" has reached the disk quota (1 KiB). To raise it, run ` +
+      '`insic --root api set-limits KEY',
   )
 })
 

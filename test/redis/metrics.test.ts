@@ -159,7 +159,7 @@ test('a refusal is counted once, whichever way it arrives, and the log and the o
   await sendLines('NONSENSE takes too long', 'GET')
   expect([await sumOf('insi_refusals_total.*"size"'), await sumOf('insi_refusals_total')]).toEqual([2, ways.length + 2])
   expect(log.lines.filter(({ message }) => message.includes('are refused'))).toMatchObject(
-    ['disk', 'size'].map((reason) => ({ level: 'warn', fields: { entity: 'shop', reason, route: 'EVAL' } })),
+    ['disk', 'size', 'size'].map((reason) => ({ level: 'warn', fields: { entity: 'shop', reason, route: 'EVAL' } })),
   )
   expect(JSON.stringify(log.lines)).not.toContain('confidential')
   expect((await node.http.services.overview()).problems).toContainEqual(

@@ -48,7 +48,6 @@ export interface Errand {
 /** The client must read replies of this size before more commands run. */
 export const REPLY_BYTES_AT_ONCE = 1024 * 1024
 
-
 const NONE = [] as const
 
 export function contextOf(connection: RedisConnection, number = connection.database.number): PlanContext {

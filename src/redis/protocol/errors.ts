@@ -29,10 +29,7 @@ export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => to
 /** Throws VALUE_TOO_LARGE. */
 export function checkValueSize(sizeBytes: number, bytesMax: number): void {
   if (sizeBytes <= bytesMax) return
-  throw insiError(
-    'VALUE_TOO_LARGE',
-    `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it`,
-  )
+  throw insiError('VALUE_TOO_LARGE', `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it`)
 }
 
 export const SYNTAX_ERROR = 'ERR syntax error'

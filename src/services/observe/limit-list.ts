@@ -165,7 +165,10 @@ export const LIMITS = {
     size: ({ config }) => bytes(config.limits.valueSizeBytesMax),
     remedy: { option: 'limits.valueSizeMax' },
     effect: `\`VALUE_TOO_LARGE\`. It is never more than ${bytes(PEER_VALUE_SIZE_BYTES_MAX)}`,
-    isCauseOf: error('VALUE_TOO_LARGE', new RegExp(`(Value|Data) is too large: .* is (?!${PEER_VALUE_SIZE_BYTES_MAX} )`)),
+    isCauseOf: error(
+      'VALUE_TOO_LARGE',
+      new RegExp(`(Value|Data) is too large: .* is (?!${PEER_VALUE_SIZE_BYTES_MAX} )`),
+    ),
   },
   message: {
     reason: 'size',
@@ -239,7 +242,7 @@ export const LIMITS = {
     size: ({ config }) => count(config.limits.connectionsMax),
     remedy: { option: 'limits.connectionsMax' },
     effect: '`ERR max number of clients reached`, or the connection is closed',
-    isCauseOf: ({ text }) => /^ERR max number of clients reached: the last/.test(text),
+    isCauseOf: ({ text }) => text.startsWith('ERR max number of clients reached: the last'),
   },
   streams: {
     reason: 'capacity',

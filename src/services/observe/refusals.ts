@@ -105,7 +105,10 @@ export class Refusals {
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
     shown.problem = isProblem ? { text: problem, runbook, cure: hint } : null
     const fields = { entity: name, reason, limit: size, route, requestId, count: one.count, ...(isProblem && { hint }) }
-    log[isProblem && reason !== 'rate' ? 'warn' : 'info'](fields, `requests of a tenant are refused, because ${because}`)
+    log[isProblem && reason !== 'rate' ? 'warn' : 'info'](
+      fields,
+      `requests of a tenant are refused, because ${because}`,
+    )
     return true
   }
 
@@ -149,7 +152,8 @@ export class Refusals {
     const inChart = (value: string): string => `To raise it, set the chart value \`${value}\`.`
     if (remedy === 'none') return 'It cannot be raised.'
     if (remedy === 'another key') return 'To raise it, create a key with a higher rate: `insic key add`.'
-    if (remedy === 'larger disks') return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'
+    if (remedy === 'larger disks')
+      return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'
     if (remedy === 'more memory') {
       return isInKubernetes
         ? inChart('resources.limits.memory')
@@ -162,7 +166,7 @@ export class Refusals {
     const { name } = entity
     const option = `${name}.limits.${remedy.quota}`
     const declared = config.entities.find((one) => one.name === name)
-    if (declared !== undefined && Object.keys(declared.limits).length > 0)
+    if (Object.values(declared?.limits ?? {}).some((value) => value !== undefined))
       return isInKubernetes ? inChart(`config.entities.${option}`) : inFile(`entities.${option}`)
     if (isInKubernetes) return inChart(`tenants.${option}`)
     return `To raise it, run \`insic admin ensure-key ${/^\w[\w-]*$/.test(name) ? name : shellQuoted(name)} ${remedy.flag}\`.`

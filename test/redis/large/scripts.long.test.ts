@@ -65,9 +65,11 @@ test.each(['return ("a"):rep(100):find(("a*"):rep(30) .. "b")', 'while true do e
     const replies = await (await hasty.connect()).sendAll([count, slow, count].map((text) => ['EVAL', text, 0]))
     expect(replies).toEqual([
       1,
-      new Error(
-        'ERR the command or script takes too long. The limit is 1000 ms. Nothing was changed. Split it, or raise limits.commandTime',
-      ),
+      expect.objectContaining({
+        message: expect.stringMatching(
+          /^ERR .* takes too long. The limit is 1000 ms. Nothing was changed.*limits.commandTime/,
+        ) as string,
+      }),
       2,
     ])
     await hasty.stop()

@@ -115,7 +115,13 @@ export class HttpNode {
       blobFiles: blobs.files,
     }
     this.parts = deps
-    this.servicesDeps = { ...unwatched(deps.clock), ...deps, version: '1.2.3', rateObserver: this.metrics.rates, ...options.services }
+    this.servicesDeps = {
+      ...unwatched(deps.clock),
+      ...deps,
+      version: '1.2.3',
+      rateObserver: this.metrics.rates,
+      ...options.services,
+    }
     this.services = createServices(this.servicesDeps)
     state.setChangeListener(this.services.changes)
     this.services.subscriptions.start()
