@@ -24,6 +24,8 @@ const OTHERS = [
   ['Comparisons of a txn, and operations of each branch', count(FIXED.TXN_OPERATIONS_MAX)],
   ['A page of keys', `${count(FIXED.ITERATE_LIMIT_MAX)} keys, or ${bytes(FIXED.ITERATE_PAGE_BYTES_MAX)}`],
   ['A topic or channel', bytes(FIXED.TOPIC_BYTES_MAX)],
+  ['Topics of a subscription over HTTP', count(FIXED.STREAM_FILTERS_MAX.topic)],
+  ['Prefixes of a watch', count(FIXED.STREAM_FILTERS_MAX.prefix)],
   ['Levels of arrays and objects in an event', count(FIXED.EVENT_LEVELS_MAX)],
   ['API keys of a tenant', `${count(FIXED.KEYS_PER_ENTITY_MAX)}, of which ${ALIASES_PER_ENTITY_MAX} can be aliases`],
   ['Prefixes, topics and types in the rules of an API key', `${FIXED.GRANT_PATTERNS_MAX} of each`],
@@ -32,6 +34,8 @@ const OTHERS = [
 
 const REMEDIES = {
   'more memory': '[More memory](MEMORY.md)',
+  'more files': code('ulimit -n'),
+  'more nodes': 'More nodes',
   'larger disks': 'Larger disks',
   'another key': code('insic key add'),
   none: '–',

@@ -12,6 +12,7 @@ import {
   KEY_OVERLAP_MS_MAX,
   LONG_VALUE_BYTES_MAX,
   REQUEST_TIMEOUT_MS,
+  WAITING_CLIENTS_MAX,
 } from '../contract/limits.ts'
 import { PREVIOUS_RELEASE } from './previous-release.ts'
 import {
@@ -101,7 +102,7 @@ export const nodeSchema = z
 
 const sessionsSchema = section('Event subscribers.', {
   eventChannelSize: option(integer({ min: 1, max: 1_000_000, unit: 'events' }).prefault(1_000), {
-    description: 'Number of events that can wait for one subscriber before it is disconnected as too slow.',
+    description: 'Number of events that can wait for one subscriber over HTTP before it is disconnected as too slow.',
     missing: 'sessions.eventChannelSize is missing or invalid in config',
   }),
   webSocketReadBufferSize: option(size({ minBytes: 1, maxBytes: 64 * MIB }).prefault(4 * KIB), {
@@ -112,9 +113,9 @@ const sessionsSchema = section('Event subscribers.', {
     description: 'Not used. Accepted for compatibility with existing files.',
     missing: 'sessions.webSocketWriteBufferSize is missing or invalid in config',
   }),
-  maxConnections: option(integer({ min: 1, max: 1_000_000, unit: 'connections' }).prefault(10_000), {
+  maxConnections: option(integer({ min: 1, max: 1_000_000, unit: 'connections' }).prefault(100_000), {
     description:
-      'Maximum number of subscribers per node, across all entities. Capped at 80% of limits.connectionsMax, which is 8000 by default.',
+      'Maximum number of subscribers per node, across all entities. Each also needs a connection. Subscribers and watches over HTTP can have 80% of limits.connectionsMax.',
     missing: 'sessions.maxConnections is missing or invalid in config',
   }),
 })
@@ -136,7 +137,7 @@ const entityDefaultsSchema = section('Default limits for new entities.', {
   disk: option(sizeOrUnlimited().prefault('1GiB'), { description: 'Size of keys, values and blobs.' }),
   memory: option(sizeOrUnlimited().prefault('250MiB'), { description: 'Size of keys and values in the cache.' }),
   eventsPerDay: option(amount('events').prefault(250_000_000), { description: 'Events published within 24 hours.' }),
-  subscribers: option(amount('subscribers').prefault(1_000), {
+  subscribers: option(amount('subscribers').prefault(100_000), {
     description: 'Concurrent subscribers across all nodes.',
   }),
   dataRequestsPerSecond: option(amount('requests/s').prefault(250_000), {
@@ -214,7 +215,7 @@ const limitsSchema = section('Limits and timeouts of each node.', {
   }),
   connectionsMax: option(integer({ min: 1, max: 1_000_000, unit: 'connections' }).prefault(CONNECTIONS_MAX), {
     description:
-      'Maximum number of connections per listener. Reduced automatically if the process cannot open enough files (ulimit -n), or if its heap is small.',
+      'Maximum number of connections per listener. One tenant can have 90% of those for Redis clients. Reduced automatically if the process cannot open enough files (ulimit -n), or if its heap is small.',
   }),
   proposalTimeout: option(duration({ minMs: 10 }).prefault('10s'), {
     description: 'How long to wait for a write to be committed before responding that its outcome is unknown.',
@@ -222,7 +223,7 @@ const limitsSchema = section('Limits and timeouts of each node.', {
   readTimeout: option(duration({ minMs: 10 }).prefault('5s'), {
     description: "How long a read waits for the leader's confirmation.",
   }),
-  pendingProposalsMax: option(integer({ min: 1, max: 1_000_000, unit: 'writes' }).prefault(10_000), {
+  pendingProposalsMax: option(integer({ min: 1, max: 1_000_000, unit: 'writes' }).prefault(WAITING_CLIENTS_MAX), {
     description: 'Number of writes per node that can wait to be committed.',
   }),
   drainTimeout: option(duration().prefault(5_000), {

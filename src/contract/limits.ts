@@ -40,7 +40,7 @@ export const ARRIVING_BYTES_MAX = 128 * 1024 * 1024
 export const ARRIVING_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 
 /** Requests of one entity that can wait for their turn, and for how long. */
-export const WAITING_REQUESTS_PER_ENTITY_MAX = 1_000
+export const WAITING_REQUESTS_PER_ENTITY_MAX = 15_000
 export const WAITING_MS_MAX = 5_000
 
 /**
@@ -60,8 +60,12 @@ export const REQUEST_TIMEOUT_MS = 60_000
 /** A connection is closed if the client does not read its response for this long. */
 export const ANSWER_TIMEOUT_MS = 60_000
 
-/** Concurrent connections per listener. */
-export const CONNECTIONS_MAX = 10_000
+/** Concurrent connections per listener. That leaves room for others beside a tenant with 10,000 clients. */
+export const CONNECTIONS_MAX = 15_000
+/** Requests that can wait for the same thing: one for each connection of the two listeners for tenants. */
+export const WAITING_CLIENTS_MAX = 2 * CONNECTIONS_MAX
+/** Connections that can wait to be accepted. Linux allows at most net.core.somaxconn. */
+export const LISTEN_BACKLOG = 65_535
 
 /** Default and maximum page size when listing keys. */
 export const ITERATE_LIMIT_DEFAULT = 100
@@ -207,6 +211,14 @@ export const EVENT_LEVELS_MAX = 500
 /** Unsent bytes that a subscriber's connection can hold. The rest waits in the subscriber's queue. */
 export const SUBSCRIBER_IN_FLIGHT_BYTES_MAX = 64 * 1024
 
+/** Size of the events that can wait for one subscriber over HTTP. Their number is limited by the configuration. */
+export const SUBSCRIBER_QUEUE_BYTES_MAX = 4 * 1024 * 1024
+/** The same for all of an entity's subscribers on a node. An event that several of them wait for counts once. */
+export const SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
+
+/** Of one stream over HTTP. Each change is compared with all prefixes of the watches that it wakes. */
+export const STREAM_FILTERS_MAX = { topic: 1_000, prefix: 256 }
+
 /** How long a client has to answer a close frame. */
 export const SOCKET_CLOSE_TIMEOUT_MS = 2_000
 
@@ -231,6 +243,18 @@ export const REDIS_KEYS_MAX = 1_000_000
 
 /** The arguments of a Redis command about the server or the connection. */
 export const SERVED_BYTES_MAX = 1024 * 1024
+
+/** How far a Redis client can fall behind its messages, as in Redis. */
+export const UNSENT_MESSAGES_BYTES_MAX = 32 * 1024 * 1024
+
+/** Channels, patterns and sharded channels of a Redis connection, each. */
+export const REDIS_SUBSCRIPTIONS_MAX = 100_000
+
+/** Keys that a blocking command can wait for. */
+export const REDIS_AWAITED_KEYS_MAX = 10_000
+
+/** Characters that are compared again while the patterns of a connection are matched with an event. */
+export const REDIS_EVENT_EFFORT_MAX = 200_000
 
 /** Characters that are compared again while a Redis pattern is matched with a page of keys. */
 export const REDIS_PATTERN_EFFORT_MAX = 5_000_000

@@ -5,6 +5,7 @@ import { messageOf } from '../base/errors.ts'
 import { hasMoreValues } from '../base/json-values.ts'
 import { memberFinder } from '../base/member-finder.ts'
 import { insiError } from '../contract/errors.ts'
+import { STREAM_FILTERS_MAX } from '../contract/limits.ts'
 import type { RequestContext } from './context.ts'
 import { queryOf, queryValue, queryValues } from './query.ts'
 import { rawMember } from './raw-member.ts'
@@ -13,9 +14,6 @@ import { rawMember } from './raw-member.ts'
 export const JSON_VALUES_MAX = 50_000
 /** A list of Redis commands is parsed in steps, so it can have more. Upstash's client merges up to 1,000 calls into one. */
 export const PIPELINE_VALUES_MAX = 250_000
-
-/** Topics or prefixes per stream. */
-const STREAM_FILTERS_MAX = 32
 
 /** Texts for a route's error messages about its fields. Fixed for compatibility, because clients search for them. */
 export interface FieldWords {
@@ -118,8 +116,9 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   const fields = queryFields(req)
   const values = decoded(queryValues, queryOf(req.url ?? ''), name)
   if (values.length === 0) return [parse(fields)]
-  if (values.length > STREAM_FILTERS_MAX) {
-    throw invalidField(fields, name, `can be repeated at most ${STREAM_FILTERS_MAX} times`)
+  const countMax = name === 'topic' ? STREAM_FILTERS_MAX.topic : STREAM_FILTERS_MAX.prefix
+  if (values.length > countMax) {
+    throw invalidField(fields, name, `can be repeated at most ${countMax} times`)
   }
   return values.map((value) => parse({ ...fields, get: (asked) => (asked === name ? value : fields.get(asked)) }))
 }

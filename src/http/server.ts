@@ -9,7 +9,9 @@ import type { Clock, Timer } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
-import { HEADER_BYTES_MAX } from '../contract/limits.ts'
+import { HEADER_BYTES_MAX, LISTEN_BACKLOG } from '../contract/limits.ts'
+import { acceptInBatches } from '../services/fairness/accepting.ts'
+import type { ListenerRoom } from '../services/fairness/connection-room.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { ConnectionGuard } from './connection-guard.ts'
@@ -25,7 +27,9 @@ export interface HttpServerOptions extends GuardOptions {
   readonly headersTimeoutMs: number
   readonly requestTimeoutMs: number
   readonly keepAliveTimeoutMs: number
-  readonly connectionsMax: number
+  readonly room: ListenerRoom
+  /** Called for each connection for which there is no room. */
+  readonly onFull?: () => void
   readonly drainTimeoutMs: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
@@ -98,7 +102,7 @@ export class HttpServer {
       // Until a body has arrived, Node.js passes a stream that is not the connection's socket.
       { ...options, upgrades: (request) => upgrades(request) && !hasBody(request) && !guard.isBusy(request.socket) },
     )
-    this.server.maxConnections = options.connectionsMax
+    this.server.on('drop', () => options.onFull?.())
     // Node.js calls this when the server stops. Its own method also closes connections that are still sending a response.
     this.server.closeIdleConnections = () => guard.closeIdle()
     // Node.js would answer these itself, and the guard would not count them.
@@ -112,6 +116,7 @@ export class HttpServer {
       this.#silent.delete(peerOf(socket as Socket))
       guard.release(socket as Socket)
     })
+    acceptInBatches(this.server, options.room)
   }
 
   get connectionCount(): number {
@@ -121,7 +126,7 @@ export class HttpServer {
   /** Starts listening. Resolves with the port, which the system chooses if the configured one is 0. Rejects if the port is in use. */
   async start(): Promise<number> {
     const { host, port } = this.#options
-    await once(this.server.listen({ host, port }), 'listening')
+    await once(this.server.listen({ host, port, backlog: LISTEN_BACKLOG }), 'listening')
     // Accepting a connection can fail later, for example if no file descriptors are left. The listener keeps running.
     this.server.on('error', (error) => this.#log.error({ reason: error.message }, 'failed to accept a connection'))
     this.#guard.start()
@@ -147,7 +152,7 @@ export class HttpServer {
 
   /** Closes idle connections to make room for other clients, starting with those that have never sent a request. */
   #makeRoom(): void {
-    const excessCount = Math.ceil(this.#sockets.size - this.#options.connectionsMax * CROWDED_SHARE)
+    const excessCount = Math.ceil(this.#sockets.size - this.#options.room.countMax * CROWDED_SHARE)
     if (excessCount <= 0) return
     const latestMs = this.#clock.monotonicMs() - SILENCE_MS_MAX
     const silent = [...this.#silent.values()].flatMap(({ socket, sinceMs }) => (sinceMs <= latestMs ? socket : []))

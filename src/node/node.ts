@@ -33,6 +33,7 @@ import type { ReplicaOptions } from '../replication/replica-options.ts'
 import { Replica } from '../replication/replica/replica.ts'
 import { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
 import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
+import { reservedSockets } from '../services/fairness/connection-room.ts'
 import { ClusterHistory } from '../services/observe/cluster-history.ts'
 import type { HealthService } from '../services/observe/health.ts'
 import { createServices } from '../services/services.ts'
@@ -53,7 +54,7 @@ import { reclaimSpace } from '../storage/space-reclaimer.ts'
 import { CertificateWatch } from '../tls/certificate-watch.ts'
 import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
-import { connectionsPerListener, limitConnections, reportLimit } from './connection-limit.ts'
+import { affordableSockets, limitConnections, reportLimit } from './connection-limit.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
 
 export interface StartOptions {
@@ -117,11 +118,10 @@ export async function startNode(config: Config, nodeId: string, options: StartOp
   const node = must(config.nodes[nodeId], `node ${nodeId} is configured`)
   const parts = new OpenParts(options.log)
   try {
-    const connectionsMax = await connectionsPerListener(node.redisBinding !== null)
-    const limited = limitConnections(config, connectionsMax)
-    const running = await start({ config: limited, connectionsMax, node, nodeId, parts, ...options })
+    const socketsMax = await affordableSockets()
+    const running = await start({ config: limitConnections(config), socketsMax, node, nodeId, parts, ...options })
     // Not before, because starting is repeated while another process uses the data.
-    reportLimit(config, connectionsMax, options.log)
+    reportLimit(config, socketsMax, options.log)
     return running
   } catch (error) {
     await parts.close()
@@ -131,7 +131,7 @@ export async function startNode(config: Config, nodeId: string, options: StartOp
 
 interface StartContext extends StartOptions {
   readonly config: Config
-  readonly connectionsMax: number
+  readonly socketsMax: number
   readonly node: NodeConfig
   readonly nodeId: string
   readonly parts: OpenParts
@@ -167,6 +167,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache)),
     heapBytes,
     isInKubernetes: isInKubernetes(),
+    socketsMax: context.socketsMax,
     clock: systemClock,
     random: systemRandom,
     log,
@@ -291,7 +292,7 @@ async function openDisk(
 }
 
 async function openReplica(
-  { config, connectionsMax, damage = null, node, nodeId, log, parts }: StartContext,
+  { config, socketsMax, damage = null, node, nodeId, log, parts }: StartContext,
   { directory, disk, reserve }: { directory: string; disk: Disk; reserve: DiskReserve },
   observer: ReplicaObserver,
   onFatal: (error: Error) => void,
@@ -326,7 +327,7 @@ async function openReplica(
   })
   const transport = new TlsPeerTransport({
     listen: node.raftBinding,
-    connectionsMax,
+    connectionsMax: reservedSockets(socketsMax),
     secrets,
     identity: () => ({
       nodeId,

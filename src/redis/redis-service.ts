@@ -10,6 +10,7 @@ import type { Thresholds } from './executor/ceiling.ts'
 import { Threads } from './executor/threads.ts'
 import { answerHere } from './session/all-clients.ts'
 import type { ConnectionDeps } from './session/connection.ts'
+import { Backlogs } from './session/outbox.ts'
 import { Tenants } from './session/tenants.ts'
 
 /** Each process numbers its connections in a random range, so that an ID means the same on all nodes. IDs fit into 53 bits. */
@@ -43,6 +44,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     questions,
     dispatcherOf: (connection) => new Dispatcher(connection, jobs),
     tenants: new Tenants(),
+    backlogs: new Backlogs(deps.services.memory),
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }

@@ -6,7 +6,8 @@ import tls from 'node:tls'
 import type { Address } from '../base/address.ts'
 import type { Timer } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
-import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
+import { LISTEN_BACKLOG, SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
+import { acceptInBatches } from '../services/fairness/accepting.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
@@ -14,6 +15,8 @@ import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
 
 const KEEP_ALIVE_MS = 60_000
+/** Sockets beyond the limit that can be open while they are told so. Further ones are closed without a word. */
+const TURNED_AWAY_MAX = 16
 
 export class RedisServer {
   readonly #deps: ConnectionDeps
@@ -36,6 +39,8 @@ export class RedisServer {
       certificate === null
         ? net.createServer(settings, accept)
         : tls.createServer({ ...settings, ...certificate, ...TLS_SETTINGS, handshakeTimeout }, accept)
+    acceptInBatches(this.#server, deps.services.rooms.redis, TURNED_AWAY_MAX)
+    this.#server.on('drop', () => this.#noteFull())
     // For example, a client that does not use TLS.
     this.#server.on('tlsClientError', (_error, socket: Socket) => socket.destroy())
   }
@@ -46,7 +51,7 @@ export class RedisServer {
 
   /** Resolves with the port. Rejects if it is in use. */
   async start(): Promise<number> {
-    await once(this.#server.listen({ ...this.#address }), 'listening')
+    await once(this.#server.listen({ ...this.#address, backlog: LISTEN_BACKLOG }), 'listening')
     this.#server.on('error', (error) =>
       this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'),
     )
@@ -76,8 +81,10 @@ export class RedisServer {
   #accept(socket: Socket): void {
     const { isEmpty, includesEveryone } = this.#permitted
     const isPermitted = isEmpty || includesEveryone || this.#permitted.has(socket.remoteAddress ?? '')
-    if (!isPermitted || this.#connections.size >= this.#deps.config.limits.connectionsMax) {
+    if (!isPermitted || this.#connections.size >= this.#deps.services.rooms.redis.countMax) {
+      if (isPermitted) this.#noteFull()
       socket.on('error', () => socket.destroy())
+      // Clients only recognize this error if nothing is added to it.
       socket.write(isPermitted ? `-${TOO_MANY_CLIENTS}\r\n` : '')
       // The client may never close its side.
       socket.resume().destroySoon()
@@ -86,6 +93,13 @@ export class RedisServer {
     const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
+  }
+
+  #noteFull(): void {
+    const { services, tenants } = this.#deps
+    tenants.rejectedCount += 1
+    const room = services.rooms.redis
+    services.refusals.note(null, { code: '', text: room.describe(room.countMax) }, 'connection')
   }
 
   #check(): void {

@@ -5,6 +5,7 @@ import type { CacheState } from '../cache/cache-state.ts'
 import { isReachable } from '../config/chosen-key.ts'
 import type { Config } from '../config/config.ts'
 import type { ChangeListener } from '../state/changes.ts'
+import type { EntityId } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import { createAdmission } from './admission.ts'
 import { ApiKeyKeeper } from './authorization/api-key-keeper.ts'
@@ -29,6 +30,7 @@ import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
+import { createConnectionRooms } from './fairness/connection-room.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
 import { LockWaits } from './core/lock-waits.ts'
@@ -42,6 +44,7 @@ import { createReports } from './observe/node-reports.ts'
 import type { MachineLoad } from './observe/node-reports.ts'
 import { OperationsService } from './observe/operation-rates.ts'
 import { overviewOf } from './observe/overview.ts'
+import type { Cause } from './observe/refusals.ts'
 import { UsageTotalsService } from './observe/usage-totals.ts'
 import { createCommandOf } from './core/operation-commands.ts'
 import type { Parts } from './core/parts.ts'
@@ -61,12 +64,8 @@ import { WatchService } from './changes/watches.ts'
 import type { WatchRequest } from './changes/watches.ts'
 import { TransactionService } from './keys/transactions.ts'
 
-/** Maximum shares of the public listener's connections for subscribers and watches, so that there is always room for requests. */
-const SUBSCRIBERS_CONNECTION_SHARE = 0.8
-const WATCHERS_CONNECTION_SHARE = 0.1
-
-/** Watches per node. */
-const WATCHERS_PER_NODE_MAX = 1_000
+/** Maximum share of the public listener's connections for subscribers and watches, so that there is always room for requests. */
+const STREAMS_CONNECTION_SHARE = 0.8
 
 /** `clock` shows the time of this node, not of the cluster. */
 export interface ServicesDeps
@@ -80,6 +79,8 @@ export interface ServicesDeps
   readonly heapBytes: number
   /** Decides how refusals say to raise a limit. */
   readonly isInKubernetes?: boolean
+  /** How many sockets the listeners can have together. Default: any number. */
+  readonly socketsMax?: number
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Release version. */
@@ -132,7 +133,7 @@ export function createServices(given: ServicesDeps) {
   const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
   const authenticator = new Authenticator(
     { ...shared, declared, lease, secret, onUse: (key) => apiKeyKeeper.noteUse(key) },
-    { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs, isReachable: isReachable(config) },
+    { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs, isReachable: isReachable(config), ...config.limits },
   )
   const forApiKeys = { ...shared, secret, authenticator, revocations }
   const entities = createEntities(forApiKeys, config.entityDefaults)
@@ -152,12 +153,16 @@ export function createServices(given: ServicesDeps) {
   })
   const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
-  const watcherSeats = new StreamSeats({
-    countMax: Math.min(WATCHERS_PER_NODE_MAX, connectionShare(config, WATCHERS_CONNECTION_SHARE)),
-    endOne: (entityId) => void (watches.endOldest(entityId) || cacheWatches.endOldest(entityId)),
+  const rooms = createConnectionRooms({ socketsMax: Number.POSITIVE_INFINITY, ...given, ...config.limits })
+  const onLimit = (entityId: EntityId, cause: Cause): void => void reports.refusals.note({ entityId }, cause, 'stream')
+  const httpSeats: StreamSeats = new StreamSeats({
+    countMax: () => Math.ceil(rooms.public.countMax * STREAMS_CONNECTION_SHARE),
+    describe: (countMax) => rooms.public.describe(countMax),
+    endOne: (entityId) => [events, watches, cacheWatches].some((one) => one.endOldest(entityId)),
+    onEnded: onLimit,
   })
-  const watches = new WatchService({ ...shared, data: reader }, watcherSeats)
-  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told }, watcherSeats)
+  const watches = new WatchService({ ...shared, data: reader, onLimit }, httpSeats)
+  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told, onLimit }, httpSeats)
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
   const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
@@ -181,7 +186,8 @@ export function createServices(given: ServicesDeps) {
   const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
   const logFeed = new LogFeed({ ...shared, blobs, cluster })
-  const events = new EventService({ ...loggingAs('events'), ...eventLimits(config) })
+  const { eventChannelSize: queueCountMax, maxConnections: subscribersMax } = config.sessions
+  const events = new EventService({ ...loggingAs('events'), httpSeats, onLimit, queueCountMax, subscribersMax })
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
   return {
@@ -191,6 +197,8 @@ export function createServices(given: ServicesDeps) {
     /** For one Redis command, script or transaction. */
     commandBytesMax,
     memory,
+    /** For the connections of each listener. */
+    rooms,
     admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
@@ -233,7 +241,7 @@ export function createServices(given: ServicesDeps) {
     operations,
     watches: {
       get count() {
-        return watcherSeats.count
+        return watches.count + cacheWatches.count
       },
       onApplied: watches.onApplied.bind(watches),
       async admit(caller: Caller, request: WatchRequest) {
@@ -270,15 +278,4 @@ function together(parts: readonly { start?(): void; stop(): void | Promise<void>
     start: () => parts.forEach((one) => one.start?.()),
     stop: async () => void (await Promise.all(parts.map(async (one) => one.stop()))),
   }
-}
-
-/** How many of the public listener's connections streams can use. The rest is reserved for requests. */
-function connectionShare({ limits }: Config, share: number): number {
-  return Math.ceil(limits.connectionsMax * share)
-}
-
-function eventLimits(config: Config) {
-  const { eventChannelSize: queueCountMax, maxConnections } = config.sessions
-  const subscribersMax = Math.min(maxConnections, connectionShare(config, SUBSCRIBERS_CONNECTION_SHARE))
-  return { subscribersMax, queueCountMax }
 }

@@ -6,12 +6,15 @@ import { connect } from 'node:tls'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
+import { createConnectionRooms } from '../../src/services/fairness/connection-room.ts'
 import type { HttpServerOptions } from '../../src/http/server.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { sampled } from '../support/run-count.ts'
 
 const MIB = 1024 * 1024
+const roomFor = (connectionsMax: number) => createConnectionRooms({ connectionsMax, socketsMax: Infinity }).public
+
 const OPTIONS: HttpServerOptions = {
   host: '127.0.0.1',
   port: 0,
@@ -20,7 +23,7 @@ const OPTIONS: HttpServerOptions = {
   requestTimeoutMs: 60_000,
   keepAliveTimeoutMs: 60_000,
   answerTimeoutMs: 200,
-  connectionsMax: 10,
+  room: roomFor(10),
   drainTimeoutMs: 100,
   isLeaving: () => false,
 }
@@ -119,7 +122,7 @@ test.each(
   const answer: RequestListener = (request, response) => {
     if (request.url !== '/never') response.end()
   }
-  const options = { ...OPTIONS, connectionsMax: 30, headersTimeoutMs: 60_000, answerTimeoutMs: 60_000 }
+  const options = { ...OPTIONS, room: roomFor(30), headersTimeoutMs: 60_000, answerTimeoutMs: 60_000 }
   server = new HttpServer(answer, { clock: systemClock, log: silentLog }, options)
   const port = await server.start()
   const waiting = Buffer.from(`${head}X-Padding: ${'x'.repeat(50 * 1024)}\r\n\r\n`.repeat(150))

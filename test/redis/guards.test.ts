@@ -87,7 +87,7 @@ test('if a read fails after others were answered, each command still has one rep
 
 test('a client whose patterns take too long to compare is disconnected, and others are not delayed', async () => {
   const client = await node.connect(ownerKey)
-  const patterns = Array.from({ length: 100 }, (_, at) => `*${'a'.repeat(500)}${at}`)
+  const patterns = Array.from({ length: 100 }, (_, at) => `*${'a'.repeat(500)}[${at}]`)
   await client.send('PSUBSCRIBE', ...patterns)
   expect(await owner.send('PUBLISH', 'a'.repeat(1_000), 'hello')).toEqual(expect.any(Number))
   await client.ended()

@@ -220,7 +220,7 @@ cluster.yaml:
     environment: INSI_SESSIONS_WEB_SOCKET_WRITE_BUFFER_SIZE
   sessions.maxConnections:
     type: integer, at least 1 connections, at most 1000000 connections
-    default: '10000'
+    default: '100000'
     spellings:
       - maxConnections
       - max_connections
@@ -338,7 +338,7 @@ cluster.yaml:
     environment: INSI_ENTITY_DEFAULTS_EVENTS_PER_DAY
   entityDefaults.subscribers:
     type: integer
-    default: '1000'
+    default: '100000'
     spellings:
       - subscribers
     environment: INSI_ENTITY_DEFAULTS_SUBSCRIBERS
@@ -411,7 +411,7 @@ cluster.yaml:
     environment: INSI_LIMITS_ANSWER_TIMEOUT
   limits.connectionsMax:
     type: integer, at least 1 connections, at most 1000000 connections
-    default: '10000'
+    default: '15000'
     spellings:
       - connectionsMax
       - connections_max
@@ -432,7 +432,7 @@ cluster.yaml:
     environment: INSI_LIMITS_READ_TIMEOUT
   limits.pendingProposalsMax:
     type: integer, at least 1 writes, at most 1000000 writes
-    default: '10000'
+    default: '30000'
     spellings:
       - pendingProposalsMax
       - pending_proposals_max

@@ -41,7 +41,7 @@ const CACHE_WRITES: typeof VALUE_WRITES = {
 
 const REVISION = /^\d{1,15}$/
 /** The heap that a prefix of a watch needs. */
-const PREFIX_BYTES = 128
+const PREFIX_BYTES = 400
 
 export function dataHandlers(deps: HttpDeps): Handlers {
   const { cache, values } = deps.services

@@ -1,5 +1,6 @@
 // Runs the commands that block. The client's node tries them like other commands, and again whenever one of their keys has changed.
 import { asError } from '../../base/errors.ts'
+import { REDIS_AWAITED_KEYS_MAX } from '../../contract/limits.ts'
 import type { Wait } from '../commands/command.ts'
 import { UNWANTED } from '../executor/formats.ts'
 import { textsOf } from '../protocol/arguments.ts'
@@ -11,17 +12,23 @@ import { readLocally } from './local-read.ts'
 import { wayFor } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 
-/** Keys that a client can wait for. */
-const KEYS_MAX = 1_024
+/** The heap for each key that a client waits for, beyond what is counted for the arguments of a command. */
+const KEY_BYTES = 600
 
 /** An attempt that has begun always gets its reply, because it may have taken an element. */
 export async function runBlocking(errand: Errand, first: Request, wait: Wait, onWake: () => void): Promise<void> {
   const { answer, caller, connection } = errand
   const { clock, services } = connection.deps
-  if (first.places.length > KEYS_MAX) throw new Refusal(`ERR a command can wait for at most ${KEYS_MAX} keys`)
+  if (first.places.length > REDIS_AWAITED_KEYS_MAX)
+    throw new Refusal(`ERR a command can wait for at most ${REDIS_AWAITED_KEYS_MAX} keys`)
   const request = await pinned(errand, first)
   const endMs = wait.timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + wait.timeoutMs
   const places = request.places.slice(0, request.command.awaitedCount)
+  if (places.length > 1)
+    connection.memory.addKeys(
+      places.map(({ key }) => key),
+      KEY_BYTES,
+    )
   // Before the first attempt, so that it misses no change.
   const waiter = services.waiters.add({ entityId: caller.entityId, places, type: wait.type, group: wait.group })
   const blocked: NonNullable<typeof connection.blocked> = { waiter, space: request.context.space, end: null }

@@ -81,6 +81,10 @@ export function codeText(code: ErrorCode, message = ERRORS[code].meaning): strin
   return TEXTS[code] ?? `${BEGINNINGS[code] ?? (retryable ? 'TRYAGAIN' : 'ERR')} ${message}`
 }
 
+/** Over HTTP, these have the status 503, although the node is healthy. */
+const isSubscriberLimit = (error: unknown): boolean =>
+  error instanceof InsiError && (error.code === 'SUBSCRIBER_LIMIT_EXCEEDED' || error.code === 'TOO_MANY_CONNECTIONS')
+
 /** Whether the node could not run a command for now. A new connection would not help against a tenant's quota. */
 export const isTemporary = (error: unknown): error is InsiError =>
   error instanceof InsiError &&
@@ -94,7 +98,7 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Whether the node is to blame, not the client. */
 export function isServerError(error: unknown): boolean {
-  if (error instanceof RedisError) return false
+  if (error instanceof RedisError || isSubscriberLimit(error)) return false
   return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].status >= 500
 }
 

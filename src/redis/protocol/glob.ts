@@ -14,6 +14,17 @@ export function literalStart(pattern: string): string {
   return at === -1 ? pattern : pattern.slice(0, at)
 }
 
+/** The texts before, between and after the wildcards. An escaped character counts as a wildcard. */
+export function literalsOf(pattern: string): string[] {
+  const pieces: string[] = []
+  for (let at = 0; ; at = Math.abs(afterPart(pattern, at, 0))) {
+    const piece = literalStart(pattern.slice(at))
+    pieces.push(piece)
+    at += piece.length
+    if (at >= pattern.length) return pieces
+  }
+}
+
 /** Limits how often characters are compared again, because clients can choose patterns and texts for which that takes minutes. */
 export interface Effort {
   left: number
@@ -65,7 +76,8 @@ function afterStars(pattern: string, start: number, effort: Effort): number {
   return at
 }
 
-function spend(effort: Effort, count: number): void {
+/** Throws when `effort` is used up. */
+export function spend(effort: Effort, count: number): void {
   effort.left -= count
   if (effort.left < 0) throw new Refusal('ERR comparing this pattern takes too long. Use a simpler one')
 }

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 
 /** Longer byte strings are sent from where they are instead of being copied. */
-const COPIED_BYTES_MAX = 4 * 1024
+export const COPIED_BYTES_MAX = 4 * 1024
 /** More text than this is moved out of the heap. */
 const TEXT_BYTES_MAX = 16 * 1024
 const LINE_BREAKS = /[\r\n]+/g
@@ -80,6 +80,13 @@ export class ReplyWriter {
     return all
   }
 
+  /** Like take(), but long byte strings are not copied. */
+  takeParts(): Buffer[] {
+    this.#endText()
+    this.#partsBytes = 0
+    return this.#parts.splice(0)
+  }
+
   #add(text: string): void {
     this.#text += text
     if (this.#text.length > TEXT_BYTES_MAX) this.#endText()
@@ -128,10 +135,7 @@ export class ReplyWriter {
       this.#text = ''
       return socket.write(text, 'latin1', onSent)
     }
-    this.#endText()
-    const parts = this.#parts
-    this.#parts = []
-    this.#partsBytes = 0
+    const parts = this.takeParts()
     socket.cork()
     let isRead = true
     for (const [at, part] of parts.entries()) isRead = socket.write(part, at === parts.length - 1 ? onSent : undefined)

@@ -131,14 +131,17 @@ const ANSWERS = {
     return true
   },
 
-  figures(tenant: Own, _details: object): Record<string, number> {
-    const all = [...tenant.connections.values()]
+  figures(tenant: Own, _details: object, rejectedCount: number): Record<string, number> {
     return {
-      connected_clients: all.length,
-      blocked_clients: all.filter(({ blocked }) => blocked !== null).length,
-      tracking_clients: all.filter(({ tracker }) => tracker !== null).length,
-      pubsub_clients: all.filter(({ subscriptions }) => subscriptions.count > 0).length,
+      connected_clients: tenant.connections.size,
+      ...tenant.figuresOfConnections((all) => ({
+        blocked_clients: all.filter(({ blocked }) => blocked !== null).length,
+        tracking_clients: all.filter(({ tracker }) => tracker !== null).length,
+        pubsub_clients: all.filter(({ subscriptions }) => subscriptions.count > 0).length,
+      })),
       total_connections_received: tenant.connectionCount,
+      rejected_connections: tenant.rejectedCount + rejectedCount,
+      client_output_buffer_limit_disconnections: tenant.droppedCount,
       total_commands_processed: tenant.commandCount,
       instantaneous_ops_per_sec: tenant.commandsPerSecond,
       keyspace_hits: tenant.hitCount,
@@ -157,7 +160,7 @@ type AnswerTo<About extends Topic> = ReturnType<(typeof ANSWERS)[About]>
 
 export function answerHere({ tenants }: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
   return Object.hasOwn(ANSWERS, about)
-    ? ANSWERS[about as Topic](tenants.get(entityId) ?? new Tenant(), details as never)
+    ? ANSWERS[about as Topic](tenants.get(entityId) ?? new Tenant(), details as never, tenants.rejectedCount)
     : null
 }
 

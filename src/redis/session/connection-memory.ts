@@ -12,8 +12,6 @@ const COMMAND_BYTES = 600
 const ARGUMENT_BYTES = 400
 /** A long command is only planned in a thread. */
 const UNPLANNED_ARGUMENT_BYTES = 112
-/** A client is disconnected if it has not read this much of its notifications and invalidations. */
-export const UNSENT_MESSAGES_BYTES_MAX = 32 * 1024 * 1024
 const FOUND_KEY_BYTES = 128
 const SMALL_KEYS_BYTES_MAX = 1024
 
@@ -32,7 +30,6 @@ export class ConnectionMemory {
   readonly subscriptions: HeldBytes
   /** For what the client has not read yet. */
   readonly replies: HeldBytes
-  readonly messages: HeldBytes
   /** For replies that are kept while later commands run. They never take the place of other responses. */
   readonly heldReplies: HeldBytes
   readonly #memory: ClientMemory
@@ -58,7 +55,6 @@ export class ConnectionMemory {
     this.#arriving = arriving.begin(null)
     this.#backlog = arriving.begin(null, 'lasting')
     this.replies = unread.begin(null)
-    this.messages = unread.begin(null)
     this.heldReplies = unread.begin(null, 'lasting')
   }
 
@@ -71,7 +67,6 @@ export class ConnectionMemory {
       this.#arriving,
       this.#backlog,
       this.replies,
-      this.messages,
       this.heldReplies,
     ]
   }
@@ -113,8 +108,8 @@ export class ConnectionMemory {
   }
 
   /** Counts keys or patterns that the current command holds. Throws OVERLOADED. */
-  addKeys(keys: readonly Buffer[]): void {
-    const sizeBytes = keys.reduce((sum, { length }) => sum + FOUND_KEY_BYTES + length, 0)
+  addKeys(keys: readonly Buffer[], keyBytes = FOUND_KEY_BYTES): void {
+    const sizeBytes = keys.reduce((sum, { length }) => sum + keyBytes + length, 0)
     if (sizeBytes > SMALL_KEYS_BYTES_MAX && !this.#commands.add(sizeBytes)) throw outOfClientMemory()
   }
 

@@ -5,12 +5,13 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
-import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { REDIS_COMMANDS_AT_ONCE_MAX, SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
+import type { LimitKey } from '../../services/observe/limit-list.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
@@ -19,16 +20,13 @@ import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
 import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
-import {
-  ConnectionMemory,
-  SMALL_ARGUMENT_COUNT_MAX,
-  UNSENT_MESSAGES_BYTES_MAX,
-  memoryOfCommand,
-} from './connection-memory.ts'
+import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand } from './connection-memory.ts'
 import { Invalidations } from './invalidations.ts'
+import { Outbox } from './outbox.ts'
+import type { Backlogs } from './outbox.ts'
 import { ReplySender } from './reply-sender.ts'
 import { Subscriptions } from './subscriptions.ts'
-import { Tenant } from './tenants.ts'
+import { Tenant, clientsMaxIn } from './tenants.ts'
 import type { Tenants } from './tenants.ts'
 import type { Tracker } from './tracker.ts'
 import { Transaction } from './transaction.ts'
@@ -44,8 +42,6 @@ const LAST_COMMANDS_MS = 1_000
 const MEMORY_POLL_MS = 50
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
-/** The heap for a write that has to wait. */
-const WRITE_BYTES = 400
 
 /** Runs the commands of a connection and writes their replies. */
 export interface Dispatching {
@@ -61,6 +57,7 @@ export interface ConnectionDeps extends RedisDeps {
   readonly questions: ClusterQuestions
   readonly dispatcherOf: (connection: RedisConnection) => Dispatching
   readonly tenants: Tenants<RedisConnection>
+  readonly backlogs: Backlogs
   /** When the node has started, in monotonic time. */
   readonly startedMs: number
   readonly nextId: () => number
@@ -105,6 +102,8 @@ export class RedisConnection {
   #number = 0
   #token: string | null = null
   #caller: Caller | null = null
+  /** Its login was refused because of a limit. */
+  #refusedCaller: Caller | null = null
   /** Received after a command that had to run first. */
   #next: ReceivedCommand | undefined
   /** What the client sent after the last complete command cannot be understood. */
@@ -114,8 +113,8 @@ export class RedisConnection {
   /** Why the next command has been discarded, unless it was too large. */
   #refusal: Error | null = null
   #refusedAtMs = Number.NEGATIVE_INFINITY
-  /** Sends the messages that wait for a reply. Null if none has to wait. */
-  #heldMessages: (() => void)[] | null = null
+  /** Created for the first message. */
+  #outbox: Outbox | undefined
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -130,9 +129,7 @@ export class RedisConnection {
     this.id = id
     this.#socket = socket
     this.memory = new ConnectionMemory(deps.services.memory)
-    this.#sender = new ReplySender(socket, this.memory, deps, (limit) =>
-      deps.services.refusals.note(this.#caller, limit, 'connection', `redis-${id}`),
-    )
+    this.#sender = new ReplySender(socket, this.memory, deps, (limit) => this.#noteLimit(limit))
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.transaction = new Transaction(deps.services, this.memory.transaction)
@@ -143,8 +140,9 @@ export class RedisConnection {
       reader: deps.reader,
       held: this.memory.subscriptions,
       pace: this.pace,
-      send: (write, onSent) => this.sendMessage(write, onSent),
+      send: (write) => this.sendMessage(write),
       onEnd: () => this.finish(),
+      onLimit: (limit) => this.#noteLimit(limit),
     })
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
@@ -158,6 +156,7 @@ export class RedisConnection {
       this.#isEnding = true
       this.blocked?.waiter.interrupt()
       this.subscriptions.close()
+      this.#outbox?.close()
       this.#leaveTenant()
       // A command in progress still needs its memory.
       if (!this.#isBusy) this.#release()
@@ -178,15 +177,15 @@ export class RedisConnection {
     return must(this.#caller ?? undefined, 'the client has logged in')
   }
 
-  /** Null before the login. */
+  /** Whom a refusal is about. Null before the client has sent a valid key. */
   get owner(): Caller | null {
-    return this.#caller
+    return this.#refusedCaller ?? this.#caller
   }
 
   /** The reply to an error. It names the limit that has caused it, if any. */
   errorText(error: unknown): string {
     const failure = failureOf(error)
-    return this.deps.services.refusals.explained(failure.text, this.#caller, failure)
+    return this.deps.services.refusals.explained(failure.text, this.owner, failure)
   }
 
   /** The same for all connections with the same restricted key or signed token. Null for a key without restrictions. */
@@ -235,7 +234,7 @@ export class RedisConnection {
 
   /** What has not been processed or sent yet. */
   get waitingBytes(): readonly [received: number, unsent: number] {
-    return [this.#parser.heldBytes, this.#socket.writableLength]
+    return [this.#parser.heldBytes, Math.max(this.#socket.writableLength, this.#outbox?.behindBytes ?? 0)]
   }
 
   /** The one that was selected last. */
@@ -258,6 +257,7 @@ export class RedisConnection {
     this.blocked?.waiter.interrupt()
     if (this.#isBusy) return
     this.#isEnding = true
+    this.#outbox?.handOver()
     if (!this.#socket.writableEnded) this.#socket.end()
     // It has already had time to read the last reply. Replies that are held have their own timeout.
     else if (!this.#sender.isHolding) this.#socket.destroy()
@@ -319,22 +319,25 @@ export class RedisConnection {
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
-    if (
-      caller.entityId !== this.#caller?.entityId &&
-      !this.deps.tenants.hasRoom(caller.entityId, this.deps.config.limits.connectionsMax)
-    ) {
-      this.quit()
-      throw new RedisError(`${TOO_MANY_CLIENTS}: the last connections of this node are for other tenants`)
-    }
-    if (caller.entityId !== this.#caller?.entityId && !this.memory.logIn(caller)) {
-      this.quit()
-      throw new RedisError(`${TOO_MANY_CLIENTS}: your connections use too much memory on this node`)
-    }
+    if (caller.entityId !== this.#caller?.entityId) this.#enter(caller)
     // What it tracks depends on the permissions of the previous key.
     if ((this.tracker !== null || this.invalidations.isUsed) && token !== this.#token) this.finish()
     this.#setCaller(caller)
     this.#token = token
     this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
+  }
+
+  /** Counts the connection toward the caller's tenant. If there is no room, it ends the connection and throws. */
+  #enter(caller: Caller): void {
+    const { services, tenants } = this.deps
+    const room = services.rooms.redis
+    const hasRoom = this.memory.isForRequest || tenants.hasRoom(caller.entityId, room)
+    if (hasRoom && this.memory.logIn(caller)) return
+    this.quit()
+    tenants.countRejected(caller.entityId)
+    this.#refusedCaller = caller
+    const cause = hasRoom ? 'your connections use too much memory on this node' : room.describe(clientsMaxIn(room))
+    throw new RedisError(`${TOO_MANY_CLIENTS}: ${cause}`)
   }
 
   #setCaller(caller: Caller): Caller {
@@ -436,6 +439,7 @@ export class RedisConnection {
     } catch (error) {
       this.deps.services.refusals.note(this.#caller, failureOf(error), 'connection', `redis-${this.id}`)
       this.out.error(this.errorText(error))
+      this.#outbox?.handOver()
       this.out.sendTo(this.#socket)
       this.#isEnding = true
     } finally {
@@ -523,12 +527,23 @@ export class RedisConnection {
   async flush(): Promise<void> {
     this.#requireOpen()
     if (this.out.sizeBytes === 0 || this.isInReply) return
-    const waiting = this.#sender.send(this.out)
-    for (const send of this.#heldMessages ?? []) send()
-    this.#heldMessages = null
+    const waiting = this.#sendReplies()
+    this.#outbox?.release()
     if (waiting === undefined) return
     this.hasWaited = true
     await waiting
+  }
+
+  #sendReplies(): Promise<void> | undefined {
+    const outbox = this.#outbox
+    // A subscriber that is behind gets its small replies in line, so that it remains known how far behind it is.
+    const isInLine = outbox?.isWaiting === true && this.subscriptions.count > 0 && !this.#hasQuit
+    if (isInLine && this.out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
+      outbox.add(this.caller.entityId, this.out, true)
+      return undefined
+    }
+    outbox?.handOver()
+    return this.#sender.send(this.out)
   }
 
   #requireOpen(): void {
@@ -537,32 +552,28 @@ export class RedisConnection {
 
   /** Makes messages wait until the reply to the current command has been sent. */
   holdMessages(): void {
-    this.#heldMessages ??= []
+    this.#ownOutbox().hold()
   }
 
-  /** Messages can arrive while a reply is being written. `write` returns whether their memory is already counted. */
-  sendMessage(write: (out: ReplyWriter) => boolean, onSent?: () => void): void {
+  /** Messages can arrive while a reply is being written. */
+  sendMessage(write: (out: ReplyWriter) => unknown): void {
     // An error would drop the replies that have not been sent yet.
     if (this.#socket.writableEnded || this.isClosed) return
     const message = new ReplyWriter()
     message.version = this.out.version
-    const sizeBytes = write(message) ? 0 : WRITE_BYTES + message.sizeBytes
-    if (message.sizeBytes === 0 && onSent === undefined) return
-    const { messages } = this.memory
-    if (sizeBytes > 0 && (messages.sizeBytes + sizeBytes > UNSENT_MESSAGES_BYTES_MAX || !messages.add(sizeBytes))) {
-      const { log, reader, services } = this.deps
-      services.events.hub.counters.slowSubscriberCount += 1
-      const tenant = reader.entity(this.#caller?.entityId ?? 0)?.name
-      log.info({ tenant, address: this.address }, 'disconnected a Redis client that does not read its messages')
-      this.#socket.destroy()
-      return
-    }
-    const send = (): void =>
-      void message.sendTo(this.#socket, (error) => {
-        messages.release(Math.max(0, messages.sizeBytes - sizeBytes))
-        if (error === undefined || error === null) onSent?.()
-      })
-    if (this.#heldMessages === null) send()
-    else this.#heldMessages.push(send)
+    write(message)
+    if (message.sizeBytes > 0 && this.#socket.writable) this.#ownOutbox().add(this.#caller?.entityId ?? -1, message)
+  }
+
+  #ownOutbox(): Outbox {
+    return (this.#outbox ??= new Outbox(this.#socket, this.deps.backlogs, (limit) => {
+      this.deps.services.events.hub.counters.slowSubscriberCount += 1
+      this.tenant.droppedCount += 1
+      this.#noteLimit(limit)
+    }))
+  }
+
+  #noteLimit(limit: LimitKey): void {
+    this.deps.services.refusals.note(this.#caller, limit, 'connection', `redis-${this.id}`)
   }
 }

@@ -1,10 +1,11 @@
 // The channels and patterns of a connection. All of them together are one subscriber of the entity's events.
 import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
+import { REDIS_EVENT_EFFORT_MAX, REDIS_SUBSCRIPTIONS_MAX, UNSENT_MESSAGES_BYTES_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import { mayReceive, requireAccess, requireTopic } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import { bytesOfTopic, isSharded, latin1OfTopic } from '../../services/events/binary-topics.ts'
+import { bytesOfTopic, isSharded } from '../../services/events/binary-topics.ts'
 import type { EventService } from '../../services/events/events.ts'
 import type { EventFrame } from '../../services/events/frame.ts'
 import type { EventSubscriber } from '../../services/events/subscriber.ts'
@@ -16,24 +17,24 @@ import type { KeyFeed } from '../../services/changes/key-feed.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
 import { RedisError } from '../protocol/errors.ts'
-import { channelGlobOf } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
 import type { Pace } from '../protocol/pace.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { isServerChannel } from '../protocol/server-channels.ts'
-import { UNSENT_MESSAGES_BYTES_MAX } from './connection-memory.ts'
 import { databaseNumberIn, mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
+import { Patterns } from './patterns.ts'
 
-/** Characters that are compared again while the patterns of a connection are matched with an event. */
-const REDIS_EVENT_EFFORT_MAX = 100_000
-/** Per connection. Each event is compared with all patterns. */
-const COUNTS_MAX = { subscribe: 100_000, psubscribe: 10_000, ssubscribe: 100_000 }
+/** The heap that a pattern needs in addition to what a channel needs. */
+const PATTERN_BYTES = 150
+/** Encoding a message takes about as long as comparing this many characters. */
+const MESSAGE_EFFORT = 100
 
-/** Patterns do not end at dots like those of other subscribers, so a connection with patterns receives everything and selects by itself. */
-const EVERYTHING: TopicFilter = { topic: '>', pattern: ['>'] }
+/** The message of each event, so that all subscribers share it. */
+const MESSAGES = new WeakMap<EventFrame, Buffer>()
 
-export type SubscriptionKind = keyof typeof COUNTS_MAX
+export type SubscriptionKind = 'subscribe' | 'psubscribe' | 'ssubscribe'
+type Heads = readonly (readonly string[])[]
 
 export interface SubscriptionsOptions {
   readonly events: EventService
@@ -42,8 +43,9 @@ export interface SubscriptionsOptions {
   /** Counts the memory of the channels and patterns. */
   readonly held: HeldBytes
   readonly pace: Pace
-  /** Sends what `write` writes, which returns whether its memory is already counted. `onSent` is called when it has been written to the network. */
-  readonly send: (write: (out: ReplyWriter) => boolean, onSent?: () => void) => void
+  readonly send: (write: (out: ReplyWriter) => void) => void
+  /** The connection is about to be closed because of this limit. */
+  readonly onLimit: (limit: 'patternEffort') => void
   /** The node has ended the subscriptions. */
   readonly onEnd: () => void
 }
@@ -51,13 +53,16 @@ export interface SubscriptionsOptions {
 export class Subscriptions {
   /** All have their names in the form of topics. See services/events/binary-topics.ts. */
   readonly channels = new Map<string, TopicFilter>()
-  readonly patterns = new Map<string, (latin1: string, effort: Effort) => boolean>()
+  readonly #patterns = new Patterns()
+  readonly patterns: ReadonlyMap<string, unknown> = this.#patterns.byName
   readonly shards = new Map<string, TopicFilter>()
   readonly #options: SubscriptionsOptions
   #caller: Caller | null = null
   #subscriber: EventSubscriber | undefined
   #endNotices: (() => void) | undefined
   #isClosed = false
+  /** It has missed a message, and its connection is being closed. */
+  #isCutOff = false
 
   constructor(options: SubscriptionsOptions) {
     this.#options = options
@@ -82,10 +87,10 @@ export class Subscriptions {
     let sizeBytes = 0
     await pace.each(topics, (topic) => {
       if (kind !== 'psubscribe') requireTopic(access, topic)
-      sizeBytes += memoryOf(topic)
+      sizeBytes += memoryOf(kind, topic)
     })
-    if (this.of(kind).size + topics.size > COUNTS_MAX[kind])
-      throw new RedisError(`ERR a connection can have at most ${COUNTS_MAX[kind]} subscriptions of this kind`)
+    if (this.of(kind).size + topics.size > REDIS_SUBSCRIPTIONS_MAX)
+      throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions of this kind`)
     const subscriber = (this.#subscriber ??= await this.#begin(caller))
     if (!held.add(sizeBytes)) {
       if (this.count === 0) this.end()
@@ -95,8 +100,8 @@ export class Subscriptions {
     await pace.each(topics, (topic) => {
       if (mayBeAboutKeys(topic, kind === 'psubscribe')) this.#endNotices ??= this.#hearNotices(caller)
       if (kind === 'psubscribe') {
-        if (this.patterns.size === 0) events.hub.addFilter(subscriber, EVERYTHING)
-        this.patterns.set(topic, channelGlobOf(latin1OfTopic(topic)))
+        const clue = this.#patterns.add(topic, (one) => events.hub.countWithClue(caller.entityId, one))
+        if (clue !== undefined) events.hub.addClue(subscriber, clue)
       } else {
         const filter = { topic, pattern: null }
         this.#filtersFor(topic).set(topic, filter)
@@ -106,21 +111,20 @@ export class Subscriptions {
   }
 
   remove(kind: SubscriptionKind, name: string): void {
-    if (this.of(kind).has(name)) this.#options.held.force(-memoryOf(name))
-    const filter = kind === 'psubscribe' ? EVERYTHING : this.#filtersFor(name).get(name)
-    const isGone =
-      kind === 'psubscribe'
-        ? this.patterns.delete(name) && this.patterns.size === 0
-        : this.#filtersFor(name).delete(name)
+    const { events, held } = this.#options
+    if (this.of(kind).has(name)) held.force(-memoryOf(kind, name))
+    const clue = kind === 'psubscribe' ? this.#patterns.delete(name) : undefined
+    const filter = kind === 'psubscribe' ? undefined : this.#filtersFor(name).get(name)
+    if (filter !== undefined) this.#filtersFor(name).delete(name)
     if (this.count === 0) this.end()
-    else if (isGone && filter !== undefined && this.#subscriber !== undefined) {
-      this.#options.events.hub.deleteFilter(this.#subscriber, filter)
-    }
+    if (this.#subscriber === undefined) return
+    if (clue !== undefined) events.hub.deleteClue(this.#subscriber, clue)
+    if (filter !== undefined) events.hub.deleteFilter(this.#subscriber, filter)
   }
 
   end(): void {
     this.channels.clear()
-    this.patterns.clear()
+    this.#patterns.clear()
     this.shards.clear()
     this.#endNotices?.()
     this.#endNotices = undefined
@@ -141,18 +145,25 @@ export class Subscriptions {
       topics: [],
       since: null,
       takesBinary: true,
-      takesSharded: true,
+      isRedis: true,
     })
     if (this.#isClosed) {
       admission.cancel()
       throw new RedisError('ERR the connection was closed')
     }
     let hasBegun = false
+    let heads: Heads = []
     const subscriber = admission.attach({
       // A client that has missed events is not told, as with Redis.
-      wants: ({ event }) => event !== null && this.#wants(event.topic),
+      wants: ({ event }) =>
+        (heads = event !== null && this.mayGet(event.topic) ? this.headsOf(event.topic) : []).length > 0,
       messageCount: (topic, effort) => this.#messageCount(topic, effort),
-      send: (frame, onSent) => this.#send(frame, onSent),
+      // The connection's outbox takes over at once, so each frame is sent right after wants().
+      send: (frame, onSent) => {
+        this.#send(frame, heads)
+        heads = []
+        onSent()
+      },
       close: () => {
         if (hasBegun && this.#subscriber === subscriber) this.#options.onEnd()
       },
@@ -169,14 +180,9 @@ export class Subscriptions {
       onChanges: (changes) =>
         send((out) => {
           for (const [topic, message] of notificationsOf(changes, caller, notifyBits())) {
-            const patterns = mayReceive(caller, topic) ? this.#patternsFor(topic) : undefined
-            if (patterns === null) return (onEnd(), false)
-            for (const head of patterns ? this.headsOf(topic, patterns) : []) {
-              if (out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) return false
-              writeMessage(out, head, message)
-            }
+            if (this.#isCutOff || out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) return
+            if (mayReceive(caller, topic)) writeMessages(out, this.headsOf(topic), message)
           }
-          return false
         }),
       onMissed: (space) => {
         const isAffected = (name: string): boolean => {
@@ -194,66 +200,47 @@ export class Subscriptions {
     return this.#caller !== null && mayReceive(this.#caller, topic) && !isServerChannel(topic)
   }
 
-  #wants(topic: string): boolean {
-    if (!this.mayGet(topic)) return false
-    const matching = this.#patternsFor(topic)
-    if (matching === null) this.#options.onEnd()
-    return this.#filtersFor(topic).has(topic) || (matching ?? []).length > 0
-  }
-
   /** When `effort` is used up, the connection counts once, because counting must not delay others. */
   #messageCount(topic: string, effort: Effort): number {
     if (!this.mayGet(topic)) return 0
     if (isSharded(topic)) return Number(this.shards.has(topic))
-    let count = Number(this.channels.has(topic))
-    const latin1 = latin1OfTopic(topic)
-    try {
-      for (const [pattern, matches] of this.patterns) {
-        effort.left -= pattern.length
-        if (effort.left < 0) return 1
-        if (matches(latin1, effort)) count += 1
-      }
-    } catch {
-      return 1
-    }
-    return count
+    const patterns = effort.left < 0 ? null : this.#patterns.matching(topic, effort)
+    return patterns === null ? 1 : Number(this.channels.has(topic)) + patterns.length
   }
 
-  #send({ event }: EventFrame, onSent: () => void): void {
-    const { data, topic } = must(event, 'only events are wanted')
-    const message = fromEventData(data)
-    this.#options.send((out) => {
-      const heads = this.headsOf(topic)
-      for (const head of heads) writeMessage(out, head, message)
-      // The subscriber counts an event once, but it is sent once for each pattern that matches.
-      return heads.length <= 1
-    }, onSent)
+  #send(frame: EventFrame, heads: Heads): void {
+    const message = MESSAGES.get(frame) ?? fromEventData(must(frame.event, 'only events are wanted').data)
+    MESSAGES.set(frame, message)
+    this.#options.send((out) => writeMessages(out, heads, message))
   }
 
-  /** How each of the messages begins that the connection gets for an event. */
-  headsOf(topic: string, patterns = this.#patternsFor(topic)): readonly (readonly string[])[] {
-    if (this.shards.has(topic)) return [['smessage', topic]]
-    const heads = (patterns ?? []).map((pattern) => ['pmessage', pattern, topic])
-    return this.channels.has(topic) ? [['message', topic], ...heads] : heads
-  }
-
-  /** Null if comparing them takes so long that it would delay others. */
-  #patternsFor(topic: string): readonly string[] | null {
-    if (this.patterns.size === 0 || isSharded(topic)) return []
+  /** How each of the messages begins that the connection gets for an event. Ends the connection if finding out would delay others. */
+  headsOf(topic: string): Heads {
+    if (this.#isCutOff) return []
+    if (isSharded(topic)) return this.shards.has(topic) ? [['smessage', topic]] : []
     const effort = { left: REDIS_EVENT_EFFORT_MAX }
-    const latin1 = latin1OfTopic(topic)
-    try {
-      const found: string[] = []
-      for (const [pattern, matches] of this.patterns) if (matches(latin1, effort)) found.push(pattern)
-      return found
-    } catch {
-      return null
+    const patterns = this.#patterns.matching(topic, effort)
+    this.#options.events.hub.spentEffort +=
+      REDIS_EVENT_EFFORT_MAX - effort.left + MESSAGE_EFFORT * (patterns?.length ?? 0)
+    if (patterns === null) {
+      this.#isCutOff = true
+      this.#options.onLimit('patternEffort')
+      this.#options.onEnd()
+      return []
     }
+    const heads = patterns.map((pattern) => ['pmessage', pattern, topic])
+    return this.channels.has(topic) ? [['message', topic], ...heads] : heads
   }
 }
 
 /** Names have no wildcards for the index, whatever they look like. */
-const memoryOf = (name: string): number => memoryOfFilter({ topic: name, pattern: null })
+const memoryOf = (kind: SubscriptionKind, name: string): number =>
+  memoryOfFilter({ topic: name, pattern: null }) + (kind === 'psubscribe' ? PATTERN_BYTES : 0)
+
+/** Stops at a size for which the client is disconnected anyway. */
+function writeMessages(out: ReplyWriter, heads: Heads, message: Buffer): void {
+  for (const head of heads) if (out.sizeBytes <= UNSENT_MESSAGES_BYTES_MAX) writeMessage(out, head, message)
+}
 
 export function writeMessage(out: ReplyWriter, head: readonly string[], message: Buffer): void {
   out.push(head.length + 1)

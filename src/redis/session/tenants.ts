@@ -1,6 +1,7 @@
 // What the listener knows about each tenant: its connections, what they have done, and how many keys it has.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
+import type { ListenerRoom } from '../../services/fairness/connection-room.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { CommandStats } from './command-stats.ts'
@@ -12,6 +13,8 @@ const IDLE_TENANTS_MAX = 10_000
 /** This many entries of statistics count as another tenant. */
 const STATS_PER_TENANT = 8
 const CONNECTIONS_SHARE_MAX = 0.9
+/** Many clients send INFO whenever they connect. So if a tenant has more connections than this, they are counted once a second. */
+const COUNTED_AT_ONCE_MAX = 200
 /** Counting reads every key, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
 const COUNT_REUSE_FACTOR = 50
 const COUNT_REUSE_MS_MAX = 60_000
@@ -24,6 +27,9 @@ interface KeyCount {
   validUntilMs: number
 }
 
+/** How many connections one tenant can have. The rest is for others. */
+export const clientsMaxIn = ({ countMax }: ListenerRoom): number => Math.ceil(CONNECTIONS_SHARE_MAX * countMax)
+
 export class Tenant<Connection> {
   readonly connections = new Map<number, Connection>()
   /** Created for the first client with tracking. */
@@ -34,6 +40,9 @@ export class Tenant<Connection> {
   readonly otherFigures = new Map<string, Figures>()
   readonly stats = new CommandStats()
   connectionCount = 0
+  /** Connections that were refused, and those that were closed because they did not read their messages. */
+  rejectedCount = 0
+  droppedCount = 0
   commandCount = 0
   commandsPerSecond = 0
   /** At the last sample. */
@@ -42,6 +51,14 @@ export class Tenant<Connection> {
   missCount = 0
   /** By database. */
   readonly #keys = new Map<string, KeyCount>()
+
+  /** Of its connections, since the last sample. */
+  recentFigures: Figures | undefined
+
+  figuresOfConnections(count: (all: readonly Connection[]) => Figures): Figures {
+    if (this.connections.size <= COUNTED_AT_ONCE_MAX) this.recentFigures = undefined
+    return (this.recentFigures ??= count([...this.connections.values()]))
+  }
 
   /** A recent result of `count`. If counting takes long or fails, resolves with the previous one. */
   async keyCount(
@@ -74,6 +91,9 @@ export class Tenants<Connection extends { readonly id: number }> {
     (_, { stats }) => 1 + Math.floor(stats.size / STATS_PER_TENANT),
   )
 
+  /** Connections that were refused before they could say whose they are. */
+  rejectedCount = 0
+
   get(entityId: EntityId): Tenant<Connection> | undefined {
     return this.#connected.get(entityId) ?? this.#idle.get(entityId)
   }
@@ -84,13 +104,21 @@ export class Tenants<Connection extends { readonly id: number }> {
 
   /** Call this once a second. */
   sample(): void {
-    for (const one of this.#connected.values())
-      [one.commandsPerSecond, one.sampledCount] = [one.commandCount - one.sampledCount, one.commandCount]
+    for (const one of this.#connected.values()) {
+      ;[one.commandsPerSecond, one.sampledCount] = [one.commandCount - one.sampledCount, one.commandCount]
+      one.recentFigures = undefined
+    }
   }
 
   /** Whether the tenant may have another of the listener's connections. */
-  hasRoom(entityId: EntityId, connectionsMax: number): boolean {
-    return (this.#connected.get(entityId)?.connections.size ?? 0) < CONNECTIONS_SHARE_MAX * connectionsMax
+  hasRoom(entityId: EntityId, room: ListenerRoom): boolean {
+    return (this.#connected.get(entityId)?.connections.size ?? 0) < clientsMaxIn(room)
+  }
+
+  countRejected(entityId: EntityId): void {
+    const tenant = this.get(entityId) ?? new Tenant()
+    tenant.rejectedCount += 1
+    if (tenant.connections.size === 0) this.#idle.set(entityId, tenant)
   }
 
   enter(entityId: EntityId, connection: Connection): Tenant<Connection> {

@@ -24,8 +24,8 @@ const TOKEN_ID_BYTES = 18
 
 /** Longest possible signed token. */
 const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
-/** Number of verified tokens a node caches, to avoid computing a MAC for every request. */
-const TOKEN_CACHE_ENTRIES_MAX = 10_000
+/** A node caches verified tokens, to avoid computing a MAC for every request: two for each connection, and at least this many. */
+const TOKEN_CACHE_ENTRIES_MIN = 10_000
 /** A longer token counts several times. */
 const TOKEN_CHARS_PER_ENTRY = 400
 
@@ -48,6 +48,7 @@ export interface AuthenticatorOptions {
   readonly rememberMs: number
   /** Whether other machines can connect. */
   readonly isReachable: boolean
+  readonly connectionsMax: number
 }
 
 /** A verified token's content. It is not verified again until `untilMs` (monotonic). */
@@ -74,11 +75,13 @@ export class Authenticator {
   readonly #rootCaller: Caller
   readonly #rememberMs: number
   readonly #isReachable: boolean
-  readonly #checked = new RecentMap<string, CheckedToken>(TOKEN_CACHE_ENTRIES_MAX, ({ length }) =>
-    Math.ceil(length / TOKEN_CHARS_PER_ENTRY),
-  )
+  readonly #checked: RecentMap<string, CheckedToken>
 
-  constructor(deps: AuthenticatorDeps, { instanceSecret, isReachable, rootPrefix, rememberMs }: AuthenticatorOptions) {
+  constructor(deps: AuthenticatorDeps, options: AuthenticatorOptions) {
+    const { connectionsMax, instanceSecret, isReachable, rootPrefix, rememberMs } = options
+    this.#checked = new RecentMap(Math.max(TOKEN_CACHE_ENTRIES_MIN, 2 * connectionsMax), ({ length }) =>
+      Math.ceil(length / TOKEN_CHARS_PER_ENTRY),
+    )
     this.#deps = deps
     this.#rememberMs = rememberMs
     this.#isReachable = isReachable

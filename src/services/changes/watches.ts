@@ -1,7 +1,9 @@
 // Watches on keys with a prefix: manages the watchers of this node and sends them changes.
 //
 // Watchers do not have their own queues. They all read from the window of recent changes, as fast as their connection allows. A watcher is
-// closed if the window has dropped changes that it had not read yet.
+// closed if the window has dropped changes that it had not read yet. One that has read everything sleeps until a key with one of its
+// prefixes changes.
+import { latin1Of } from '../../base/latin1.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
@@ -14,6 +16,7 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { isMarked, nameOf } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
+import { ClueIndex, startClue } from '../events/clue-index.ts'
 import { EventFrame, FramesInFlight, UnsentFrames } from '../events/frame.ts'
 import type { EventSink } from '../events/subscriber.ts'
 import type { Parts } from '../core/parts.ts'
@@ -32,6 +35,8 @@ const SHARED_FRAMES_BYTES_MAX = 16 * 1024 * 1024
 interface WatchServiceDeps extends Parts<'clock' | 'memory' | 'reader' | 'readGate'> {
   /** Where the watched data is. */
   readonly data: Pick<StateReader, 'appliedIndex'>
+  /** Called when a watcher is closed for being too slow. */
+  readonly onLimit: (entityId: EntityId, limit: 'recentChanges') => void
 }
 
 export interface WatchRequest {
@@ -59,6 +64,15 @@ interface Watcher {
   isOpen: boolean
 }
 
+/** The watchers of an entity. */
+interface Audience {
+  readonly all: Set<Watcher>
+  /** The others sleep. Their revision and position are out of date, but nothing after those is for them. */
+  readonly awake: Set<Watcher>
+  readonly byPrefix: ClueIndex<Watcher>
+  readonly unsent: UnsentFrames
+}
+
 interface SharedFrame {
   readonly changes: readonly RecordedChange[]
   readonly keyEncoding: KeyEncoding | null
@@ -77,8 +91,7 @@ export class WatchService {
   /** The frames of each revision, shared by all watchers that receive the same changes at the same time. */
   readonly #frames = new Map<RecordedRevision, SharedFrame[]>()
   #framesBytes = 0
-  readonly #watchers = new Map<EntityId, Set<Watcher>>()
-  readonly #unsent = new Map<EntityId, UnsentFrames>()
+  readonly #audiences = new Map<EntityId, Audience>()
   /** Watchers that have not yet been checked for the newest changes, by entity. The first has waited the longest. */
   readonly #due = new Map<EntityId, Set<Watcher>>()
   /** Entities with watchers that wait until others have received their changes. */
@@ -87,6 +100,8 @@ export class WatchService {
   /** All changes up to this revision are in the window. */
   #seenIndex: number
   #isStopping = false
+  /** Number of watchers. */
+  count = 0
 
   constructor(deps: WatchServiceDeps, seats: StreamSeats) {
     this.#deps = deps
@@ -97,7 +112,7 @@ export class WatchService {
 
   /** Ends the entity's oldest watcher, because another entity needs its seat. Returns false if there is none. */
   endOldest(entityId: EntityId): boolean {
-    const [oldest] = this.#watchers.get(entityId) ?? []
+    const [oldest] = this.#audiences.get(entityId)?.all ?? []
     if (oldest !== undefined) this.#close(oldest, STREAM_ENDS.seatNeeded)
     return oldest !== undefined
   }
@@ -123,8 +138,12 @@ export class WatchService {
     const [touched, split] = [new Set<EntityId>(), new Set<EntityId>()]
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
+        const audience = this.#audiences.get(change.entityId)
+        if (audience !== undefined) {
+          touched.add(change.entityId)
+          this.#rouse(audience, change)
+        }
         this.#window.add(change.type === 'write' ? change : watchedBlob(change))
-        if (this.#watchers.has(change.entityId)) touched.add(change.entityId)
       } else if (change.type === 'key-deleted') this.#onKeyDeleted(change)
       else if (change.type === 'entity-restored') this.#onRestored(change)
       else if (change.type === 'split') split.add(change.entityId)
@@ -135,12 +154,28 @@ export class WatchService {
       this.#window.beginAfter(entityId, this.#seenIndex)
       for (const watcher of this.#watchersOf(entityId)) this.#close(watcher, STREAM_ENDS.changesLost)
     }
-    for (const entityId of touched) this.#wake(entityId, this.#watchersOf(entityId))
+    for (const entityId of touched) this.#wake(entityId, this.#audiences.get(entityId)?.awake ?? [])
     this.#window.trim()
   }
 
+  /** Call this before the change is added to the window. */
+  #rouse(
+    { all, awake, byPrefix }: Audience,
+    { entityId, key, revision }: Pick<WatchedChange, 'entityId' | 'key' | 'revision'>,
+  ): void {
+    if (awake.size === all.size) return
+    // The newest revision may be the one of this change.
+    const position = (this.#window.revisions(entityId)?.endPosition ?? 0) - 1
+    for (const watcher of byPrefix.find(latin1Of(key))) {
+      if (awake.has(watcher)) continue
+      awake.add(watcher)
+      watcher.position = position
+      watcher.revision = Math.max(watcher.revision, revision - 1)
+    }
+  }
+
   /** Sends these watchers their changes. An entity with many watchers does not keep everyone else waiting. */
-  #wake(entityId: EntityId, watchers: readonly Watcher[]): void {
+  #wake(entityId: EntityId, watchers: Iterable<Watcher>): void {
     const due = this.#due.get(entityId)
     if (due === undefined) {
       this.#due.set(entityId, new Set(watchers))
@@ -192,8 +227,13 @@ export class WatchService {
 
   #attach(caller: Caller, { keyEncoding = null, prefixes, space }: WatchRequest, revision: number, sink: EventSink) {
     const { entityId, presentedKeyUuid: keyUuid } = caller
-    const unsent = this.#unsent.get(entityId) ?? new UnsentFrames(this.#deps.memory.streams.begin(caller, 'lasting'))
-    this.#unsent.set(entityId, unsent)
+    const audience = this.#audiences.get(entityId) ?? {
+      all: new Set(),
+      awake: new Set(),
+      byPrefix: new ClueIndex(),
+      unsent: new UnsentFrames(this.#deps.memory.streams.begin(caller, 'lasting')),
+    }
+    this.#audiences.set(entityId, audience)
     const watcher: Watcher = {
       entityId,
       keyUuid,
@@ -203,11 +243,13 @@ export class WatchService {
       sink,
       revision,
       position: 0,
-      inFlight: new FramesInFlight(unsent),
+      inFlight: new FramesInFlight(audience.unsent),
       isOpen: true,
     }
-    const watchers = this.#watchers.get(entityId) ?? new Set()
-    this.#watchers.set(entityId, watchers.add(watcher))
+    audience.all.add(watcher)
+    audience.awake.add(watcher)
+    for (const prefix of prefixes) audience.byPrefix.add(startClue(latin1Of(prefix)), watcher)
+    this.count += 1
     // Tell the client where the watch starts before there are any changes.
     this.#send(watcher, frameOf(revision, [], null))
     const end = this.#isStopping ? STREAM_ENDS.stopping : refusalOfStream(this.#deps.reader, caller)
@@ -226,15 +268,20 @@ export class WatchService {
     return watcher.revision
   }
 
-  #isBehind({ entityId, position }: Watcher): boolean {
-    return position < (this.#window.revisions(entityId)?.endPosition ?? 0)
+  #isBehind(watcher: Watcher): boolean {
+    return this.#isAwake(watcher) && watcher.position < (this.#window.revisions(watcher.entityId)?.endPosition ?? 0)
+  }
+
+  #isAwake(watcher: Watcher): boolean {
+    return this.#audiences.get(watcher.entityId)?.awake.has(watcher) === true
   }
 
   /** Returns false if the watcher needs another turn. If it has to wait for its connection, that wakes it. */
   #pump(watcher: Watcher, endMs: number): boolean {
-    if (!watcher.isOpen) return true
+    if (!this.#isAwake(watcher)) return true
     const revisions = this.#window.revisions(watcher.entityId)
     if (this.#window.since(watcher.entityId) > watcher.revision) {
+      this.#deps.onLimit(watcher.entityId, 'recentChanges')
       this.#close(watcher, STREAM_ENDS.changesLost)
       return true
     }
@@ -258,12 +305,13 @@ export class WatchService {
       if (wanted.length > 0) this.#send(watcher, this.#sharedFrame(recorded, wanted, watcher))
       if (this.#deps.clock.monotonicMs() >= endMs) return false
     }
+    if (!this.#isBehind(watcher)) this.#audiences.get(watcher.entityId)?.awake.delete(watcher)
     return true
   }
 
   /** Whether the watchers of an entity have too much unsent data. If so, this watcher continues once there is less. */
   #isCrowded({ entityId }: Watcher): boolean {
-    const isCrowded = (this.#unsent.get(entityId)?.sizeBytes ?? 0) >= WATCH_UNSENT_BYTES_PER_ENTITY_MAX
+    const isCrowded = (this.#audiences.get(entityId)?.unsent.sizeBytes ?? 0) >= WATCH_UNSENT_BYTES_PER_ENTITY_MAX
     if (isCrowded) this.#crowded.add(entityId)
     return isCrowded
   }
@@ -292,7 +340,7 @@ export class WatchService {
 
   #send(watcher: Watcher, frame: EventFrame): void {
     const { entityId, inFlight } = watcher
-    this.#unsent.get(entityId)?.add(frame)
+    this.#audiences.get(entityId)?.unsent.add(frame)
     inFlight.add(frame)
     watcher.sink.send(frame, () => {
       // A closed watcher has nothing in flight anymore.
@@ -305,9 +353,9 @@ export class WatchService {
 
   /** Continues with the watchers that had to wait for others. */
   #wakeCrowded(entityId: EntityId): void {
-    const { sizeBytes = 0 } = this.#unsent.get(entityId) ?? {}
+    const { sizeBytes = 0 } = this.#audiences.get(entityId)?.unsent ?? {}
     if (sizeBytes >= WATCH_UNSENT_BYTES_PER_ENTITY_MAX || !this.#crowded.delete(entityId)) return
-    this.#wake(entityId, this.#watchersOf(entityId))
+    this.#wake(entityId, this.#audiences.get(entityId)?.awake ?? [])
   }
 
   #onKeyDeleted({ entityId, isWholeEntity, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
@@ -332,25 +380,27 @@ export class WatchService {
 
   #closeAll(end: StreamEnd, isClosed: (watcher: Watcher) => boolean = () => true): void {
     // It is safe to delete from a map while iterating over its keys.
-    for (const entityId of this.#watchers.keys()) {
+    for (const entityId of this.#audiences.keys()) {
       for (const watcher of this.#watchersOf(entityId).filter(isClosed)) this.#close(watcher, end)
     }
   }
 
   /** Returns a copy, because closing a watcher changes the set. */
   #watchersOf(entityId: EntityId): Watcher[] {
-    return [...(this.#watchers.get(entityId) ?? [])]
+    return [...(this.#audiences.get(entityId)?.all ?? [])]
   }
 
   #close(watcher: Watcher, end: StreamEnd): void {
     if (!watcher.isOpen) return
     watcher.isOpen = false
-    const watchers = this.#watchers.get(watcher.entityId)
-    watchers?.delete(watcher)
+    const audience = this.#audiences.get(watcher.entityId)
+    audience?.all.delete(watcher)
+    audience?.awake.delete(watcher)
+    for (const prefix of watcher.prefixes) audience?.byPrefix.delete(startClue(latin1Of(prefix)), watcher)
+    this.count -= 1
     watcher.inFlight.clear()
-    if (watchers?.size === 0) {
-      this.#watchers.delete(watcher.entityId)
-      this.#unsent.delete(watcher.entityId)
+    if (audience?.all.size === 0) {
+      this.#audiences.delete(watcher.entityId)
       this.#crowded.delete(watcher.entityId)
     }
     this.#seats.release(watcher.entityId)

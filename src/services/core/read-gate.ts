@@ -21,7 +21,7 @@ export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
 /** For each entity. Their answers share the connection to the leader with the log. */
 const FORWARDED_READS_MAX = 16
 /** How many more can wait for their turn, and for how long. */
-const FORWARDED_WAITING_MAX = 10_000
+const FORWARDED_WAITING_MAX = 15_000
 const FORWARDED_WAIT_MS_MAX = 4_000
 /** After a turn with only one read, this many do not wait for the end of theirs. */
 const DIRECT_READS = 15

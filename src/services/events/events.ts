@@ -9,7 +9,9 @@ import type { CommonParts, Parts } from '../core/parts.ts'
 import type { RegularWork } from '../core/regular-work.ts'
 import { refusalOfStream } from './stream-access.ts'
 import { StreamSeats } from './stream-seats.ts'
+import type { StreamSeatsOptions } from './stream-seats.ts'
 import { EventHub } from './hub.ts'
+import type { EventHubDeps } from './hub.ts'
 import type { EventSink, EventSubscriber, SubscriberRequest } from './subscriber.ts'
 import { createSlotReclaimer, SubscriptionSlots } from './subscription-slots.ts'
 import type { LiveMembers } from './subscription-slots.ts'
@@ -20,8 +22,12 @@ import type { TopicFilter } from './topics.ts'
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000
 
 export interface EventServiceDeps extends CommonParts, Parts<'commandOf' | 'memory'> {
-  /** Maximum number of subscribers on this node. */
+  /** Maximum number of subscribers on this node, whatever their protocol. */
   readonly subscribersMax: number
+  /** For the subscribers and watches over HTTP. */
+  readonly httpSeats: StreamSeats
+  /** Called when a subscriber is closed because of a limit. */
+  readonly onLimit: EventHubDeps['onLimit'] & StreamSeatsOptions['onEnded']
   /** Maximum number of events that can wait for one subscriber. */
   readonly queueCountMax: number
   readonly liveMembers: LiveMembers
@@ -32,7 +38,7 @@ export interface SubscribeRequest {
   readonly topics: readonly string[]
   /** Whether patterns also match topics that are not text. */
   readonly takesBinary?: boolean
-  readonly takesSharded?: boolean
+  readonly isRedis?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
 }
@@ -61,10 +67,12 @@ export class EventService {
     this.#slots = new SubscriptionSlots(deps)
     this.#reclaimer = createSlotReclaimer(deps, deps.liveMembers)
     this.#seats = new StreamSeats({
-      countMax: deps.subscribersMax,
-      endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded),
+      countMax: () => deps.subscribersMax,
+      describe: (countMax) => `this node has too many subscribers. The limit is ${countMax}`,
+      endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded, () => true),
+      onEnded: deps.onLimit,
     })
-    this.hub = new EventHub({ ...deps, onEnd: (entityId, epoch) => this.#leave(entityId, epoch) })
+    this.hub = new EventHub({ ...deps, onEnd: (request) => this.#leave(request) })
   }
 
   start(): void {
@@ -84,20 +92,32 @@ export class EventService {
    */
   async admit(
     caller: Caller,
-    { since, takesBinary = false, takesSharded = false, topics }: SubscribeRequest,
+    { since, takesBinary = false, isRedis = false, topics }: SubscribeRequest,
   ): Promise<EventAdmission> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
-    this.#seats.check(caller.entityId)
+    const { entityId } = caller
+    const allSeats = this.#seatsFor(isRedis)
+    for (const seats of allSeats) seats.check(entityId)
     if (since !== null) await this.#checkSince(caller, since)
     const epoch = await this.#slots.acquire(caller)
+    const taken: StreamSeats[] = []
     try {
-      this.#seats.take(caller.entityId)
+      for (const seats of allSeats) {
+        seats.take(entityId)
+        taken.push(seats)
+      }
     } catch (error) {
-      this.#slots.release(caller.entityId, epoch)
+      for (const seats of taken) seats.release(entityId)
+      this.#slots.release(entityId, epoch)
       throw error
     }
-    return this.#admission(caller, since, { filters, takesBinary, takesSharded }, epoch)
+    return this.#admission(caller, since, { filters, takesBinary, isRedis }, epoch)
+  }
+
+  /** Ends the entity's oldest subscriber over HTTP, because another entity needs its seat. Returns false if there is none. */
+  endOldest(entityId: EntityId): boolean {
+    return this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded, ({ isRedis }) => isRedis !== true)
   }
 
   /** Closes the caller's subscriptions on this node and returns their number. */
@@ -136,19 +156,20 @@ export class EventService {
   #admission(
     caller: Caller,
     since: number | null,
-    wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary' | 'takesSharded'>,
+    wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary' | 'isRedis'>,
     epoch: number,
   ): EventAdmission {
     const { reader } = this.#deps
     const { entityId, scope, presentedKeyUuid } = caller
     const newest = (): number => reader.eventWindow(entityId).lastEventId
     const beginsAfter = since ?? newest()
+    const leave = (): void => this.#leave({ ...wanted, entityId, epoch })
     return {
       beginsAfter,
       attach: (sink) => {
         const end = this.#endOf(caller, epoch)
         if (end !== null) {
-          this.#leave(entityId, epoch)
+          leave()
           sink.close(end)
           return undefined
         }
@@ -156,12 +177,16 @@ export class EventService {
         const from = since ?? (newest() > beginsAfter ? beginsAfter : null)
         return this.hub.attach({ entityId, scope, keyUuid: presentedKeyUuid, ...wanted, since: from, epoch }, sink)
       },
-      cancel: () => this.#leave(entityId, epoch),
+      cancel: leave,
     }
   }
 
-  #leave(entityId: EntityId, epoch: number): void {
-    this.#seats.release(entityId)
+  #seatsFor(isRedis: boolean): readonly StreamSeats[] {
+    return isRedis ? [this.#seats] : [this.#seats, this.#deps.httpSeats]
+  }
+
+  #leave({ entityId, epoch, isRedis = false }: Pick<SubscriberRequest, 'entityId' | 'epoch' | 'isRedis'>): void {
+    for (const seats of this.#seatsFor(isRedis)) seats.release(entityId)
     this.#slots.release(entityId, epoch)
   }
 

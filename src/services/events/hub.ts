@@ -2,17 +2,21 @@
 // limited size. If the list is full, subscribers read them from the store instead.
 import { delay } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
+import { SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Parts } from '../core/parts.ts'
+import { isSharded, latin1OfTopic } from './binary-topics.ts'
+import { ClueIndex } from './clue-index.ts'
+import type { Clue } from './clue-index.ts'
 import { eventFrame, UnsentFrames } from './frame.ts'
 import type { EventFields, EventFrame } from './frame.ts'
 import { EventPages } from './pages.ts'
 import { EventSubscriber } from './subscriber.ts'
-import type { EventCounters, EventSink, SubscriberRequest } from './subscriber.ts'
+import type { EventCounters, EventSink, SlowLimit, SubscriberRequest } from './subscriber.ts'
 import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
@@ -25,19 +29,24 @@ const PATTERN_WORDS_PER_DELIVERY = 100
 
 /** Deliveries per turn of the event loop, so that a large fan-out does not block replication. */
 export const DELIVERIES_PER_TURN_MAX = 1_000
-
-/** Size of the events that wait for an entity's subscribers on a node. An event that several of them wait for counts once. */
-export const SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
+/** Comparing this many characters of a Redis pattern takes as long as one delivery. */
+const EFFORT_PER_DELIVERY = 200
+/** Asking a subscriber how many messages it gets takes as long as comparing this many characters. */
+const COUNT_EFFORT = 10
 
 export interface EventHubDeps extends Parts<'clock' | 'memory' | 'random' | 'reader'> {
   /** Called when a subscriber has ended and its slot can be released. */
-  readonly onEnd: (entityId: EntityId, epoch: number) => void
+  readonly onEnd: (request: SubscriberRequest) => void
+  /** Called when a subscriber is closed for being too slow. */
+  readonly onLimit: (entityId: EntityId, limit: SlowLimit) => void
   /** Maximum number of events that can wait for one subscriber. */
   readonly queueCountMax: number
 }
 
 interface EntitySubscribers {
   readonly index: TopicIndex<EventSubscriber>
+  /** For the patterns of Redis clients, which do not end at dots. Each client selects by itself from what it is offered. */
+  readonly clues: ClueIndex<EventSubscriber>
   readonly all: Set<EventSubscriber>
   readonly scope: string
   /** The newest event on any topic since the first subscriber joined. */
@@ -66,6 +75,8 @@ export class EventHub {
   readonly #pages: EventPages
   /** Number of subscribers on this node. */
   count = 0
+  /** A subscriber adds to this if it compares patterns during a delivery. */
+  spentEffort = 0
   /** Entities with deliveries. */
   readonly #due = new Set<EntitySubscribers>()
   #undeliveredCount = 0
@@ -86,6 +97,7 @@ export class EventHub {
     const { entityId, filters, scope } = request
     const entity = this.#entities.get(entityId) ?? {
       index: new TopicIndex(),
+      clues: new ClueIndex(),
       all: new Set(),
       scope,
       newestEventId: reader.eventWindow(entityId).lastEventId,
@@ -102,6 +114,7 @@ export class EventHub {
       later: (callback) => this.#replayLater(entity, callback),
       unsent: entity.unsent,
       onUnsent: () => this.#freeMemory(entity),
+      onSlow: (limit) => this.#onSlow(entityId, limit),
       onEnd: (ended) => this.#remove(ended),
     })
     entity.all.add(subscriber)
@@ -124,11 +137,31 @@ export class EventHub {
     subscriber.filters.delete(filter)
   }
 
-  /** How many messages the subscribers of this node receive for an event with this topic. Comparing patterns uses up `effort`. */
+  /** From now on, the subscriber is also offered the events whose topics have this clue. */
+  addClue(subscriber: EventSubscriber, clue: Clue): void {
+    const entity = this.#entities.get(subscriber.request.entityId)
+    if (entity?.all.has(subscriber) === true) entity.clues.add(clue, subscriber)
+    ;(subscriber.clues ??= new Set()).add(clue)
+  }
+
+  deleteClue(subscriber: EventSubscriber, clue: Clue): void {
+    this.#entities.get(subscriber.request.entityId)?.clues.delete(clue, subscriber)
+    subscriber.clues?.delete(clue)
+  }
+
+  countWithClue(entityId: EntityId, clue: Clue): number {
+    return this.#entities.get(entityId)?.clues.countOf(clue) ?? 0
+  }
+
+  /** How many messages the subscribers of this node receive for an event with this topic. Once `effort` is used up, it is an estimate. */
   countFor(entityId: EntityId, topic: string, effort: { left: number }): number {
+    const entity = this.#entities.get(entityId)
+    if (entity === undefined) return 0
+    const found = candidatesFor(entity, topic, effort.left < 0)
+    if (effort.left < 0) return found.length
     let count = 0
-    for (const one of new Set(this.#entities.get(entityId)?.index.match(topic)))
-      count += one.messageCount(topic, effort)
+    for (const one of new Set(found)) count += one.messageCount(topic, effort)
+    effort.left -= entity.clues.lastCost + COUNT_EFFORT * found.length
     return count
   }
 
@@ -153,10 +186,14 @@ export class EventHub {
     return count
   }
 
-  /** Closes the oldest subscriber of an entity, if it has any. */
-  closeOldest(entityId: EntityId, end: StreamEnd): void {
-    const [oldest] = this.#entities.get(entityId)?.all ?? []
+  /** Closes the oldest of an entity's subscribers that is meant. Returns false if there is none. */
+  closeOldest(entityId: EntityId, end: StreamEnd, isMeant: (request: SubscriberRequest) => boolean): boolean {
+    const oldest = this.#entities
+      .get(entityId)
+      ?.all.values()
+      .find(({ request }) => isMeant(request))
     oldest?.close(end)
+    return oldest !== undefined
   }
 
   /**
@@ -177,9 +214,14 @@ export class EventHub {
       let slowest: EventSubscriber | undefined
       for (const one of all) if (one.unsentBytes > (slowest?.unsentBytes ?? 0)) slowest = one
       if (slowest === undefined) return
-      this.counters.slowSubscriberCount += 1
+      this.#onSlow(slowest.request.entityId, unsent.heap.isFarOver ? 'streamMemory' : 'allUnsentEvents')
       slowest.close(STREAM_ENDS.tooSlow)
     }
+  }
+
+  #onSlow(entityId: EntityId, limit: SlowLimit): void {
+    this.counters.slowSubscriberCount += 1
+    this.#deps.onLimit(entityId, limit)
   }
 
   #take(change: Change): void {
@@ -251,21 +293,24 @@ export class EventHub {
   #deliverTo(entity: EntitySubscribers, share: number): number {
     let budget = share
     let doneCount = 0
+    this.spentEffort = 0
     // Closing a slow subscriber can change the list, so it is read again each time.
     for (;;) {
       const delivery = entity.deliveries[doneCount]
       if (delivery === undefined || budget <= 0) break
       const { event } = delivery
       if (delivery.to === null) {
-        delivery.to = entity.index.match(event.topic)
-        budget -= Math.ceil(entity.index.lastCost / PATTERN_WORDS_PER_DELIVERY)
+        delivery.to = candidatesFor(entity, event.topic)
+        budget -= Math.ceil((entity.index.lastCost + entity.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY)
       }
       const { to } = delivery
-      const end = Math.min(to.length, delivery.next + Math.max(1, budget))
-      budget -= end - delivery.next
-      for (; delivery.next < end; delivery.next += 1) {
+      // At least one, so that every turn makes progress.
+      while (delivery.next < to.length) {
         delivery.frame ??= eventFrame(entity.scope, event)
-        to[delivery.next]?.offer(delivery.frame)
+        to[delivery.next++]?.offer(delivery.frame)
+        budget -= 1 + Math.floor(this.spentEffort / EFFORT_PER_DELIVERY)
+        this.spentEffort = 0
+        if (budget <= 0) break
       }
       if (delivery.next < to.length) break
       this.#undeliveredCount -= 1
@@ -329,12 +374,19 @@ export class EventHub {
   }
 
   #remove(subscriber: EventSubscriber): void {
-    const { entityId, epoch } = subscriber.request
+    const { entityId } = subscriber.request
     const entity = this.#entities.get(entityId)
     if (entity?.all.delete(subscriber) !== true) return
     for (const { topic, pattern } of subscriber.filters) entity.index.delete(topic, pattern, subscriber)
+    for (const clue of subscriber.clues ?? []) entity.clues.delete(clue, subscriber)
     if (entity.all.size === 0) this.#entities.delete(entityId)
     this.count -= 1
-    this.#deps.onEnd(entityId, epoch)
+    this.#deps.onEnd(subscriber.request)
   }
+}
+
+/** The subscribers that may want a topic, some of them more than once. */
+function candidatesFor({ clues, index }: EntitySubscribers, topic: string, isQuick = false): EventSubscriber[] {
+  const found = index.match(topic)
+  return clues.isEmpty || isSharded(topic) ? found : clues.find(latin1OfTopic(topic), found, isQuick)
 }

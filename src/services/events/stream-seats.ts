@@ -2,11 +2,14 @@
 import { insiError } from '../../contract/errors.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
-interface StreamSeatsOptions {
+export interface StreamSeatsOptions {
   /** For all entities together. */
-  readonly countMax: number
-  /** Ends one stream of the entity and releases its seat before returning. Does nothing if the entity has no open stream yet. */
-  readonly endOne: (entityId: EntityId) => void
+  readonly countMax: () => number
+  /** Says which limit that is. */
+  readonly describe: (countMax: number) => string
+  /** Ends one stream of the entity and releases its seat before returning. Returns false if the entity has no open stream yet. */
+  readonly endOne: (entityId: EntityId) => boolean
+  readonly onEnded: (entityId: EntityId, cause: { readonly code: string; readonly text: string }) => void
 }
 
 /** With a smaller difference, the entity that loses a seat could immediately take it back, and the two would alternate forever. */
@@ -28,8 +31,7 @@ export class StreamSeats {
 
   /** Throws TOO_MANY_CONNECTIONS if the entity could not get a seat now. Does not end any stream. */
   check(entityId: EntityId): void {
-    const hasSeat = this.count < this.#options.countMax || this.#giverFor(entityId) !== undefined
-    if (!hasSeat) throw insiError('TOO_MANY_CONNECTIONS')
+    if (this.count >= this.#options.countMax() && this.#giverFor(entityId) === undefined) throw this.#refusal()
   }
 
   /**
@@ -37,11 +39,12 @@ export class StreamSeats {
    * TOO_MANY_CONNECTIONS.
    */
   take(entityId: EntityId): void {
-    this.check(entityId)
-    const { countMax, endOne } = this.#options
-    const giver = this.count < countMax ? undefined : this.#giverFor(entityId)
-    if (giver !== undefined) endOne(giver)
-    if (this.count >= countMax) throw insiError('TOO_MANY_CONNECTIONS')
+    const { countMax, endOne, onEnded } = this.#options
+    if (this.count >= countMax()) {
+      const giver = this.#giverFor(entityId)
+      if (giver === undefined || !endOne(giver)) throw this.#refusal()
+      onEnded(giver, { code: 'TOO_MANY_CONNECTIONS', text: this.#refusal().message })
+    }
     this.count += 1
     this.#counts.set(entityId, this.#countOf(entityId) + 1)
   }
@@ -51,6 +54,11 @@ export class StreamSeats {
     const left = this.#countOf(entityId) - 1
     if (left === 0) this.#counts.delete(entityId)
     else this.#counts.set(entityId, left)
+  }
+
+  #refusal(): Error {
+    const { countMax, describe } = this.#options
+    return insiError('TOO_MANY_CONNECTIONS', `Too many connections: ${describe(countMax())}`)
   }
 
   /** The entity with the most seats, if it is far enough ahead of `entityId`. */

@@ -6,23 +6,25 @@
 //
 // A subscriber's position is the newest event that has been checked for it. During a replay, it reads stored events after its position and
 // ignores live ones, because they are stored before they are delivered live. It switches to live events when it has read all stored ones.
+import { SUBSCRIBER_QUEUE_BYTES_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { isBinaryTopic, isSharded } from './binary-topics.ts'
+import type { Clue } from './clue-index.ts'
 import { FramesInFlight, gapFrame } from './frame.ts'
 import type { EventFrame, UnsentFrames } from './frame.ts'
 import type { EventPages } from './pages.ts'
-import { matchesPattern } from './topics.ts'
+import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
-/** Size of the events that can wait for one subscriber. Their number is limited by the configuration. */
-export const SUBSCRIBER_QUEUE_BYTES_MAX = 4 * 1024 * 1024
+/** See observe/limit-list.ts. */
+export type SlowLimit = 'allUnsentEvents' | 'streamMemory' | 'unsentEventBytes' | 'unsentEvents'
 
 /** The connection of a subscriber. Its methods never throw. */
 export interface EventSink {
-  /** Whether to send a frame that the filters match. By default, all are sent. */
+  /** Whether to send a frame, which the filters may not match. By default, those are sent that they do match. */
   wants?(frame: EventFrame): boolean
   /** How many messages the client receives for an event that the filters match. By default, one. Finding out uses up `effort`. */
   messageCount?(topic: string, effort: { left: number }): number
@@ -52,8 +54,8 @@ export interface SubscriberRequest {
   readonly filters: readonly TopicFilter[]
   /** Otherwise, it only receives topics that are text. */
   readonly takesBinary?: boolean
-  /** The sharded channels of Redis clients. */
-  readonly takesSharded?: boolean
+  /** It also receives sharded channels, and has no seat among the streams over HTTP. */
+  readonly isRedis?: boolean
   /** Start after the event with this ID. Null means start with the next event. */
   readonly since: number | null
   /** Epoch of its slot. A shake starts a new epoch and closes all subscribers of earlier ones. */
@@ -80,6 +82,8 @@ export interface SubscriberDeps {
   readonly unsent: UnsentFrames
   /** Called after frames were added to `unsent`. May close subscribers. */
   readonly onUnsent: () => void
+  /** Called before it is closed for having too many waiting events. */
+  readonly onSlow: (limit: SlowLimit) => void
   /** The subscriber increments them. */
   readonly counters: EventCounters
 }
@@ -88,6 +92,8 @@ export class EventSubscriber {
   readonly request: SubscriberRequest
   /** What it receives. Only the hub changes them. */
   readonly filters: Set<TopicFilter>
+  /** The same for the patterns of a Redis client. */
+  clues: Set<Clue> | undefined
   readonly #sink: EventSink
   readonly #deps: SubscriberDeps
   #position: number
@@ -139,7 +145,7 @@ export class EventSubscriber {
     this.#enqueue(frame)
     const { count, sizeBytes } = this.waiting
     if (count > this.#deps.queueCountMax || sizeBytes > SUBSCRIBER_QUEUE_BYTES_MAX) {
-      this.#deps.counters.slowSubscriberCount += 1
+      this.#deps.onSlow(sizeBytes > SUBSCRIBER_QUEUE_BYTES_MAX ? 'unsentEventBytes' : 'unsentEvents')
       this.close(STREAM_ENDS.tooSlow)
     } else this.#deps.onUnsent()
   }
@@ -164,7 +170,7 @@ export class EventSubscriber {
   }
 
   #takes(topic: string): boolean {
-    return !isBinaryTopic(topic) || this.request[isSharded(topic) ? 'takesSharded' : 'takesBinary'] === true
+    return !isBinaryTopic(topic) || this.request[isSharded(topic) ? 'isRedis' : 'takesBinary'] === true
   }
 
   #enqueue(frame: EventFrame): void {
@@ -238,11 +244,13 @@ export class EventSubscriber {
       this.#enqueue(gapFrame(this.#position, trimmedThrough))
       this.#position = trimmedThrough
     }
+    const isWanted = this.#selector()
     for (const { eventId, topic, frame } of events) {
       if (eventId <= this.#position) continue
       this.#passLosses(eventId)
       this.#position = eventId
-      if (this.#wants(topic)) this.#enqueue(frame)
+      // A Redis client is disconnected at once if it is too far behind.
+      if (this.#isOpen && isWanted(topic)) this.#enqueue(frame)
     }
     if (events.length === 0) this.#passLosses(Number.POSITIVE_INFINITY)
     return events.length
@@ -258,9 +266,10 @@ export class EventSubscriber {
     }
   }
 
-  #wants(topic: string): boolean {
-    return [...this.filters].some((one) =>
-      one.pattern === null ? topic === one.topic : matchesPattern(one.pattern, topic),
-    )
+  #selector(): (topic: string) => boolean {
+    if (this.#sink.wants !== undefined) return () => true
+    const index = new TopicIndex<true>()
+    for (const { pattern, topic } of this.filters) index.add(topic, pattern, true)
+    return (topic) => index.match(topic).length > 0
   }
 }

@@ -11,11 +11,15 @@ import { SLOT_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
 import type { CommonParts } from '../core/parts.ts'
+import { rejectionError } from '../core/proposer.ts'
 import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
+import { Turns } from '../fairness/turns.ts'
 
-/** Subscriptions per node that can wait for a slot. */
-const PENDING_SUBSCRIPTIONS_MAX = 2_000
+/** Slots that an entity proposes at a time, so that the writes of others do not wait behind thousands of them. */
+const PROPOSED_SLOTS_MAX = 256
+/** How long a subscription waits for its turn. */
+const SLOT_WAIT_MS_MAX = 15_000
 
 /** If the leader has not heard from a member for this long, the member's slots are freed. */
 const SLOT_SILENCE_MAX_MS = 3_000
@@ -37,7 +41,8 @@ const ACQUIRE_ATTEMPTS_MAX = 3
 export class SubscriptionSlots {
   readonly #deps: CommonParts
   readonly #held = new Map<EntityId, HeldSlots>()
-  #acquiringCount = 0
+  /** Each one that waits has a connection, which limits their number. */
+  readonly #turns = new Turns({ runningMax: PROPOSED_SLOTS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   /** Acquisitions that may change the slots. The others are still waiting, or will be rejected. */
   #proposingCount = 0
   #releasing: Promise<void> | undefined
@@ -69,26 +74,25 @@ export class SubscriptionSlots {
   }
 
   /**
-   * Takes a slot and resolves with its epoch. Rejects with SUBSCRIBER_LIMIT_EXCEEDED, with OVERLOADED if too many are waiting, with
+   * Takes a slot and resolves with its epoch. Rejects with SUBSCRIBER_LIMIT_EXCEEDED, with OVERLOADED if its turn comes too late, with
    * AUTHENTICATION_FAILED if the entity has been deleted in the meantime, or with any error of a proposal.
    */
-  async acquire(caller: Caller): Promise<number> {
-    if (this.#acquiringCount >= PENDING_SUBSCRIPTIONS_MAX) throw insiError('OVERLOADED')
-    if (this.#isStopping) throw insiError('NODE_STOPPING')
-    this.#acquiringCount += 1
-    try {
+  acquire(caller: Caller): Promise<number> {
+    const { clock, reader } = this.#deps
+    const endMs = clock.monotonicMs() + SLOT_WAIT_MS_MAX
+    return this.#turns.run(caller.entityId, async () => {
+      if (this.#isStopping) throw insiError('NODE_STOPPING')
+      if (clock.monotonicMs() > endMs) throw insiError('OVERLOADED')
       await this.#refuseWhenFull(caller.entityId)
       for (let attempt = 1; attempt <= ACQUIRE_ATTEMPTS_MAX; attempt += 1) {
         await this.#reported()
         this.#proposingCount += 1
         const epoch = await this.#acquireOnce(caller).finally(() => (this.#proposingCount -= 1))
-        if (epoch >= this.#deps.reader.subscriptionEpoch(caller.entityId)) return epoch
+        if (epoch >= reader.subscriptionEpoch(caller.entityId)) return epoch
         this.release(caller.entityId, epoch)
       }
       throw insiError('SUBSCRIBER_LIMIT_EXCEEDED', 'subscriber limit exceeded: subscriptions are being reset')
-    } finally {
-      this.#acquiringCount -= 1
-    }
+    })
   }
 
   /** Releases a slot in the background, together with others that end at the same time. */
@@ -104,14 +108,16 @@ export class SubscriptionSlots {
 
   /** If the limit is reached, reject without writing to the log, so that a client that keeps trying costs little. */
   async #refuseWhenFull(entityId: EntityId): Promise<void> {
-    if (!this.#isFull(entityId)) return
+    if (this.#fullQuota(entityId) === null) return
     await this.#deps.replicator.readBarrier()
-    if (this.#isFull(entityId)) throw insiError('SUBSCRIBER_LIMIT_EXCEEDED')
+    const quota = this.#fullQuota(entityId)
+    if (quota !== null) throw rejectionError('SUBSCRIBER_LIMIT_EXCEEDED', quota)
   }
 
-  #isFull(entityId: EntityId): boolean {
+  #fullQuota(entityId: EntityId): { readonly current: number; readonly limit: number } | null {
     const limit = this.#deps.reader.entity(entityId)?.limits.subscribers ?? null
-    return limit !== null && this.#deps.reader.subscriberCounts(entityId).total >= limit
+    const current = this.#deps.reader.subscriberCounts(entityId).total
+    return limit !== null && current >= limit ? { current, limit } : null
   }
 
   async #acquireOnce(caller: Caller): Promise<number> {

@@ -109,7 +109,7 @@ function collect<Item>(root: PatternNode<Item>, words: readonly string[], found:
     const following: PatternNode<Item>[] = []
     cost += nodes.length
     for (const { next } of nodes) {
-      found.push(...(next.get(ANY_REST)?.items ?? []))
+      for (const item of next.get(ANY_REST)?.items ?? []) found.push(item)
       const any = next.get(ANY_WORD)
       if (any !== undefined) following.push(any)
       // A published topic can contain the wildcard characters as words. They only match wildcards.
@@ -119,7 +119,7 @@ function collect<Item>(root: PatternNode<Item>, words: readonly string[], found:
     if (following.length === 0) return cost
     nodes = following
   }
-  for (const { items } of nodes) found.push(...items)
+  for (const { items } of nodes) for (const item of items) found.push(item)
   return cost
 }
 

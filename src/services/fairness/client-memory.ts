@@ -30,6 +30,11 @@ const [COMMAND_MIB_MIN, COMMAND_MIB_MAX] = [64, 256]
 export const defaultCommandBytes = (heapBytes: number): number =>
   MIB * Math.min(COMMAND_MIB_MAX, Math.max(COMMAND_MIB_MIN, Math.floor((heapBytes * COMMAND_SHARE) / MIB)))
 
+/** For all Redis clients of a node together. With a small heap, it is less, but still enough for one client that is far behind. */
+const UNREAD_MESSAGES_BYTES_MAX = 128 * MIB
+const unreadMessagesBytes = (heapBytes: number): number =>
+  Math.min(UNREAD_MESSAGES_BYTES_MAX, Math.max(40 * MIB, heapBytes / 8))
+
 export type ClientMemory = ReturnType<typeof createClientMemory>
 
 /** All listeners share these budgets. `heapBytes` is the limit of the heap. */
@@ -44,6 +49,8 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number) {
     keys: new ByteBudget(heapBytes * HEAP_SHARES.keys),
     /** Outside the heap: bodies and commands that have not been processed yet. */
     arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
+    /** Outside the heap: messages that Redis clients have not read yet. See redis/session/outbox.ts. */
+    messages: new ByteBudget(unreadMessagesBytes(heapBytes)),
     /** Outside the heap: responses that clients have not read yet. */
     unread: new ByteBudget(Math.max(UNREAD_BYTES_MAX, 1.5 * commandBytesMax), scale * UNREAD_BYTES_PER_ENTITY_MAX),
   }

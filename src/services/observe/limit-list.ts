@@ -8,7 +8,8 @@ import type { Config } from '../../config/config.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import * as FIXED from '../../contract/limits.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
-import { HEAP_SHARES } from '../fairness/client-memory.ts'
+import { WATCH_RING_BYTES_MAX, WATCH_RING_REVISIONS_MAX } from '../changes/change-window.ts'
+import { HEAP_BYTES_PER_CONNECTION, HEAP_SHARES } from '../fairness/client-memory.ts'
 import type { ClientMemory } from '../fairness/client-memory.ts'
 
 /** The label in `insi_refusals_total`. */
@@ -37,6 +38,8 @@ export type Remedy =
   | { readonly flag: string; readonly quota: string }
   | { readonly option: string }
   | 'more memory'
+  | 'more files'
+  | 'more nodes'
   | 'larger disks'
   | 'another key'
   | 'none'
@@ -236,13 +239,54 @@ export const LIMITS = {
     isCauseOf: error('', /^ERR the command (has too many arguments|is too large)\. The limit/),
   },
 
+  subscriptions: {
+    reason: 'size',
+    name: 'limit on the channels or patterns of a Redis connection',
+    size: () => count(FIXED.REDIS_SUBSCRIPTIONS_MAX, ' of each'),
+    remedy: 'none',
+    effect: 'An error. Use more connections',
+    isCauseOf: error('', /^ERR a connection can have at most/),
+  },
+  awaitedKeys: {
+    reason: 'size',
+    name: 'limit on the keys that a blocking command waits for',
+    size: () => count(FIXED.REDIS_AWAITED_KEYS_MAX),
+    remedy: 'none',
+    effect: 'An error. Use more connections',
+    isCauseOf: error('', /^ERR a command can wait for at most/),
+  },
+  patternEffort: {
+    reason: 'time',
+    name: 'limit on comparing the patterns of a Redis connection with a channel',
+    size: () => count(FIXED.REDIS_EVENT_EFFORT_MAX, ' steps'),
+    remedy: 'none',
+    effect: 'The connection is closed. This takes long patterns that almost match, or 25,000 with the same text',
+  },
+
   connections: {
     reason: 'capacity',
-    name: 'limit on the connections of a node',
+    name: 'limit on the connections of a listener',
     size: ({ config }) => count(config.limits.connectionsMax),
     remedy: { option: 'limits.connectionsMax' },
-    effect: '`ERR max number of clients reached`, or the connection is closed',
-    isCauseOf: ({ text }) => text.startsWith('ERR max number of clients reached: the last'),
+    effect:
+      '`ERR max number of clients reached`, `TOO_MANY_CONNECTIONS`, or the connection is closed. See [Clients](#clients)',
+    isCauseOf: ({ text }) => text.includes('this node has no room for more'),
+  },
+  openFiles: {
+    reason: 'capacity',
+    name: 'limit on the connections that the open files allow',
+    size: () => 'about seven eighths of `ulimit -n`, for all listeners',
+    remedy: 'more files',
+    effect: 'The same',
+    isCauseOf: ({ text }) => text.includes('this node has no files for more'),
+  },
+  connectionHeap: {
+    reason: 'capacity',
+    name: 'limit on the connections that the heap allows',
+    size: () => `one for each ${bytes(HEAP_BYTES_PER_CONNECTION)}, on each listener`,
+    remedy: 'more memory',
+    effect: 'The same',
+    isCauseOf: ({ text }) => text.includes('this node has no heap for more'),
   },
   streams: {
     reason: 'capacity',
@@ -251,6 +295,55 @@ export const LIMITS = {
     remedy: { option: 'sessions.maxConnections' },
     effect: '`TOO_MANY_CONNECTIONS`',
     isCauseOf: error('TOO_MANY_CONNECTIONS'),
+  },
+  unreadMessages: {
+    reason: 'capacity',
+    name: 'limit on the unread messages of a Redis client',
+    size: () => bytes(FIXED.UNSENT_MESSAGES_BYTES_MAX),
+    remedy: 'none',
+    effect: 'The connection is closed, as in Redis. Read faster, or use a stream',
+  },
+  messageMemory: {
+    reason: 'capacity',
+    name: 'memory limit for the unread messages of all Redis clients',
+    size: ({ memory }) => bytes(memory.messages.totalBytesMax),
+    remedy: 'more nodes',
+    effect: 'Of the tenant that holds the most, the client that is furthest behind is disconnected',
+  },
+  unsentEvents: {
+    reason: 'capacity',
+    name: 'limit on the events that wait for a subscriber over HTTP',
+    size: ({ config }) => count(config.sessions.eventChannelSize),
+    remedy: { option: 'sessions.eventChannelSize' },
+    effect: 'It is disconnected, and can resume',
+  },
+  unsentEventBytes: {
+    reason: 'capacity',
+    name: 'size limit for the events that wait for a subscriber over HTTP',
+    size: () => bytes(FIXED.SUBSCRIBER_QUEUE_BYTES_MAX),
+    remedy: 'none',
+    effect: 'It is disconnected, and can resume',
+  },
+  allUnsentEvents: {
+    reason: 'capacity',
+    name: 'size limit for the events that wait for all its subscribers over HTTP',
+    size: () => bytes(FIXED.SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX),
+    remedy: 'more nodes',
+    effect: 'The slowest subscriber is disconnected, and can resume',
+  },
+  streamMemory: {
+    reason: 'capacity',
+    name: 'memory limit for keeping track of unsent events',
+    size: ({ memory }) => bytes(memory.streams.accountBytesMax),
+    remedy: 'more memory',
+    effect: 'The slowest subscriber is disconnected, and can resume',
+  },
+  recentChanges: {
+    reason: 'capacity',
+    name: 'limit on the changes that a watch can be behind',
+    size: () => `${count(WATCH_RING_REVISIONS_MAX)} writes or ${bytes(WATCH_RING_BYTES_MAX)}`,
+    remedy: 'none',
+    effect: 'The watch ends with 4410, and its client lists the keys again',
   },
   unreadTime: {
     reason: 'capacity',
@@ -341,7 +434,6 @@ const OTHER_REASONS: readonly (readonly [(failure: Failure) => boolean, RefusalR
   [error('OVERLOADED'), 'capacity'],
   [error('', /^NOPERM /), 'permission'],
   [error('', /^ERR [a-z ]+ takes too long/), 'time'],
-  [error('', /^ERR a command can wait for at most/), 'size'],
   [error('', /^ERR the rate limit/), 'rate'],
 ]
 

@@ -2,6 +2,7 @@
 // one turn are requested with a single message. If the leader does not respond, the node decides on its own.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
+import { WAITING_CLIENTS_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
 
@@ -27,7 +28,7 @@ const LEADER_PROBE_INTERVAL_MS = 100
 const TOKEN_ENTRIES_MAX = 512
 
 /** Requests per node that can wait for the leader's response, or for the tokens of a new leader. Any others are rejected. */
-export const TOKEN_WAITERS_MAX = 10_000
+export const TOKEN_WAITERS_MAX = WAITING_CLIENTS_MAX
 
 /** Result of a token request to the leader. */
 export type TokenRequestResult = 'answered' | 'refused' | 'lost'

@@ -217,7 +217,7 @@ describe('limits', () => {
         bytes_on_disk: 1024 ** 3,
         bytes_in_memory: 250 * 1024 ** 2,
         events_emitted: 250_000_000,
-        subscribers: 1_000,
+        subscribers: 100_000,
         rate_per_second_data_limit: 250_000,
         rate_per_second_event_limit: 5_000,
       },

@@ -178,10 +178,10 @@ test('deleting the key ends its watches', async () => {
 })
 
 test('the number of watches is limited, and a slot is released when one disconnects', async () => {
-  const small = await HttpNode.start({ config: 'limits: { connectionsMax: 50 }' })
+  const small = await HttpNode.start({ config: 'limits: { connectionsMax: 10 }' })
   const [key, port] = [await small.createKey(), small.port('public')]
   const open = () => watch('watch', { key, port })
-  const opened = await Promise.all(Array.from({ length: 5 }, open))
+  const opened = await Promise.all(Array.from({ length: 8 }, open))
   for (const stream of opened) expect(await hasBegun(stream)).toBe(true)
   const refused = await open()
   expect(await hasBegun(refused)).toBe(false)
@@ -191,6 +191,16 @@ test('the number of watches is limited, and a slot is released when one disconne
   opened[1]?.close()
   await eventually('there is room', async () => ((await hasBegun(await open())) ? true : undefined))
   await small.stop()
+})
+
+test('a watch that has had no changes for longer than the node keeps them gets the next one', async () => {
+  const stream = await watch('watch?prefix=quiet')
+  expect(await hasBegun(stream)).toBe(true)
+  for (let count = 0; count < 20; count += 1) await post('set', { key: 'busy', value: 'x'.repeat(1_000_000) })
+  const operations = ['busy', 'quiet1', 'quiet2'].map((key) => ({ op: 'set', key, value: '1' }))
+  await post('batch', { operations })
+  await eventually('it has the changes', () => stream.text.includes('quiet2') || stream.ended || undefined)
+  expect(stream.text.match(/"key":"\w+"/g)).toEqual(['"key":"quiet1"', '"key":"quiet2"'])
 })
 
 test('a watch since a revision that does not exist yet is refused', async () => {
@@ -250,14 +260,16 @@ test('a watcher that stops reading is ended with 4410 once changes that it has n
 }, 30_000)
 
 test('when ten keys hold every slot of a node, another key still gets its fair share', async () => {
-  const greedy = await Promise.all(Array.from({ length: 10 }, (_, at) => node.createKey(`greedy${at}`)))
+  const full = await HttpNode.start({ config: 'limits: { connectionsMax: 1250 }' })
+  const port = full.port('public')
+  const greedy = await Promise.all(Array.from({ length: 10 }, (_, at) => full.createKey(`greedy${at}`)))
   const watchesOf = (key: string, count: number): Promise<Stream[]> =>
-    Promise.all(Array.from({ length: count }, () => watch('watch', { key })))
+    Promise.all(Array.from({ length: count }, () => watch('watch', { key, port })))
   const held: Stream[] = []
   for (const key of greedy) held.push(...(await watchesOf(key, 100)))
   expect(held.filter(({ status }) => status !== 200)).toEqual([])
 
-  const late = await watchesOf(token, 100)
+  const late = await watchesOf(await full.createKey(), 100)
   const begun = await Promise.all(late.map(hasBegun))
   const admitted = late.filter((_, at) => begun[at])
   expect(admitted.length).toBeGreaterThanOrEqual(90)
@@ -268,6 +280,7 @@ test('when ten keys hold every slot of a node, another key still gets its fair s
   })
   for (const { text } of ended) expect(text).toContain('"code":1013')
   // Everyone now has the same number, so no slot is reassigned.
-  const again = await Promise.all(greedy.map((key) => watch('watch', { key })))
+  const again = await Promise.all(greedy.map((key) => watch('watch', { key, port })))
   expect(await Promise.all(again.map(hasBegun))).toEqual(greedy.map(() => false))
+  await full.stop()
 })

@@ -44,7 +44,7 @@ describe('a file', () => {
       diskBytes: 1024 ** 3,
       memoryBytes: 250 * 1024 ** 2,
       eventsPerDay: 250_000_000,
-      subscribers: 1_000,
+      subscribers: 100_000,
       dataRequestsPerSecond: 250_000,
       eventRequestsPerSecond: 5_000,
     })

@@ -6,6 +6,7 @@ import { NOTIFY_FLAGS, bitOfFlag } from '../../../state/key-events.ts'
 import { textsOf } from '../../protocol/arguments.ts'
 import { globOf } from '../../protocol/glob.ts'
 import type { RedisConnection } from '../../session/connection.ts'
+import { clientsMaxIn } from '../../session/tenants.ts'
 import { acting, family, served } from '../command.ts'
 import { fail, lower, pairsOf, shown } from '../options.ts'
 import { memoryOf } from './info.ts'
@@ -27,7 +28,7 @@ async function parametersOf(connection: RedisConnection): Promise<Map<string, st
       ALL_FLAGS,
       'A',
     ),
-    maxclients: config.limits.connectionsMax,
+    maxclients: clientsMaxIn(connection.deps.services.rooms.redis),
     timeout: 0,
     save: '',
     appendonly: connection.database.space === 'value' ? 'yes' : 'no',

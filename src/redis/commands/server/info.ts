@@ -10,6 +10,7 @@ import { COMPATIBLE_VERSION } from '../../protocol/version.ts'
 import { clientsOf } from '../../session/all-clients.ts'
 import type { Figures } from '../../session/command-stats.ts'
 import type { ConnectionDeps, RedisConnection } from '../../session/connection.ts'
+import { clientsMaxIn } from '../../session/tenants.ts'
 import { routeOf } from '../access.ts'
 import { statisticsIn } from './statistics.ts'
 
@@ -127,7 +128,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   Clients: async ({ deps }, caller, figures) => ({
     blocked_clients: 0,
     ...only(/^\w+_clients$/, await figures()),
-    ...usageFor(caller, { maxclients: deps.config.limits.connectionsMax }),
+    ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.rooms.redis) }),
   }),
   Memory: memoryOf,
   // Clients wait while `loading` is 1.
@@ -138,7 +139,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
     aof_rewrite_in_progress: 0,
   }),
   Stats: async ({ deps }, caller, figures) => ({
-    ...only(/^(total|instantaneous|keyspace)_/, await figures()),
+    ...only(/^(total|instantaneous|keyspace|rejected|client)_/, await figures()),
     ...usageFor(caller, { evicted_keys: deps.reader.usage(caller.entityId).evictions }),
   }),
   Replication: ({ deps }) => ({

@@ -1,15 +1,14 @@
 // Tests the hub with a real state machine. The test controls when connections accept frames.
 import { systemRandom } from '../../../../src/base/random.ts'
-import { SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../../../src/contract/limits.ts'
-import { SUBSCRIBER_QUEUE_BYTES_MAX } from '../../../../src/services/events/subscriber.ts'
+import {
+  SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX,
+  SUBSCRIBER_IN_FLIGHT_BYTES_MAX,
+  SUBSCRIBER_QUEUE_BYTES_MAX,
+} from '../../../../src/contract/limits.ts'
 import type { StreamEnd } from '../../../../src/contract/stream-ends.ts'
 import type { Caller } from '../../../../src/services/core/caller.ts'
 import type { EventFrame } from '../../../../src/services/events/frame.ts'
-import {
-  DELIVERIES_PER_TURN_MAX,
-  EventHub,
-  SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX,
-} from '../../../../src/services/events/hub.ts'
+import { DELIVERIES_PER_TURN_MAX, EventHub } from '../../../../src/services/events/hub.ts'
 import type { EventSink, EventSubscriber } from '../../../../src/services/events/subscriber.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
 import { configOf } from '../../../support/nodes/config-of.ts'
@@ -85,6 +84,7 @@ test('a slow subscriber is closed when the number of waiting events exceeds its 
   expect(slow.end).toBeUndefined()
   await publish(node, big)
   expect(slow.end?.code).toBe(1013)
+  expect(node.services.refusals.recent).toMatchObject([{ reason: 'capacity', count: 1 }])
   expect(slow.frames).toHaveLength(1)
   expect(subscriber?.waiting).toEqual({ count: 0, sizeBytes: 0 })
   expect(fast.frames).toHaveLength(12)
@@ -177,6 +177,7 @@ test('if many entities have events, they are delivered over several turns too', 
     random: systemRandom,
     reader: state.reader,
     onEnd: () => {},
+    onLimit: () => {},
     queueCountMax: 10,
   })
   const request = { scope: '', keyUuid: '', filters: [{ topic: 't', pattern: null }], since: null, epoch: 0 }
