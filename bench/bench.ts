@@ -3,6 +3,7 @@ import { measureBacklog } from './backlog.ts'
 import { measureBackup, measureRestore } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
 import { measureCalls } from './calls.ts'
+import { measureClients } from './clients.ts'
 import { compareWith } from './compare.ts'
 import { insiRequests, measureHttp } from './http.ts'
 import { measureCollections } from './queue.ts'
@@ -30,6 +31,8 @@ To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
   --quick          with --compare, fewer and shorter rounds: about two minutes instead of fifteen
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
+  --clients        10,000 clients on one node: memory for each, latency of another tenant, and their return after the leader is killed.
+                   Needs Linux, and ulimit -n 20000. With --only TEXT, only the rows that contain TEXT
   --http           throughput and latency of HTTP on one node and three, compared with a bare server and etcd's gateway
   --connections N  with --http or --compare, connections of the load generator (default 64)
   --collections    the cost of commands on small and large collections
@@ -70,6 +73,7 @@ const options = parseCommandLine(
     restore: { type: 'boolean', default: false },
     blobs: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
+    clients: { type: 'boolean', default: false },
     collections: { type: 'boolean', default: false },
     disk: { type: 'boolean', default: false },
     http: { type: 'boolean', default: false },
@@ -102,6 +106,7 @@ async function main(): Promise<void> {
   if (options.restore) return measureRestore()
   if (options.blobs) return measureBlobs(runCount)
   if (options.calls) return measureCalls()
+  if (options.clients) return measureClients(options.only)
   if (options.memory) return measureMemory(wholeNumber('keys', options.keys, 1_000, HELP), insiRequests, seconds)
   if (options['steady-jobs'] !== undefined)
     return measureSteadyJobs(wholeNumber('steady-jobs', options['steady-jobs'], 1, HELP), options.image)

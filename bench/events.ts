@@ -5,7 +5,6 @@ import { WebSocket } from 'ws'
 import { cpuMs, startInsi, type Target } from './targets.ts'
 
 const FAN_OUTS = [100, 1_000]
-/** A node accepts fewer if `ulimit -n` is below 16,000. */
 const IDLE_COUNT = 3_000
 const MEASURE_MS = 5_000
 const OPENING_AT_ONCE = 50

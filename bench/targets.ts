@@ -19,7 +19,12 @@ export interface Target {
   readonly token: string
   readonly pids: readonly number[]
   /** The Insi nodes, starting with the leader. */
-  readonly nodes?: readonly { readonly url: string; readonly pid: number; readonly redisPort: number }[]
+  readonly nodes?: readonly {
+    readonly url: string
+    readonly privateUrl: string
+    readonly pid: number
+    readonly redisPort: number
+  }[]
   stop(): Promise<void>
 }
 
@@ -168,7 +173,12 @@ export async function startInsi(
     token,
     pids,
     nodes: publicUrls
-      .map((url, at) => ({ url, pid: pids[at] ?? 0, redisPort: redisPorts[at] ?? 0 }))
+      .map((url, at) => ({
+        url,
+        privateUrl: `http://127.0.0.1:${ports[at * 3 + 1]}`,
+        pid: pids[at] ?? 0,
+        redisPort: redisPorts[at] ?? 0,
+      }))
       .toSorted((one, other) => Number(other.url === publicUrls[leader]) - Number(one.url === publicUrls[leader])),
     stop: () => stopAll(children, keep ? null : folder),
   }
