@@ -38,7 +38,7 @@ export interface LeaderRequest<Result> {
   readonly attempt: (attempt: Attempt) => Promise<Result | 'forgotten'>
   /** Whether every possible leader recognizes a repeated request. */
   readonly canRepeat: () => boolean
-  /** Why this node no longer serves requests, or null. Only for requests that cannot be repeated. */
+  /** Why this node no longer serves requests, or null. For a request that can be repeated, only OUTCOME_UNKNOWN. */
   readonly refusal?: () => InsiError | null
   /** No attempt starts after this time. The default is 5 s. */
   readonly totalMs?: number

@@ -2,6 +2,8 @@
 import { Parcels } from '../peers/parcels.ts'
 import type { RedisDeps } from './cluster/deps.ts'
 import { ClusterQuestions } from './cluster/questions.ts'
+import { ABOUT_SENTINEL, SentinelRoles } from './cluster/sentinel-roles.ts'
+import { Stalls } from './cluster/stalls.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
@@ -19,6 +21,7 @@ const [ID_RANGE_COUNT, IDS_PER_RANGE] = [9e6, 1e9]
 export interface RedisService {
   readonly questions: ClusterQuestions
   readonly jobs: JobSender
+  readonly stalls: Stalls
   close(): void
 }
 
@@ -29,19 +32,23 @@ export function createRedisService(
   engine: Engine = new Threads(deps.clock, { reader: deps.reader, msMax: deps.config.limits.commandTimeMs }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
+  const stalls = new Stalls(deps.clock)
   return {
     questions,
-    jobs: new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, parcels: new Parcels(deps) }),
+    stalls,
+    jobs: new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, stalls, parcels: new Parcels(deps) }),
     close: () => engine.close(),
   }
 }
 
 /** For the connections of the listener, and for those of HTTP requests. */
-export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisService): ConnectionDeps {
+export function connectionDepsOf(deps: RedisDeps, { jobs, questions, stalls }: RedisService): ConnectionDeps {
   let lastId = (1 + deps.random.int(ID_RANGE_COUNT)) * IDS_PER_RANGE
   const all: ConnectionDeps = {
     ...deps,
     questions,
+    sentinel: new SentinelRoles(deps, questions),
+    stalls,
     dispatcherOf: (connection) => new Dispatcher(connection, jobs),
     tenants: new Tenants(),
     backlogs: new Backlogs(deps.services.memory),
@@ -49,6 +56,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     nextId: () => (lastId += 1),
   }
   questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
-  questions.answerAboutClients = (question) => answerHere(all, question)
+  questions.answerAboutClients = (question) =>
+    question.about === ABOUT_SENTINEL ? all.sentinel.answer(question.details) : answerHere(all, question)
   return all
 }

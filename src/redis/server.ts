@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import net from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import tls from 'node:tls'
+import { isWildcardHost } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import type { Timer } from '../base/clock.ts'
 import { NetworkList } from '../base/network-list.ts'
@@ -13,6 +14,7 @@ import type { TlsMaterial } from '../tls/tls-material.ts'
 import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
 import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
+import { announce } from './session/sentinel-clients.ts'
 
 const KEEP_ALIVE_MS = 60_000
 /** Sockets beyond the limit that can be open while they are told so. Further ones are closed without a word. */
@@ -56,7 +58,19 @@ export class RedisServer {
       this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'),
     )
     this.#checks = this.#deps.clock.every(SESSION_CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
-    return (this.#server.address() as AddressInfo).port
+    this.#deps.stalls.tick()
+    const { port } = this.#server.address() as AddressInfo
+    this.#deps.sentinel.start({ host: this.#hostForClients(), port }, (change) => {
+      for (const one of this.#connections) if (one.subscriptions.count > 0) void announce(one, change)
+    })
+    return port
+  }
+
+  /** What the other nodes tell Sentinel clients. */
+  #hostForClients(): string {
+    const node = this.#deps.config.nodes[this.#deps.nodeId]
+    const { host } = this.#address
+    return node?.clientDomain ?? (isWildcardHost(host) ? node?.raftAdvertise.host : undefined) ?? host
   }
 
   /** Uses another certificate for new connections. */
@@ -68,6 +82,7 @@ export class RedisServer {
   async stop(): Promise<void> {
     if (!this.#server.listening) return
     this.#checks?.cancel()
+    this.#deps.sentinel.stop()
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     for (const connection of this.#connections) connection.finish()
     const { clock, config } = this.#deps
@@ -92,6 +107,7 @@ export class RedisServer {
     }
     const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
     this.#connections.add(connection)
+    this.#deps.sentinel.onVisit(connection.address)
     socket.once('close', () => this.#connections.delete(connection))
   }
 
@@ -107,6 +123,7 @@ export class RedisServer {
     const isLeaving = services.cluster.isLeaving || services.health.isWorseThanOthers
     const { isLeaderless } = services.health
     this.#deps.tenants.sample()
+    this.#deps.stalls.tick()
     for (const connection of this.#connections) {
       if (isLeaderless) connection.letGo()
       else if (isLeaving) connection.finish()

@@ -1,6 +1,7 @@
 // A job that has only read leaves no receipt, so a later attempt may write. The answer of the earlier one must not count then.
 import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
+import type { Stalls } from '../../src/redis/cluster/stalls.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
 import type { ExecutorDeps } from '../../src/redis/executor/executor.ts'
 import type { JobsRequest } from '../../src/redis/executor/pending-request.ts'
@@ -52,12 +53,13 @@ function depsWith(changes: object) {
 }
 
 /** Sends the job from a follower. The test answers its attempts. */
-function send() {
+function send(submitted = LOCK, hasStalled = false) {
   const attempts: { request: JobsRequest; answer: (response: ServiceResponseTo<'jobs'> | null) => void }[] = []
   const ask = (_address: string, request: JobsRequest) => new Promise((answer) => attempts.push({ request, answer }))
   const { deps, replicator } = depsWith({ leadsSinceMs: null, leaderAddress: 'leader', ask })
   const attempt = (at: number) => eventually(`attempt ${at} is sent`, () => attempts[at])
-  return { outcome: new JobSender(deps).run(LOCK), attempt, replicator }
+  const stalls = { endedWithin: () => hasStalled } as unknown as Stalls
+  return { outcome: new JobSender({ ...deps, stalls }).run(submitted), attempt, replicator }
 }
 
 test('a late answer of an earlier attempt does not count after a later one was sent', async () => {
@@ -69,6 +71,16 @@ test('a late answer of an earlier attempt does not count after a later one was s
   first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '' })
   // The second attempt may have taken the lock.
   second.answer({ type: 'jobs', outcomes: [], isAlone: false, errorCode: 'forgotten' })
+  await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+})
+
+test('a node that was frozen does not repeat the job of a client that has left', async () => {
+  let isWanted = true
+  const { attempt, outcome, replicator } = send({ ...LOCK, isWanted: () => isWanted }, true)
+  await attempt(0)
+  isWanted = false
+  replicator.channel.leadershipEpoch += 1
+
   await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
 })
 

@@ -11,6 +11,7 @@ import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { revealsKey } from '../session/key-notifications.ts'
+import { onSubscribed } from '../session/sentinel-clients.ts'
 import type { SubscriptionKind, Subscriptions } from '../session/subscriptions.ts'
 import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
@@ -98,6 +99,7 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
     out.bytes(bytesOfTopic(topic))
     out.integer(count)
   })
+  if (topics.includes('+slave')) onSubscribed(connection)
 }
 
 /** Without names, all subscriptions of the kind end. */

@@ -6,13 +6,14 @@ import { asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
-import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
+import { LARGE_COMMAND_WAIT_MS_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
+import type { Stalls } from '../cluster/stalls.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
 import { Executor } from './executor.ts'
 import type { ExecutorDeps } from './executor.ts'
@@ -38,6 +39,8 @@ const LANES_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
+type SenderDeps = ExecutorDeps & { readonly stalls: Stalls }
+
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
   isAlone: boolean
@@ -54,7 +57,7 @@ interface Lane {
 type LeaderAnswer = JobsAnswer & Pick<Attempt, 'address'>
 
 export class JobSender {
-  readonly #deps: ExecutorDeps
+  readonly #deps: SenderDeps
   readonly #executor: Executor
   readonly #requests: LeaderRequests
   /** Only contains the lanes that have jobs. */
@@ -64,7 +67,7 @@ export class JobSender {
   #sequence = 0
   #sideLaneCount = 0
 
-  constructor(deps: ExecutorDeps) {
+  constructor(deps: SenderDeps) {
     this.#deps = deps
     this.#executor = new Executor(deps)
     this.#requests = new LeaderRequests(deps.clock, deps.replicator.channel)
@@ -174,29 +177,38 @@ export class JobSender {
   }
 
   /** Rejects the job otherwise. */
-  #isWanted({ caller, done, isWanted }: Waiting): boolean {
-    if (isWanted?.() === false) done.reject(UNWANTED)
+  #isWanted(one: Waiting): boolean {
+    const { caller, done, isWanted } = one
+    if (this.#hasLeftInStall(one) || isWanted?.() === false) done.reject(UNWANTED)
     else if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
       done.reject(insiError('AUTHENTICATION_FAILED'))
     else return true
     return false
   }
 
+  /** Such a client may have written newer values on another node. */
+  #hasLeftInStall({ checkClient, isWanted }: Submitted): boolean {
+    if (!this.#deps.stalls.endedWithin(2 * WAITING_MS_MAX)) return false
+    checkClient?.()
+    return isWanted?.() === false
+  }
+
   /** Those of the first jobs. */
   async #outcomesOf(lane: Lane, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
-    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) => this.#fetchAnswer(request))
+    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) => this.#fetchAnswer(request, taken))
     for (const one of taken) one.isAlone ||= isAlone
     return outcomes
   }
 
   async #fetchAnswer(
     request: JobsRequest,
+    taken: readonly Submitted[],
   ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[] }> {
     const { parcels } = this.#deps
     for (let count = 1; count <= FETCHES_MAX; count += 1) {
       const answer = await (count === 1
-        ? this.#askLeader(request)
-        : this.#askLeader({ ...request, isRepeated: true }).catch(() => null))
+        ? this.#askLeader(request, taken)
+        : this.#askLeader({ ...request, isRepeated: true }, taken).catch(() => null))
       if (answer === null) break
       const outcomes = answer.outcomes.map(outcomeOf)
       const [first] = outcomes
@@ -209,7 +221,7 @@ export class JobSender {
     throw insiError('OUTCOME_UNKNOWN')
   }
 
-  #askLeader(first: JobsRequest): Promise<LeaderAnswer> {
+  #askLeader(first: JobsRequest, taken: readonly Submitted[]): Promise<LeaderAnswer> {
     let attemptCount = 0
     const attempt = async (one: Attempt): Promise<LeaderAnswer | 'forgotten'> => {
       const count = (attemptCount += 1)
@@ -220,6 +232,7 @@ export class JobSender {
     return this.#requests.run<LeaderAnswer>({
       totalMs: LARGE_COMMAND_WAIT_MS_MAX,
       canRepeat: () => true,
+      refusal: () => (taken.some((one) => this.#hasLeftInStall(one)) ? insiError('OUTCOME_UNKNOWN') : null),
       attempt,
     })
   }

@@ -15,6 +15,9 @@ import type { LimitKey } from '../../services/observe/limit-list.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ClusterQuestions } from '../cluster/questions.ts'
+import type { SentinelRoles } from '../cluster/sentinel-roles.ts'
+import { AFTER_STALL_MS } from '../cluster/stalls.ts'
+import type { Stalls } from '../cluster/stalls.ts'
 import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, failureOf, tooMuchToCopy } from '../protocol/errors.ts'
 import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -55,6 +58,8 @@ export interface Dispatching {
 /** What the connections of a node share. */
 export interface ConnectionDeps extends RedisDeps {
   readonly questions: ClusterQuestions
+  readonly sentinel: SentinelRoles
+  readonly stalls: Stalls
   readonly dispatcherOf: (connection: RedisConnection) => Dispatching
   readonly tenants: Tenants<RedisConnection>
   readonly backlogs: Backlogs
@@ -416,6 +421,7 @@ export class RedisConnection {
       while (!this.#socket.destroyed && !this.#hasQuit) {
         const request = this.#take()
         if (request !== undefined) {
+          if (this.deps.stalls.endedWithin(AFTER_STALL_MS) && (await this.#hasLeftMeanwhile())) break
           this.isInPipeline = answerCount > 0
           await this.#answer(request)
           if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
@@ -448,6 +454,14 @@ export class RedisConnection {
       if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
       if (this.#socket.isPaused()) this.#socket.resume()
     }
+  }
+
+  /** The end of the connection is read after the commands that were sent before it. */
+  async #hasLeftMeanwhile(): Promise<boolean> {
+    await delay(this.deps.clock, AFTER_STALL_MS)
+    await this.nextTurn()
+    this.closeIfAbandoned()
+    return this.isClosed
   }
 
   #take(): ReceivedCommand | undefined {

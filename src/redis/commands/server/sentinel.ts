@@ -1,45 +1,63 @@
-// What Sentinel clients ask. Each node that can serve commands names itself, so they move on to another node when theirs fails.
+// What Sentinel clients ask. Every node is a sentinel, and either the master or a replica.
+import { formatAddress } from '../../../base/address.ts'
 import { insiError } from '../../../contract/errors.ts'
+import type { SentinelNode } from '../../cluster/sentinel-roles.ts'
 import type { ReplyWriter } from '../../protocol/reply-writer.ts'
+import { MASTER_NAMES, askedNames, masterFor, nodesFor } from '../../session/sentinel-clients.ts'
 import { family, served } from '../command.ts'
 import type { Command } from '../command.ts'
 
-/** Any name works, but some clients look for theirs in a list. */
-const NAMES = ['insi', 'mymaster']
+const NAME_BYTES_MAX = 256
 
-const asking = (
-  arity: number,
-  reply: (out: ReplyWriter, own: [host: string, port: string], name: string) => void,
-): Command =>
-  served(arity, ({ deps, localAddress, out }, [, , name]) => {
-    if (deps.services.cluster.isLeaving || deps.services.health.isWorseThanOthers)
-      throw insiError('OVERLOADED', 'This node is not ready')
-    reply(
-      out,
-      [deps.config.nodes[deps.nodeId]?.clientDomain ?? localAddress.host, String(localAddress.port)],
-      String(name),
-    )
+interface Roles {
+  readonly name: string
+  readonly master: SentinelNode
+  /** The first one is this node. */
+  readonly nodes: readonly SentinelNode[]
+}
+
+const asking = (arity: number, reply: (out: ReplyWriter, roles: Roles) => void): Command =>
+  served(arity, async (connection, [, , asked]) => {
+    const { cluster, health } = connection.deps.services
+    if (cluster.isLeaving || health.isWorseThanOthers) throw insiError('OVERLOADED', 'This node is not ready')
+    const name = asked?.toString('utf8', 0, NAME_BYTES_MAX) ?? ''
+    if (name !== '') askedNames.set(connection, name)
+    const master = await masterFor(connection)
+    reply(connection.out, { name, master, nodes: nodesFor(connection) })
   })
 
-const NONE = asking(3, (out) => out.array(0))
+const REPLICAS = asking(3, (out, { master, nodes }) => {
+  const replicas = nodes.filter(({ id }) => id !== master.id)
+  const link = { 'master-link-status': 'ok', 'master-host': master.host, 'master-port': master.port }
+  out.array(replicas.length)
+  for (const node of replicas) describe(out, node, { flags: 'slave', ...link, 'slave-priority': 100 })
+})
 
 export const SENTINEL: Command = {
   ...family({
-    'GET-MASTER-ADDR-BY-NAME': asking(3, (out, own) => out.list(own)),
-    MASTER: asking(3, describe),
-    MASTERS: asking(2, (out, own) => {
-      out.array(NAMES.length)
-      for (const name of NAMES) describe(out, own, name)
+    'GET-MASTER-ADDR-BY-NAME': asking(3, (out, { master }) => out.list([master.host, String(master.port)])),
+    MASTER: asking(3, describeMaster),
+    MASTERS: asking(2, (out, roles) => {
+      out.array(MASTER_NAMES.length)
+      for (const name of MASTER_NAMES) describeMaster(out, { ...roles, name })
     }),
-    REPLICAS: NONE,
-    SLAVES: NONE,
-    SENTINELS: NONE,
+    REPLICAS,
+    SLAVES: REPLICAS,
+    SENTINELS: asking(3, (out, { nodes: [, ...others] }) => {
+      out.array(others.length)
+      for (const node of others) describe(out, node, { flags: 'sentinel' })
+    }),
   }),
   flags: ['not-over-http'],
 }
 
-function describe(out: ReplyWriter, [ip, port]: readonly string[], name: string): void {
-  const facts = Object.entries({ name, ip, port, flags: 'master', 'num-slaves': '0', 'num-other-sentinels': '0' })
+function describeMaster(out: ReplyWriter, { master, name, nodes }: Roles): void {
+  const otherCount = nodes.length - 1
+  describe(out, master, { name, flags: 'master', 'num-slaves': otherCount, 'num-other-sentinels': otherCount })
+}
+
+function describe(out: ReplyWriter, node: SentinelNode, more: Readonly<Record<string, number | string>>): void {
+  const facts = Object.entries({ name: formatAddress(node), ip: node.host, port: node.port, runid: node.id, ...more })
   out.map(facts.length)
-  for (const text of facts.flat()) out.bytes(text)
+  for (const text of facts.flat()) out.bytes(String(text))
 }

@@ -1,0 +1,178 @@
+// Which nodes serve Redis clients, and which of them Sentinel clients are sent to. Every node serves every command, so a role is only
+// advice: no data is at risk if the nodes disagree.
+import type { Address } from '../../base/address.ts'
+import { delay } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import { boolean, integer, listOf, nullable, object, string } from '../../contract/shape.ts'
+import type { Shape, ValueOf } from '../../contract/shape.ts'
+import type { RedisDeps } from './deps.ts'
+import type { ClusterQuestions } from './questions.ts'
+
+/** Earlier releases answer questions about this with null, so they get no role. */
+export const ABOUT_SENTINEL = 'sentinel'
+
+const LOOK_INTERVAL_MS = 500
+/** A node is gone when it has not answered twice. */
+const REPORT_WAIT_MS = 1_500
+/** A client waits for this answer. */
+const VISIT_WAIT_MS = 250
+const ADDRESSES_MAX = 40_000
+/** How long a client can take for its first connection to a node. */
+const TRIAL_MS = 2_000
+
+const REPORT = object({
+  id: string(),
+  host: string(),
+  port: integer(),
+  master: nullable(string()),
+  partners: listOf(string()),
+})
+type Report = ValueOf<typeof REPORT>
+
+export interface SentinelNode extends Address {
+  readonly id: string
+}
+
+export interface RoleChange {
+  readonly gone: readonly SentinelNode[]
+  readonly added: readonly SentinelNode[]
+  /** The nodes that were named as partners, and that their clients should leave. */
+  readonly formerPartners: readonly SentinelNode[]
+}
+
+export class SentinelRoles {
+  /** Those that are ready, in the order of their IDs. */
+  nodes: readonly SentinelNode[] = []
+  /** The same on all nodes. It only changes when it is gone, because a switch interrupts commands. */
+  master: SentinelNode | undefined
+  /** Another node than this one, for clients that cannot do without the node that they ask. */
+  partner: SentinelNode | undefined
+  readonly #deps: RedisDeps
+  readonly #questions: ClusterQuestions
+  /** The nodes that were named as partners. The nodes tell each other, so that this outlasts a restart. */
+  readonly #named = new Set<string>()
+  /** The addresses from which clients have connected to this node. */
+  readonly #visitors = new RecentMap<string, true>(ADDRESSES_MAX)
+  /** Both by the ID of another node and the address of a client. */
+  readonly #visits = new RecentMap<string, Promise<boolean | undefined>>(ADDRESSES_MAX)
+  readonly #trialsSinceMs = new RecentMap<string, number>(ADDRESSES_MAX)
+  #peerAddresses = new Map<string, string>()
+  /** Null unless this node listens. */
+  #own: Address | null = null
+  #timer: Timer | undefined
+
+  constructor(deps: RedisDeps, questions: ClusterQuestions) {
+    this.#deps = deps
+    this.#questions = questions
+  }
+
+  start(own: Address, onChange: (change: RoleChange) => void): void {
+    this.#own = own
+    let isLooking = false
+    const look = async (): Promise<void> => {
+      if (isLooking) return
+      isLooking = true
+      const change = await this.#look()
+      isLooking = false
+      if (change !== null && this.#own !== null) onChange(change)
+    }
+    this.#timer = this.#deps.clock.every(LOOK_INTERVAL_MS, () => void look(), { unref: true })
+  }
+
+  stop(): void {
+    this.#own = null
+    this.#timer?.cancel()
+  }
+
+  onVisit(clientAddress: string): void {
+    this.#visitors.set(clientAddress, true)
+  }
+
+  onNamedAsPartner(id: string): void {
+    this.#named.add(id)
+  }
+
+  /**
+   * Whether a client can be sent to another node. Behind a tunnel or a firewall, it may only reach this one. So its address must have
+   * connected to the other node before, unless it `asksAgain` when that fails.
+   */
+  async canReach(clientAddress: string, { id }: SentinelNode, asksAgain: boolean): Promise<boolean> {
+    const key = `${id} ${clientAddress}`
+    const asked =
+      this.#visits.get(key) ?? this.#ask(this.#peerAddresses.get(id) ?? '', { clientAddress }, boolean(), VISIT_WAIT_MS)
+    this.#visits.set(key, asked)
+    const hasVisited = await asked
+    if (hasVisited === true) return true
+    this.#visits.delete(key)
+    if (hasVisited === undefined || !asksAgain) return false
+    const nowMs = this.#deps.clock.monotonicMs()
+    const sinceMs = this.#trialsSinceMs.get(key) ?? nowMs
+    this.#trialsSinceMs.set(key, sinceMs)
+    return nowMs - sinceMs < TRIAL_MS
+  }
+
+  /** To the question of another node. */
+  answer(details: object): Report | boolean | null {
+    if (!('clientAddress' in details)) return this.#report()
+    return this.#visitors.get(String(details.clientAddress)) === true
+  }
+
+  #report(): Report | null {
+    const { nodeId: id, services } = this.#deps
+    const { cluster, health } = services
+    if (this.#own === null || cluster.isLeaving || health.isWorseThanOthers || !health.started()) return null
+    return { id, ...this.#own, master: this.master?.id ?? null, partners: [...this.#named].filter((one) => one !== id) }
+  }
+
+  #ask<Answer>(address: string, details: object, shape: Shape<Answer>, waitMs: number): Promise<Answer | undefined> {
+    return this.#questions.ask(address, { about: ABOUT_SENTINEL, entityId: 0, details }, shape, waitMs)
+  }
+
+  /** Of the nodes that are ready, with the addresses on which peers reach them. */
+  async #reports(): Promise<(Report & { readonly address: string })[]> {
+    const addresses = this.#deps.replicator.channel.otherAddresses()
+    const others = await Promise.all(addresses.map((one) => this.#ask(one, {}, REPORT, REPORT_WAIT_MS)))
+    return [...others, this.#report()]
+      .flatMap((report, at) => (report ? { ...report, address: addresses[at] ?? '' } : []))
+      .sort((left, right) => (left.id < right.id ? -1 : 1))
+  }
+
+  /** Null if the same nodes are ready as before. */
+  async #look(): Promise<RoleChange | null> {
+    const { clock, nodeId, replicator } = this.#deps
+    const startMs = clock.monotonicMs()
+    let reports = await this.#reports()
+    const isSame = reports.length === this.nodes.length && without(reports, this.nodes).length === 0
+    if (!isSame) {
+      // A silent node may wake up. Its clients only leave when it would no longer retry their writes.
+      const tookMs = clock.monotonicMs() - startMs
+      if (tookMs > REPORT_WAIT_MS / 2) await delay(clock, Math.max(0, WAITING_MS_MAX - tookMs))
+      // To a node that is cut off or was frozen, all others seem to be gone. It must not call their clients to itself.
+      try {
+        await replicator.readBarrier()
+      } catch {
+        return null
+      }
+      reports = await this.#reports()
+    }
+    const [before, partnerBefore] = [this.nodes, this.partner]
+    const ready = (id: string | null | undefined) => reports.find((one) => one.id === id)
+    const leader = ready(replicator.status().leader?.nodeId)
+    this.nodes = reports
+    this.#peerAddresses = new Map(reports.map(({ address, id }) => [id, address]))
+    this.master = ready(leader?.master) ?? leader ?? reports[0]
+    this.partner = [ready(this.partner?.id), this.master, ...reports].find((one) => one && one.id !== nodeId)
+    for (const id of reports.flatMap(({ partners }) => partners)) if (id !== nodeId && ready(id)) this.#named.add(id)
+    if (isSame) return null
+    const gone = without(before, reports)
+    // This node has stood in for a partner that it did not have.
+    const own = this.partner?.id === partnerBefore?.id ? [] : reports.filter(({ id }) => id === nodeId)
+    const formerPartners = [...gone, ...own].filter(({ id }) => this.#named.delete(id))
+    return { gone, added: without(reports, before), formerPartners }
+  }
+}
+
+const without = (nodes: readonly SentinelNode[], others: readonly SentinelNode[]): SentinelNode[] =>
+  nodes.filter(({ id }) => !others.some((other) => other.id === id))

@@ -1,0 +1,114 @@
+// To Sentinel clients, three nodes are a master, two replicas and three sentinels. test/queues/sentinel.test.ts runs real clients.
+import { connect as connectSocket } from 'node:net'
+import { RedisClient } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
+
+let cluster: ProcessCluster
+let key: string
+let ports: string[]
+beforeAll(async () => {
+  cluster = await ProcessCluster.running(3, { hasRedis: true, avoidsDisk: true })
+  key = await cluster.createKey()
+  ports = cluster.layout.nodes.map(({ redisPort }) => String(redisPort))
+  await eventually('all nodes know each other', async () => {
+    const lists = await Promise.all(ports.map(async (port) => listed(await connect(port), 'SENTINELS')))
+    return lists.every((one) => one.length === 2) || undefined
+  })
+})
+afterAll(() => cluster.destroy())
+
+async function connect(port: string, { library = 'any', localAddress = '127.0.0.1' } = {}): Promise<RedisClient> {
+  const client = new RedisClient(connectSocket({ host: '127.0.0.1', port: Number(port), localAddress }))
+  await client.line(`HELLO 3 AUTH default ${key}`)
+  expect(await client.line(`CLIENT SETINFO LIB-NAME ${library}`)).toBe('OK')
+  return client
+}
+const masterOf = async (client: RedisClient, name = 'insi'): Promise<string> =>
+  ((await client.line(`SENTINEL GET-MASTER-ADDR-BY-NAME ${name}`)) as string[])[1]!
+const listed = async (client: RedisClient, what: string): Promise<string[]> =>
+  ((await client.line(`SENTINEL ${what} insi`)) as Map<string, string>[]).map((one) => one.get('port')!).sort()
+const except = (...left: readonly string[]): string[] => ports.filter((one) => !left.includes(one)).sort()
+const messagesOf = ({ pushes }: RedisClient): string[] =>
+  (pushes as string[][]).filter(([kind]) => kind?.endsWith('message')).map((one) => one.slice(-2).join(' '))
+
+const agreedMaster = (among = ports): Promise<string> =>
+  eventually('the nodes name the same master', async () => {
+    const named = await Promise.all(among.map(async (port) => masterOf(await connect(port))))
+    return new Set(named).size === 1 ? named[0] : undefined
+  })
+
+async function subscriber(port: string, line: string, library = 'any', name?: string): Promise<RedisClient> {
+  const client = await connect(port, { library })
+  if (name !== undefined) await masterOf(client, name)
+  client.socket.write(`${line}\r\n`)
+  await eventually('it has subscribed', () => client.pushes[0])
+  return client
+}
+
+test('each node names the same master, the replicas and the other sentinels', async () => {
+  const master = await agreedMaster()
+
+  for (const port of ports) {
+    const client = await connect(port)
+    expect(await listed(client, 'REPLICAS')).toEqual(except(master))
+    expect(await listed(client, 'SENTINELS')).toEqual(except(port))
+  }
+})
+
+test('a client that has only ever reached one node stays there', async () => {
+  const [port = ''] = except(await agreedMaster())
+  const from = { localAddress: '127.0.0.2' }
+
+  expect(await masterOf(await connect(port, from))).toBe(port)
+  expect(await masterOf(await connect(port, { ...from, library: 'Lettuce' }))).toBe(port)
+  // It tries another node, and asks again if that fails.
+  const retrying = await connect(port, { ...from, library: 'node-redis' })
+  await eventually('it is sent to another node', async () => (await masterOf(retrying)) !== port || undefined)
+  await eventually('it is told to stay', async () => (await masterOf(retrying)) === port || undefined)
+})
+
+test('subscribers are told to switch when the master is frozen, and it drops the commands of clients that have left', async () => {
+  const master = await agreedMaster()
+  const [port = ''] = except(master)
+  const clients = await Promise.all([
+    subscriber(port, 'SUBSCRIBE +switch-master', 'jedis', 'shop'),
+    subscriber(port, 'PSUBSCRIBE [-+]sdown', 'node-redis'),
+    subscriber(port, 'PSUBSCRIBE *'),
+    // No such client was sent to the master, so it could only be the node that they ask.
+    subscriber(port, 'SUBSCRIBE +switch-master', 'ioredis'),
+  ])
+  const [jedis, nodeRedis, application, ioredis] = clients
+  const frozen = cluster.process(cluster.nodeIds[ports.indexOf(master)]!)
+  const leaving = await connect(master)
+  frozen?.kill('SIGSTOP')
+  void leaving.line('SET price old')
+
+  await eventually('the messages have arrived', () => messagesOf(jedis)[0] && messagesOf(nodeRedis)[0])
+  await Promise.all(clients.map((one) => one.line('PING')))
+  expect(messagesOf(jedis)[0]).toMatch(
+    new RegExp(`^\\+switch-master shop 127.0.0.1 ${master} 127.0.0.1 (${except(master).join('|')})$`),
+  )
+  expect(messagesOf(nodeRedis)[0]).toContain(`+sdown slave 127.0.0.1:${master} 127.0.0.1 ${master} @ insi `)
+  expect([...messagesOf(application), ...messagesOf(ioredis)]).toEqual([])
+  expect(await listed(jedis, 'SENTINELS')).toEqual(except(master, port))
+  leaving.close()
+  expect(await jedis.line('SET price new')).toBe('OK')
+  frozen?.kill('SIGCONT')
+  await eventually('the node is listed again', async () => (await listed(jedis, 'SENTINELS'))[1])
+  const back = await connect(master)
+  expect(await back.line('SET later 1')).toBe('OK')
+  expect(await back.line('GET price')).toBe('new')
+})
+
+test('ioredis is sent to another node than the one that it asks, and told when that is killed', async () => {
+  const port = await agreedMaster()
+  const client = await subscriber(port, 'SUBSCRIBE +switch-master', 'ioredis')
+  const other = () =>
+    eventually('another node is named', () => masterOf(client).then((one) => (one === port ? undefined : one)))
+  const partner = await other()
+  await cluster.kill(cluster.nodeIds[ports.indexOf(partner)]!)
+
+  await eventually('it is told', () => messagesOf(client).find((one) => one.includes(`insi 127.0.0.1 ${partner} `)))
+  expect([await other()]).toEqual(except(port, partner))
+})
