@@ -1,10 +1,12 @@
-// Runs job queues on three nodes. Needs python3, go and sidekiq.
+// Runs job queues on three nodes. Needs python3, sidekiq and, for all cases, go, java and mvn.
 import base from '../../jest.config.js'
 
 export default {
   ...base,
   rootDir: '../..',
   testMatch: ['<rootDir>/test/queues/**/*.test.ts'],
+  // Only `.ci/run --all` has time for these, and sets ALL_CASES.
+  testPathIgnorePatterns: process.env.ALL_CASES === undefined ? ['sentinel.test.ts'] : [],
   globalSetup: '<rootDir>/test/support/bundle-programs.ts',
   // The first tests also wait for the workers to start.
   testTimeout: 180_000,

@@ -1,11 +1,9 @@
 // Applications continue by themselves after a full quota and after outages. For longer ones, set OUTAGE_SECONDS.
-import { execFileSync } from 'node:child_process'
-import path from 'node:path'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import type { ExampleProgram } from '../support/examples/example-program.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
-import { HAS_ALL_CASES, sampled } from '../support/run-count.ts'
+import { sampled } from '../support/run-count.ts'
 import { fileOf, programsIn } from './programs.ts'
 
 const OUTAGE_MS = 1_000 * Number(process.env['OUTAGE_SECONDS'] ?? 0)
@@ -127,36 +125,3 @@ describe('BullMQ, Celery and Sidekiq', () => {
     2 * TIMEOUT_MS,
   )
 })
-
-if (HAS_ALL_CASES) {
-  test(
-    'Sentinel clients find another node when theirs is killed or cut off',
-    async () => {
-      const goClient = path.join(cluster.layout.home, 'client')
-      execFileSync('go', ['build', '-buildvcs=false', '-o', goClient], { cwd: fileOf('sentinel'), stdio: 'pipe' })
-      const words = [
-        await cluster.createKey('sentinel'),
-        ...cluster.layout.nodes.map(({ redisPort }) => String(redisPort)),
-      ]
-      await using ioredis = start('', 'node', fileOf('sentinel/client.ts'), ...words)
-      await using python = start('', 'python3', fileOf('sentinel/client.py'), ...words)
-      await using go = start('', goClient, ...words)
-      const clients = [ioredis, python, go]
-      const nodeOf = ({ output }: ExampleProgram): string => [...output.matchAll(/insi_node:(\w+)/g)].at(-1)?.[1] ?? ''
-      const leave = (nodeId: string) =>
-        Promise.all(clients.map((one) => until('a client uses another node', one, () => nodeOf(one) !== nodeId)))
-      await leave('')
-      for (const isKilled of [true, false]) {
-        for (const nodeId of new Set(clients.map(nodeOf))) {
-          if (isKilled) await cluster.kill(nodeId)
-          else toggleNetwork(nodeId)
-          await leave(nodeId)
-          if (isKilled) cluster.start(nodeId)
-          else toggleNetwork(nodeId)
-          await cluster.ready()
-        }
-      }
-    },
-    4 * TIMEOUT_MS,
-  )
-}

@@ -1,4 +1,4 @@
-// Writes through a Sentinel client, and prints the node that has answered. Its arguments are the API key and the ports.
+// Counts through a Sentinel client. See sentinel.test.ts.
 package main
 
 import (
@@ -13,14 +13,16 @@ import (
 func main() {
 	key, nodes := os.Args[1], []string{}
 	for _, port := range os.Args[2:] {
-		nodes = append(nodes, "127.0.0.1:"+port)
+		nodes = append(nodes, "localhost:"+port)
 	}
 	db := redis.NewFailoverClient(&redis.FailoverOptions{SentinelAddrs: nodes, MasterName: "insi", Password: key, SentinelPassword: key})
-	for ctx := context.Background(); ; time.Sleep(100 * time.Millisecond) {
-		if err := db.Incr(ctx, "go").Err(); err != nil {
-			fmt.Println(err)
+	for ctx := context.Background(); ; time.Sleep(200 * time.Millisecond) {
+		if wrote, err := db.Incr(ctx, "go-redis").Result(); err != nil {
+			fmt.Println("go-redis:", err)
+		} else if read, err := db.Get(ctx, "go-redis").Result(); err != nil {
+			fmt.Println("go-redis:", err)
 		} else {
-			fmt.Println(db.Info(ctx, "server").Val())
+			fmt.Printf("go-redis wrote %d read %s;\n", wrote, read)
 		}
 	}
 }

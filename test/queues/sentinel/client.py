@@ -1,16 +1,16 @@
-# Writes through a Sentinel client, and prints the node that has answered. Its arguments are the API key and the ports.
+# Counts through a Sentinel client, and reads from replicas. See sentinel.test.ts.
 import sys
 import time
 
 import redis
 
 key, *ports = sys.argv[1:]
-nodes = [("127.0.0.1", int(port)) for port in ports]
-db = redis.Sentinel(nodes, sentinel_kwargs={"password": key}, password=key).master_for("insi")
+nodes = [("localhost", int(port)) for port in ports]
+sentinel = redis.Sentinel(nodes, sentinel_kwargs={"password": key}, password=key)
+master, replica = sentinel.master_for("insi"), sentinel.slave_for("insi")
 while True:
     try:
-        db.incr("python")
-        print(f"insi_node:{db.info('server')['insi_node']}", flush=True)
+        print(f"redis-py wrote {master.incr('redis-py')} read {int(replica.get('redis-py') or 0)};", flush=True)
     except (redis.ConnectionError, redis.TimeoutError) as error:
-        print(error, flush=True)
-    time.sleep(0.1)
+        print("redis-py:", error, flush=True)
+    time.sleep(0.2)

@@ -1,16 +1,47 @@
-// Writes through a Sentinel client, and prints the node that has answered. Its arguments are the API key and the ports.
+// Counts through Sentinel clients. See sentinel.test.ts.
 import { Redis } from 'ioredis'
+import { createSentinel } from 'redis'
 import { delay, systemClock } from '../../../src/base/clock.ts'
 
 const [password = '', ...ports] = process.argv.slice(2)
-const sentinels = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }))
-const redis = new Redis({ sentinels, name: 'insi', password, sentinelPassword: password })
-for (;;) {
-  process.stdout.write(
-    await redis
-      .incr('js')
-      .then(() => redis.info('server'))
-      .catch(String),
-  )
-  await delay(systemClock, 100)
+const all = ports.map((port) => ({ host: 'localhost', port: Number(port) }))
+const print = (line: string): void => void process.stdout.write(`${line}\n`)
+
+interface Client {
+  incr(key: string): Promise<unknown>
+  get(key: string): Promise<unknown>
 }
+
+async function count(name: string, client: Client): Promise<void> {
+  for (;;) {
+    try {
+      print(`${name} wrote ${String(await client.incr(name))} read ${String(await client.get(name))};`)
+    } catch (error) {
+      print(`${name}: ${String(error)}`)
+    }
+    await delay(systemClock, 200)
+  }
+}
+
+const ioredis = (sentinels: typeof all, failoverDetector = false) =>
+  new Redis({ sentinels, name: 'insi', password, sentinelPassword: password, failoverDetector }).on('error', (error) =>
+    print(`ioredis: ${String(error)}`),
+  )
+
+const nodeRedis = (sentinelRootNodes: typeof all) =>
+  createSentinel({
+    name: 'insi',
+    sentinelRootNodes,
+    nodeClientOptions: { password },
+    sentinelClientOptions: { password },
+  })
+    .on('error', (error) => print(`node-redis: ${String(error)}`))
+    .connect()
+
+await Promise.all([
+  count('ioredis', ioredis(all)),
+  count('ioredis-one-address', ioredis(all.slice(0, 1))),
+  count('ioredis-failoverDetector', ioredis(all, true)),
+  count('node-redis', await nodeRedis(all)),
+  count('node-redis-one-address', await nodeRedis(all.slice(0, 1))),
+])
