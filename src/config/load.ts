@@ -13,6 +13,7 @@ import { ConfigError } from './faults.ts'
 import type { Fault } from './faults.ts'
 import { readFileValues } from './file-values.ts'
 import type { RawConfig } from './file-values.ts'
+import { oddCharactersIn } from './odd-characters.ts'
 import { SECRET_VARIABLES, applyEnvironment, applySettings, replaceFormerOptions } from './overrides.ts'
 import type { Environment, Setting } from './overrides.ts'
 import type { ClusterFile } from './schema.ts'
@@ -81,7 +82,13 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   const { nodeId, oneMachine = false } = options
   checkDraft(draft, { nodeId, oneMachine, hasCluster: isExisting }, faults, warnings)
   checkKeyStrength(draft, keys, faults, warnings)
-  if (faults.length > 0) throw new ConfigError(options.path, faults)
+  const odd = oddCharactersIn(text, faults)
+  if (faults.length > 0) throw new ConfigError(options.path, [...odd, ...faults])
+  for (const { location, message } of odd) {
+    // It may be part of a secret, which must not change.
+    const [finding] = message.split('. ')
+    warnings.push(`${options.path}:${location.line}:${location.column}: ${finding}. It is part of the value`)
+  }
   const config = configOf(
     { ...draft.values, nodes: draft.nodes } as ClusterFile,
     declaredEntitiesOf(draft, keys),
