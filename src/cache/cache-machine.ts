@@ -22,7 +22,7 @@ import { NOTICE_PREFIX, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '..
 import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
-import { decodeRecord } from '../storage/record.ts'
+import { decodeRecord, recordRevision } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 import { holdIn } from './mixed/hold.ts'
 import type { Hold } from './mixed/hold.ts'
@@ -182,9 +182,12 @@ export class CacheMachine extends StateMachine {
     return this.exclusively(async () => {
       const { store, tables } = this.loaded
       const changes = new ChangeCollector(this.listener)
+      const replacedRevisions: number[] = []
       for (const { key, type } of ops) {
         if (key[0] !== PREFIXES.cache || isPage(key)) continue
-        const isNew = store.get(key) === undefined
+        const replaced = store.get(key)
+        const isNew = replaced === undefined
+        replacedRevisions.push(isNew ? 0 : recordRevision(replaced))
         if (isNew === (type === 'put')) tables.cacheCount.add(isNew ? 1 : -1)
       }
       const written = store.batch(ops, { sync: false })
@@ -197,7 +200,7 @@ export class CacheMachine extends StateMachine {
         const lock = key[0] === PREFIXES.lock ? tables.locks.get(entityIdOfKey(key)) : null
         if (key[0] === NOTICE_PREFIX) changes.add(noticeIn(key))
         else if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
-        else if (!isPage(key)) changed.push(this.#noteAbsorbed(op))
+        else if (!isPage(key)) changed.push(this.#noteAbsorbed(op, replacedRevisions[changed.length]))
         if (lock !== null && tables.locks.get(entityIdOfKey(key)).splitRevision > lock.splitRevision)
           changes.add({ type: 'split', entityId: entityIdOfKey(key) })
       }
@@ -207,16 +210,16 @@ export class CacheMachine extends StateMachine {
     })
   }
 
-  #noteAbsorbed(op: WriteOp): WriteChange {
+  #noteAbsorbed(op: WriteOp, replacedRevision?: number): WriteChange {
     const storeKey = op.key as Buffer
     const [entityId, text] = [entityIdOfKey(storeKey), latin1Of(storeKey)]
     if (op.type === 'del') {
       this.#parts.useOrder.remove(entityId, text)
-      return writeChangeOf(storeKey, op.revision ?? 0, null)
+      return writeChangeOf(storeKey, op.revision ?? 0, null, replacedRevision)
     }
     const record = decodeRecord(storeKey, op.value as Buffer)
     this.#parts.useOrder.note(entityId, text, mayBeQueue(record))
-    return writeChangeOf(storeKey, record.revision, record)
+    return writeChangeOf(storeKey, record.revision, record, replacedRevision)
   }
 
   /** Replaces everything with what `fill` adds, and continues after `point`. Returns false and changes nothing if `fill` returns false. */

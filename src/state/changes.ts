@@ -23,6 +23,8 @@ export type Change =
       readonly key: Buffer
       /** Log index of the write. Keys written together have the same revision. */
       readonly revision: number
+      /** 0 if there was no record. A copy of the cache can skip the writes between that and `revision`. */
+      readonly replacedRevision?: number
       /** Null if the key was deleted, expired or evicted. Empty for a collection. */
       readonly value: Uint8Array | null
       readonly expiresAtMs: number
@@ -76,6 +78,7 @@ export function writeChangeOf(
   storeKey: Buffer,
   revision: number,
   record: { readonly payload: Uint8Array; readonly expiresAtMs: number; readonly isCollection: boolean } | null,
+  replacedRevision = 0,
 ): WriteChange {
   const change: WriteChange = {
     type: 'write',
@@ -83,6 +86,7 @@ export function writeChangeOf(
     space: storeKey[0] === PREFIXES.cache ? 'cache' : 'value',
     key: storeKey.subarray(DATA_KEY_OFFSET),
     revision,
+    replacedRevision,
     value: record?.payload ?? null,
     expiresAtMs: record?.expiresAtMs ?? 0,
   }

@@ -78,6 +78,9 @@ export function decodeRecord(key: Uint8Array, bytes: Buffer): RecordContent {
   }
 }
 
+/** Does not check the record. */
+export const recordRevision = (bytes: Buffer): number => bytes.readUIntBE(REVISION_OFFSET, 6)
+
 /** The checksum stored in an encoded record. */
 export function recordChecksum(bytes: Buffer): number {
   return bytes.readUInt32BE(CRC_OFFSET)

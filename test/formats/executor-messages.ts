@@ -38,6 +38,7 @@ const WORK = {
   canStepAside: false,
   isToken: false,
   tokenEndsAtMs: 0,
+  wantsChanged: false,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

@@ -263,3 +263,10 @@ test('counters reject numbers that Redis would not write', async () => {
       ]),
     ).toEqual(['OK', refused])
 })
+
+test('LCS has a limit for the product of the lengths', async () => {
+  await client.send('MSET', 'a', 'x'.repeat(4_097), 'b', 'x'.repeat(4_096), 'c', 'xy'.repeat(100))
+
+  expect(await client.line('LCS a c LEN')).toBe(100)
+  expect(await client.line('LCS a b LEN')).toHaveProperty('message', expect.stringContaining('lengths is 16777216'))
+})

@@ -42,6 +42,7 @@ function depsWith(changes: object) {
     commandVersion,
     leadsSinceMs,
     memberCount: 3,
+    voters: { count: 3 },
     leadershipEpoch: 1,
     respond: () => {},
     schedule: setImmediate,

@@ -10,6 +10,8 @@ commands:
   PSETEX: 4 words
   MSET: 3 or more words
   MSETNX: 3 or more words
+  MSETEX: 4 or more words
+  LCS: 3 or more words
   GETSET: 3 words
   GETDEL: 2 words
   GETEX: 2 or more words
@@ -390,3 +392,13 @@ in transactions and scripts:
   - SORT
   - SORT_RO
   - SPUBLISH
+  - MSETEX
+  - LCS
+  - SCRIPT
+  - PUBSUB
+  - CLIENT
+  - WAIT
+  - SLOWLOG
+  - CONFIG
+  - SENTINEL
+  - COMMAND

@@ -1,6 +1,7 @@
 // Sends the same random commands to Insi and to Valkey, and compares the bytes of their replies.
 import { execFile, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
@@ -157,6 +158,10 @@ test.each([
     ['XREAD BLOCK 0 STREAMS q r $ 5', 'XREAD COUNT 1 BLOCK 0 STREAMS r 7'],
     ['XADD r 6-1 f v', 'XADD r 8-1 f w'],
   ],
+  [
+    ['BLMOVE q r LEFT RIGHT 0', 'BLMOVE r s LEFT RIGHT 0', 'XREAD BLOCK 0 STREAMS x +'],
+    ['RPUSH q a', 'PING', 'EVAL redis.call("XADD","x","1","f","v")redis.call("XADD","x","2","f","v") 0'],
+  ],
   [['BLPOP q 0.01', 'BRPOPLPUSH q r 0.01', 'BZPOPMIN q 0.01', 'XREAD BLOCK 10 STREAMS q $'], []],
 ])('clients that block with %j get the same replies', async (waits, writes) => {
   async function repliesOf(port: number, login: readonly Command[], version: string): Promise<string[]> {
@@ -193,6 +198,45 @@ test.each(['SUM', 'MIN', 'MAX'])('ZINTER with %s treats 0 times infinity as Valk
   for (const one of clients) one.close()
 
   expect(ours!.at(-1)).toEqual(theirs!.at(-1))
+})
+
+const resp3 = (call: string): string => `EVAL redis.setresp(3)return(${call}) 0`
+const SQUARE = 'BYPOLYGON 4 12 37 16 37 16 39.5 12 39'
+
+test.each([
+  'CLIENT REPLY SKIP; INCRBYFLOAT n 0.024390243902439025; INCRBYFLOAT n -0.024390243902439025; GET n',
+  'MSET a ohmytext b mynewtext; LCS a b; LCS a b LEN; LCS a b IDX; LCS b a IDX MINMATCHLEN 4 WITHMATCHLEN',
+  'SCRIPT LOAD return(1); SCRIPT SHOW x; SCRIPT SHOW $hash',
+  'CLIENT REPLY OFF; INCR n; WRONG; CLIENT REPLY SKIP; HSET n a 1; MULTI; INCR n; EXEC; BLPOP l 0.01; CLIENT REPLY ON; GET n',
+  'CLIENT REPLY SKIP; INCR n; INCR n; CLIENT REPLY SKIP; CLIENT REPLY SKIP; INCR n; CLIENT REPLY SKIP; CLIENT REPLY ON; CLIENT REPLY x',
+  'CLIENT REPLY OFF; SUBSCRIBE a b; SUBSCRIBE; UNSUBSCRIBE a b; CLIENT REPLY ON; MULTI; CLIENT REPLY OFF; EXEC',
+  'SUBSCRIBE a; PUBLISH a 1; UNSUBSCRIBE; CLIENT CAPA redirect',
+  'EVAL return(redis.call("WAIT",0,0)) 0; EVAL return(#redis.call("XINFO","HELP")>1) 0',
+  `HSET h a 1; SADD s a; ZADD z 1.5 a inf b; ${[
+    'redis.call("HGETALL","h")',
+    'redis.call("HGETALL","h").map.a',
+    'redis.call("SMEMBERS","s")',
+    'redis.call("SMEMBERS","s").set.a',
+    'redis.call("ZRANGE","z",0,-1,"WITHSCORES")',
+    'redis.call("ZSCORE","z","a").double*2',
+    '{true,false,redis.call("GET","none")==nil}',
+  ]
+    .map(resp3)
+    .join('; ')}; EVAL return{true,false} 0`,
+  `GEOADD g 13.36 38.11 a 15.08 37.5 b 12.1 39.2 c 17 38 d; GEOSEARCH g ${SQUARE} ASC WITHDIST; GEOSEARCHSTORE to g ${SQUARE} COUNT 1; ZRANGE to 0 -1`,
+  `GEOADD g 13 38 a; GEOSEARCH g BYPOLYGON 2 1 1 2 2 ASC; GEOSEARCH g BYPOLYGON 4 1 1 2 2 3 3; GEOSEARCH g BYPOLYGON x 1 1 2 2; GEOSEARCH g FROMMEMBER a ${SQUARE}; GEOSEARCH g ${SQUARE} FROMMEMBER a; GEOSEARCH g FROMMEMBER a ASC WITHDIST WITHHASH`,
+])('%s', async (lines) => {
+  const hash = createHash('sha1').update('return(1)').digest('hex')
+  const commands = lines.split('; ').map((line) => line.replace('$hash', hash).split(' '))
+  for (const version of ['2', '3']) {
+    const pair = [new Connection(node.port), new Connection(valkeyPort)]
+    await pair[0]!.send([['AUTH', ROOT_KEY]])
+    for (const one of pair) await one.send([['HELLO', version], ['FLUSHALL']])
+    const [ours, theirs] = await Promise.all(pair.map((one) => one.send(commands)))
+    for (const { socket } of pair) socket.destroy()
+
+    expect(ours).toBe(theirs)
+  }
 })
 
 test.each([0, 50, 20_000])('a HyperLogLog of %d elements can move in both directions', async (count) => {

@@ -14,6 +14,18 @@ const FILL = `for n = ARGV[2], ARGV[2] + 299 do
   local reply = redis.pcall(ARGV[1], KEYS[1], unpack(args))
   if type(reply) == "table" then return reply end
 end`
+/** Without the times, the sizes of Redis's own tree, and the counters that it does not always know. */
+const FULL = `local all = redis.call("XINFO", "STREAM", unpack(ARGV))
+all[4], all[6] = 0, 0
+for _, group in ipairs(all[18]) do
+  group[6], group[8] = 0, 0
+  for _, one in ipairs(group[12]) do one[3] = 0 end
+  for _, consumer in ipairs(group[14]) do
+    consumer[4], consumer[6] = 0, 0
+    for _, one in ipairs(consumer[10]) do one[2] = 0 end
+  end
+end
+return all`
 /** Without the times. */
 const PENDING =
   'local all = redis.call("XPENDING", unpack(ARGV)) for _, one in ipairs(all) do one[3] = 0 end return all'
@@ -244,7 +256,12 @@ export class RandomCollectionCommands {
       ['XADD', stream, newId, 'field', member],
       [any(all('XLEN', stream), all('XDEL', stream, some(id)), all('XTRIM', stream, trim))],
       [any(all('XRANGE', stream, first, last), all('XREVRANGE', stream, last, first)), maybe('COUNT', count)],
-      ['XREAD', maybe('COUNT', count), 'STREAMS', any(all(stream, any(id, '$')), all('stream1', 'stream2', id, id))],
+      [
+        'XREAD',
+        maybe('COUNT', count),
+        'STREAMS',
+        any(all(stream, any(id, '$', '+')), all('stream1', 'stream2', id, id)),
+      ],
       [
         'XGROUP',
         any(
@@ -326,6 +343,7 @@ export class RandomCollectionCommands {
         any(all(list, 'RPUSH'), all(hash, 'HSET'), all(set, 'SADD'), all(zset, 'ZADD'), all(stream, 'XADD')),
         any('0', '200'),
       ],
+      ['EVAL', FULL, '0', stream, 'FULL', maybe('COUNT', count)],
       ['EVAL', PENDING, '0', stream, group, maybe('IDLE', any('0', '1000000')), first, last, count, maybe(consumer)],
     ]
     this.#blocking = [

@@ -139,6 +139,17 @@ export class RandomCommands {
       () => [this.#pick('SET', 'SETNX', 'GETSET', 'DELIFEQ'), key, this.#value()],
       () => (this.#hasTtls ? [isMs ? 'PSETEX' : 'SETEX', key, this.#time(isMs), this.#value()] : ['GET', key]),
       () => [this.#pick('MSET', 'MSETNX'), ...this.#some(3, () => [this.#key(), this.#value()]).flat()],
+      () => {
+        const pairs = this.#some(3, () => [this.#key(), this.#value()])
+        const count = this.#random.int(8) === 0 ? this.#pick('0', '9', 'x') : String(pairs.length)
+        return ['MSETEX', count, ...pairs.flat(), ...options(flag('NX', 'XX', 'KEEPTTL', 'GET'), expiry)]
+      },
+      () => [
+        'LCS',
+        key,
+        this.#key(),
+        ...options(flag('LEN', 'IDX', 'idx', 'WITHMATCHLEN'), () => ['MINMATCHLEN', offset()]),
+      ],
       () => ['GETEX', key, ...options(flag('PERSIST', 'NX'), expiry)],
       () => ['APPEND', key, this.#pick('', 'x', 'ü')],
       () => ['SETRANGE', key, offset(), this.#pick('', 'x', 'yz')],
@@ -212,7 +223,10 @@ export class RandomCommands {
       const args = `unpack(ARGV, ${end - length + 1}, ${end})`
       return this.#pick(`redis.pcall(${args})`, `redis.call(${args})`, `{pcall(redis.call, ${args})}`)
     })
-    return ['EVAL', `return {${calls.join(', ')}}`, '0', ...commands.flat()]
+    // Maps and sets become tables, whose order is not defined.
+    const mayHaveTables = commands.some(([name = '']) => /^(LCS|H|S[^E]|X)/.test(name))
+    const start = mayHaveTables ? '' : this.#pick('', 'redis.setresp(3) ')
+    return ['EVAL', `${start}return {${calls.join(', ')}}`, '0', ...commands.flat()]
   }
 
   #luaValue(level = 0): string {

@@ -3,6 +3,7 @@
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { KeyEvent } from '../../state/key-events.ts'
+import type { Expiry } from '../protocol/arguments.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import type { Collection } from '../trees/collection.ts'
 import type { AccessName } from './access.ts'
@@ -15,6 +16,8 @@ export interface Call {
   require(access: AccessName): void
   /** An integer below `count`. */
   random(count: number): number
+  /** Call this before other work that takes as long as looking at this many members. Throws if it needs a thread or a turn. */
+  spend(memberCount: number): void
 
   /** Empty if the key is missing. Throws WRONGTYPE. Changes are only stored if the command does not throw. */
   open(name: string, type: CollectionType): Collection
@@ -25,6 +28,8 @@ export interface Call {
   string(name: string, start?: number, end?: number): Buffer | undefined
   /** Null deletes the key. Only `set` replaces its TTL. */
   setString(name: string, value: Buffer | null, event?: 'set' | 'pfadd'): void
+  /** Like SET with a time. Without one, the key gets the standard TTL. */
+  setExpiring(name: string, value: Buffer, expiry: Expiry | undefined): void
   /** Like SETRANGE, but without its event. */
   setBits(name: string, offset: number, value: Buffer): void
   /** Returns whether it has copied the key. `number` is that of the target's database. */

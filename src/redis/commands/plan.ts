@@ -18,6 +18,8 @@ interface Surroundings {
   readonly valueBytesMax: number
   /** For cache entries without a TTL. 0 means that they never expire. */
   readonly cacheTtlMs: number
+  /** Whether other nodes have acknowledged writes too. */
+  readonly hasReplicas: () => boolean
   /** How many messages the subscribers of this node receive for an event on a topic. */
   readonly receiverCount: (topic: string) => number
 }
@@ -30,10 +32,10 @@ export interface PlanContext extends Surroundings, Database {
 }
 
 export function planContextOf(number: number, surroundings: Surroundings): PlanContext {
-  const { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
+  const { cacheTtlMs, hasReplicas, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
   const space = spaceOf(number)
   const standardTtlMs = space === 'cache' ? cacheTtlMs : 0
-  return { cacheTtlMs, nowMs, receiverCount, spaceOf, valueBytesMax, number, space, standardTtlMs }
+  return { cacheTtlMs, hasReplicas, nowMs, receiverCount, spaceOf, valueBytesMax, number, space, standardTtlMs }
 }
 
 /** The database that COPY or MOVE names. */

@@ -74,6 +74,17 @@ const knownAs = (kind: SubscriptionKind, name: Buffer): string =>
 const countIn = ({ count, shards }: Subscriptions, kind: SubscriptionKind): number =>
   kind === 'ssubscribe' ? shards.size : count - shards.size
 
+/** Like messages, these are also sent after CLIENT REPLY OFF. */
+function confirm(out: RedisConnection['out'], kind: string, name: Buffer | null, count: number): void {
+  const { isMuted } = out
+  out.isMuted = false
+  out.push(3)
+  out.bytes(kind)
+  out.bytes(name)
+  out.integer(count)
+  out.isMuted = isMuted
+}
+
 async function subscribe(connection: RedisConnection, kind: SubscriptionKind, args: readonly Buffer[]): Promise<void> {
   const { caller, out, pace, subscriptions } = connection
   const [topics, added] = [[] as string[], new Set<string>()]
@@ -94,10 +105,7 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
   }
   await pace.each(topics, (topic) => {
     if (added.delete(topic)) count += 1
-    out.push(3)
-    out.bytes(kind)
-    out.bytes(bytesOfTopic(topic))
-    out.integer(count)
+    confirm(out, kind, bytesOfTopic(topic), count)
   })
   if (topics.includes('+slave')) onSubscribed(connection)
 }
@@ -110,10 +118,7 @@ async function unsubscribe(
 ): Promise<void> {
   const end = (name: Buffer | null): void => {
     if (name !== null) subscriptions.remove(kind, knownAs(kind, name))
-    out.push(3)
-    out.bytes(kind.replace('sub', 'unsub'))
-    out.bytes(name)
-    out.integer(countIn(subscriptions, kind))
+    confirm(out, kind.replace('sub', 'unsub'), name, countIn(subscriptions, kind))
   }
   const current = subscriptions.of(kind)
   if (args.length > 1) await pace.each(args.slice(1), end)

@@ -26,6 +26,7 @@ export const SCRIPT_COMMANDS: Commands = {
     // A thread compiles the text.
     LOAD: served(3, load, { ...MANAGING, argumentsMax: 2 }),
     EXISTS: served(-3, find, MANAGING),
+    SHOW: served(3, show, MANAGING),
     FLUSH: served(-2, forget, MANAGING),
     KILL: served(2, () => fail('NOTBUSY No scripts in execution right now.'), MANAGING),
   }),
@@ -50,6 +51,13 @@ async function find({ caller, deps, out }: RedisConnection, [, , ...hashes]: rea
   for (const hash of hashes) found.push((await deps.questions.scriptOf(caller.entityId, hashOf(hash))) !== undefined)
   out.array(found.length)
   for (const isFound of found) out.integer(Number(isFound))
+}
+
+async function show({ caller, deps, out }: RedisConnection, [, , hash]: readonly Buffer[]): Promise<void> {
+  // A script can contain secrets, which a key that only runs it must not see.
+  requireAccess(caller, { needs: ['manage'] })
+  const text = await deps.questions.scriptOf(caller.entityId, hashOf(must(hash, 'the arity has been checked')))
+  out.bytes(text ?? fail('NOSCRIPT No matching script.'))
 }
 
 async function forget({ caller, deps, out }: RedisConnection, [, , mode, more]: readonly Buffer[]): Promise<void> {

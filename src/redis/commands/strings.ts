@@ -8,7 +8,8 @@ import type { Replies } from '../protocol/reply-writer.ts'
 import type { Call } from './call.ts'
 import { command, planned } from './command.ts'
 import type { Commands } from './command.ts'
-import { pairsOf } from './options.ts'
+import { LCS } from './subsequence.ts'
+import { atLeast, fail, pairsOf } from './options.ts'
 import { applied, foundRecord, updateOf } from './plan.ts'
 import type { CommandPlan, PlanContext, UpdateOperation } from './plan.ts'
 
@@ -47,6 +48,8 @@ export const STRING_COMMANDS: Commands = {
   PSETEX: planned(4, 'set', (args, context) => setFor('PX', args, context)),
   MSET: planned(-3, 'set', planSetAll, { keys: [1, -1, 2] }),
   MSETNX: command(-3, 'set', setAllIfNew, { keys: [1, -1, 2] }),
+  MSETEX: command(-4, 'set', setAllFor, { moreKeys: (args) => countedPairsOf(args).map(([key]) => key) }),
+  LCS,
   GETSET: planned(3, 'cas', (args, context) => planSet([...args, Buffer.from('GET')], context)),
   GETDEL: planned(2, 'getdel', ([, key], context) => returning(key, context, { change: { type: 'delete' } })),
   GETEX: planned(-2, 'cas', planGetEx),
@@ -81,8 +84,8 @@ export const STRING_COMMANDS: Commands = {
     return planBump(key, delta, context)
   }),
   INCRBYFLOAT: planned(3, 'bump', ([, key, by], context) => {
-    const delta = by?.toString('latin1', 0, 1_024) ?? ''
-    if (addDecimals('0', delta) === undefined) throw new RedisError(NOT_A_FLOAT)
+    // It is rounded first, so that subtracting it again restores the number.
+    const delta = addDecimals('0', by?.toString('latin1', 0, 1_024) ?? '') ?? fail(NOT_A_FLOAT)
     return {
       operations: [
         updateOf(keyOf(key, context), context, {
@@ -114,9 +117,13 @@ function stored(key: Argument, value: Argument, context: PlanContext, op: 'repla
 const isRevealing = (args: readonly Buffer[]): boolean =>
   args.length > 3 && args.slice(3).some((one) => ['GET', 'IFEQ'].includes(word(one)))
 
-/** The options of SET and GETEX. As in Redis, most can be repeated, and a wrong option is reported before a wrong time. */
-function optionsOf(command: 'set' | 'getex', options: readonly Buffer[], context: PlanContext) {
-  const isSet = command === 'set'
+/** The options of SET, MSETEX and GETEX. As in Redis, most can be repeated, and a wrong option is reported before a wrong time. */
+function optionsOf(
+  command: 'set' | 'msetex' | 'getex',
+  options: readonly Buffer[],
+  context: Pick<PlanContext, 'nowMs'>,
+) {
+  const isSet = command !== 'getex'
   let condition: UpdateCondition | undefined
   let timeName: string | undefined
   let time: Buffer | undefined
@@ -127,10 +134,10 @@ function optionsOf(command: 'set' | 'getex', options: readonly Buffer[], context
     const isTime = isTimeOption(name) ? next !== undefined : name === (isSet ? 'KEEPTTL' : 'PERSIST')
     if (isTime && name === (timeName ?? name)) [timeName, time] = [name, next]
     else if (!isSet) throw new RedisError(SYNTAX_ERROR)
-    else if (name === 'GET') withValue = true
+    else if (name === 'GET' && command === 'set') withValue = true
     else if (name === 'NX' && (condition ?? MISSING) === MISSING) condition = MISSING
     else if (name === 'XX' && (condition ?? EXISTS) === EXISTS) condition = EXISTS
-    else if (name === 'IFEQ' && condition === undefined && next !== undefined)
+    else if (name === 'IFEQ' && command === 'set' && condition === undefined && next !== undefined)
       condition = { type: 'equal', value: next }
     else throw new RedisError(SYNTAX_ERROR)
     if (isTimeOption(name) || name === 'IFEQ') at += 1
@@ -186,6 +193,21 @@ function setAllIfNew(call: Call, args: readonly string[]): void {
   const areNew = pairs.every(([key]) => call.typeOf(key) === 'none')
   for (const [key, value] of areNew ? pairs : []) call.setString(key, Buffer.from(value, 'latin1'))
   call.out.integer(Number(areNew))
+}
+
+/** The keys and values of MSETEX. */
+function countedPairsOf([countText, ...others]: readonly string[]): [string, string][] {
+  const count = atLeast(1, countText, 'ERR invalid numkeys value or out of range')
+  return 2 * count > others.length ? fail() : pairsOf('MSETEX', others.slice(0, 2 * count))
+}
+
+function setAllFor(call: Call, args: readonly string[]): void {
+  const pairs = countedPairsOf(args)
+  const options = args.slice(1 + 2 * pairs.length).map((one) => Buffer.from(one, 'latin1'))
+  const { conditions, expiry } = optionsOf('msetex', options, { nowMs: () => call.nowMs })
+  const isMet = conditions.every((one) => pairs.every(([key]) => (call.typeOf(key) === 'none') === (one === MISSING)))
+  for (const [key, value] of isMet ? pairs : []) call.setExpiring(key, Buffer.from(value, 'latin1'), expiry)
+  call.out.integer(Number(isMet))
 }
 
 function planGetEx([, key, ...options]: readonly Buffer[], context: PlanContext): CommandPlan {

@@ -2,6 +2,7 @@
 import { isArityMet, word } from '../protocol/arguments.ts'
 import { wrongCount } from '../protocol/errors.ts'
 import { BIT_COMMANDS } from './bits.ts'
+import { planned } from './command.ts'
 import type { Command, Commands, TableEntry } from './command.ts'
 import { CONNECTION_COMMANDS } from './connections.ts'
 import { GEO_COMMANDS } from './geo/commands.ts'
@@ -20,6 +21,7 @@ import { SERVER_COMMANDS } from './server/server.ts'
 import { SET_COMMANDS } from './sets.ts'
 import { SORT_COMMANDS } from './sort.ts'
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts'
+import { XINFO } from './streams/descriptions.ts'
 import { STREAM_COMMANDS } from './streams/entry-commands.ts'
 import { STREAM_GROUP_COMMANDS } from './streams/group-commands.ts'
 import { STREAM_READ_COMMANDS } from './streams/read-commands.ts'
@@ -37,7 +39,7 @@ const GROUPS: Readonly<Record<string, Commands>> = {
   list: LIST_COMMANDS,
   set: SET_COMMANDS,
   'sorted-set': SORTED_SET_COMMANDS,
-  stream: { ...STREAM_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS },
+  stream: { ...STREAM_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS, XINFO },
   hyperloglog: HYPERLOGLOG_COMMANDS,
   geo: GEO_COMMANDS,
   generic: { ...KEY_COMMANDS, ...SORT_COMMANDS, ...KEY_LIST_COMMANDS },
@@ -51,7 +53,8 @@ for (const [group, commands] of Object.entries(GROUPS))
   for (const [name, one] of Object.entries(commands)) table.set(name, entryOf(one, group, name))
 
 function entryOf(one: Command, group: string, name: string, fullName = name): TableEntry {
-  const children = Object.entries(one.subcommands ?? {}).map(
+  const subcommands = one.subcommands && { ...one.subcommands, HELP: helpOf(name, Object.keys(one.subcommands)) }
+  const children = Object.entries(subcommands ?? {}).map(
     ([own, child]) => [own, entryOf(child, group, name, `${name}|${own}`)] as const,
   )
   return {
@@ -61,6 +64,17 @@ function entryOf(one: Command, group: string, name: string, fullName = name): Ta
     fullName: fullName.toLowerCase(),
     children: children.length > 0 ? new Map(children) : null,
   }
+}
+
+function helpOf(name: string, subcommands: readonly string[]): Command {
+  const lines = [`${name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`, ...subcommands, 'HELP']
+  return planned(2, null, () => ({
+    operations: [],
+    reply: (out) => {
+      out.array(lines.length)
+      for (const line of lines) out.status(line)
+    },
+  }))
 }
 
 /** Finds the command or its subcommand. Throws if it is unknown, or has the wrong number of arguments. */

@@ -20,11 +20,16 @@ const SIZE_CODES: ReadonlySet<string> = new Set(['BODY_TOO_LARGE', 'CACHE_FULL',
 export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
+/** Only a job reports which changes are the connection's own. */
+const needsJob = ({ tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+  tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')
+
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
   const { caller, connection } = errand
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
+  if (needsJob(connection, operations)) return false
   const [only] = operations
   const needsTtl = requests[0]?.context.standardTtlMs !== 0 && operations.some(mayCreateWithoutTtl)
   if (!needsTtl && only !== undefined && operations.length === 1) {
@@ -52,6 +57,7 @@ export async function writeTogether(
   compare: readonly Compare[] = [],
 ): Promise<Ran | null> {
   const { config, services } = connection.deps
+  if (needsJob(connection, operations)) return null
   // An existing key would make it fail.
   const withoutSetnx = (one: PlannedOperation): PlannedOperation => {
     if (one.op !== 'setnx') return one

@@ -50,9 +50,19 @@ export class Dispatcher implements Dispatching {
 
   answer(received: Args | Error): Promise<void> {
     const connection = this.#connection
+    const { out, replyMode } = connection
+    if (replyMode === 'ON') return this.#answer(received, true)
+    if (replyMode === 'SKIP') connection.replyMode = 'ON'
+    out.isMuted = true
+    return this.#answer(received, replyMode === 'OFF').finally(() => (out.isMuted = false))
+  }
+
+  #answer(received: Args | Error, mayGroup: boolean): Promise<void> {
+    const connection = this.#connection
     if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
-    if (received instanceof Error || !isOrdinary || !isGroupable(received)) return this.#answerOne(received)
+    if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
+      return this.#answerOne(received)
     return this.#run([received, ...connection.following(isGroupable)], true)
   }
 
@@ -66,6 +76,7 @@ export class Dispatcher implements Dispatching {
       const requests = await prepareTransaction(connection)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
+      this.#holdOwnMessages(requests)
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       await runTransaction(this.#errand, requests, runOwn)
@@ -100,7 +111,10 @@ export class Dispatcher implements Dispatching {
       }
       if (!isQueued) return await this.#runOne(args)
       if (this.#outage !== null) throw this.#outage
-      requireDatabase(connection, lookUp(args))
+      const entry = lookUp(args)
+      if (entry.fullName === 'client|reply')
+        throw new RedisError("ERR Command 'client|reply' not allowed inside a transaction")
+      requireDatabase(connection, entry)
       transaction.add(name, args)
       out.status('QUEUED')
     } catch (error) {
@@ -123,6 +137,7 @@ export class Dispatcher implements Dispatching {
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
     if (connection.tracker !== null) await track(connection.tracker, requests)
+    this.#holdOwnMessages(requests)
     let admittedCount = 0
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
       const start = this.#answerCount
@@ -144,6 +159,12 @@ export class Dispatcher implements Dispatching {
       meter.end()
     }
     if (this.#owed !== null) await this.#settle()
+  }
+
+  /** A client gets the reply to PUBLISH before its own message. */
+  #holdOwnMessages(requests: readonly Request[]): void {
+    const mayPublish = ({ command }: Request): boolean => command.access === 'publish' || command.script !== undefined
+    if (this.#connection.subscriptions.count > 0 && requests.some(mayPublish)) this.#connection.holdMessages()
   }
 
   /** Null if the connection may still use its key. */

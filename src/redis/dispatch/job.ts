@@ -53,7 +53,8 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   const hints: Place[] = [...job.watched]
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
   const isWanted = (): boolean => !connection.isClosed
-  return { caller, connectionId: connection.id, checkClient: connection.closeIfAbandoned, isWanted, hints, job }
+  const onSent = connection.tracker?.ownWrites?.expect
+  return { caller, connectionId: connection.id, checkClient: connection.closeIfAbandoned, isWanted, onSent, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {

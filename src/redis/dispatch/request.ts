@@ -58,6 +58,7 @@ export function contextOf(connection: RedisConnection, number = connection.datab
     nowMs: () => services.clock.nowMs(),
     valueBytesMax: config.limits.redisValueSizeBytesMax,
     cacheTtlMs: config.cache.standardTtlMs,
+    hasReplicas: () => connection.deps.replicator.channel.voters.count > 1,
     receiverCount: (topic) => services.events.hub.countFor(connection.caller.entityId, topic, effort),
   })
   return connection.isSubscriber ? { ...context, isSubscriber: true } : context

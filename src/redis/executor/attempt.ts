@@ -33,7 +33,7 @@ const READ_BYTES_MAX = 4 * 1024 * 1024
 const READ_COUNT_MAX = 2_048
 const ID_START_BYTES = 8
 
-export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'reader' | 'services'> {
+export interface AttemptDeps extends Pick<RedisDeps, 'config' | 'random' | 'reader' | 'replicator' | 'services'> {
   readonly engine: Engine
   readonly questions: ClusterQuestions
 }
@@ -51,6 +51,8 @@ interface Allowance {
 }
 
 export class Attempt {
+  /** Of the changes, once they are stored. 0 if they have several. */
+  revision = 0
   readonly #deps: AttemptDeps
   readonly #caller: Caller
   /** Null if the batch does not run for the leader. */
@@ -116,6 +118,7 @@ export class Attempt {
       cacheTtlMs: config.cache.standardTtlMs,
       notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
+      hasReplicas: this.#deps.replicator.channel.voters.count > 1,
       jobCountMax,
       isBrief: time?.isBrief === true,
       ceiling,
@@ -180,9 +183,16 @@ export class Attempt {
           return { op: 'put', space, key, value, expiresAtMs, isCollection, keepsPages, isFree: isFree(space) }
         return updateOf(key, { space, valueBytesMax: 0 }, { expiry: { type: 'at', ms: expiresAtMs } })
       })
-      return this.#audited(requests, !spaces.has('cache'), (caller) =>
-        services.transactions.commit(caller, [...operations, ...more], reads.map(compareOf), isWanted),
-      )
+      return this.#audited(requests, !spaces.has('cache'), async (caller) => {
+        const revision = await services.transactions.commit(
+          caller,
+          [...operations, ...more],
+          reads.map(compareOf),
+          isWanted,
+        )
+        this.revision = revision ?? 0
+        return revision !== null
+      })
     }
     return this.#withinQuota(effects, requests, store)
   }

@@ -16,7 +16,8 @@ import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
 import type { ClaimDeps } from './batch-claim.ts'
-import type { Ceiling } from './formats.ts'
+import { outcomeFormat } from './formats.ts'
+import type { Ceiling, Outcome } from './formats.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
 import { nameOfRequest } from './receipts.ts'
@@ -126,12 +127,16 @@ export class BatchRunner {
       }
       const ran = effects.outcomes.flatMap((outcomes, at) => {
         const one = must(open[at], 'it has run')
-        return outcomes.length === 0 ? [] : { one, request: one.request, outcomes }
+        return outcomes.length === 0 ? [] : { one, request: one.request, outcomes, changed: effects.changed[at] ?? [] }
       })
       const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(ran, isOnlyCache))
       if (await attempt.commit(effects, open, receiptsOf)) {
         keyReads.add(entityId, effects.tally)
-        for (const { one, outcomes } of ran) endings.set(one, { type: 'committed', outcomes })
+        for (const { changed, one, outcomes } of ran)
+          endings.set(one, {
+            type: 'committed',
+            outcomes: outcomes.map((outcome, at) => withChanged(outcome, attempt.revision, changed[at])),
+          })
         return NOT_RUN
       }
       await claim?.claim(effects.reads)
@@ -206,6 +211,9 @@ export class BatchRunner {
     )
   }
 }
+
+const withChanged = (outcome: Buffer, revision: number, changed: NonNullable<Outcome['changed']> = []): Buffer =>
+  changed.length === 0 ? outcome : outcomeFormat.encode({ ...outcomeFormat.decode(outcome), revision, changed })
 
 const refusedWith = (code: 'AUTHENTICATION_FAILED' | 'UPGRADE_PENDING'): Ending => ({
   type: 'refused',

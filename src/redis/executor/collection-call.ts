@@ -115,6 +115,10 @@ export class CollectionCall implements Call {
     return seededInt(this.#parts.seed, this.#randomCount, count)
   }
 
+  spend(memberCount: number): void {
+    this.#parts.overlay.onVisit(memberCount)
+  }
+
   open(name: string, type: CollectionType): Collection {
     const known = this.#opened.get(name)
     if (known?.type === type) return known.collection
@@ -150,6 +154,14 @@ export class CollectionCall implements Call {
     else if (overlay.exists(space, key)) overlay.delete(space, key)
     else return
     overlay.notify({ key, space }, payload === null ? 'del' : event)
+  }
+
+  setExpiring(...[name, value, given]: Parameters<Call['setExpiring']>): void {
+    const { context, overlay } = this.#parts
+    const expiry = given ?? { type: 'after', ms: context.standardTtlMs }
+    applied(
+      runOperations(overlay, [updateOf(this.#keyOf(name), context, { change: { type: 'set', value }, expiry })])[0],
+    )
   }
 
   setBits(name: string, offset: number, value: Buffer): void {

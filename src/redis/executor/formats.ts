@@ -100,6 +100,8 @@ export interface Submitted {
   readonly connectionId: number
   /** Closes the connection if its client has left. Call this after a long wait. */
   readonly checkClient?: () => void
+  /** If there is one, it is called at once, and the outcome says which keys the job has changed. */
+  readonly onSent?: ((running: Promise<Outcome>) => void) | undefined
   /** See `workFormat`. */
   readonly auditOrigin?: string
 }
@@ -129,6 +131,8 @@ export const workFormat = payloadOf(
     isToken: added(boolean, false),
     /** When the token expires. 0 if the jobs can come from several. */
     tokenEndsAtMs: added(uint, 0),
+    /** The sender wants `changed` in the outcomes. An earlier release ignores this. */
+    wantsChanged: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -197,6 +201,9 @@ const failureOf = (error: unknown): Failure =>
 export const errorOfFailure = ({ code, text }: Failure): Error =>
   isErrorCode(code) ? insiError(code, text) : new RedisError(text)
 
+/** A key that a job has changed: its revision before the batch, and how many jobs of the batch have changed it. */
+const changed = struct({ ...seen.fields, jobCount: uint })
+
 export const outcomeFormat = payloadOf(
   'the outcome of a job',
   struct({
@@ -213,6 +220,9 @@ export const outcomeFormat = payloadOf(
     parcelId: added(uint, 0),
     /** The last log entry that was applied before a job that has flushed. */
     flushedAfter: added(uint, 0),
+    /** Receipts and large jobs lack these two. `revision` is that of the commit. */
+    revision: added(uint, 0),
+    changed: added(nullable(list(changed)), null),
   }),
 )
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
@@ -225,6 +235,8 @@ export const EMPTY_OUTCOME: Outcome = {
   flushedBits: 0,
   parcelId: 0,
   flushedAfter: 0,
+  revision: 0,
+  changed: null,
 }
 
 export const failedOutcome = (error: unknown): Buffer =>
@@ -269,6 +281,7 @@ export const batchFormat = payloadOf(
     cacheTtlMs: uint,
     notifyBits: uint,
     isProtected: boolean,
+    hasReplicas: boolean,
     jobCountMax: uint,
     /** A job that takes more than a moment has no room. */
     isBrief: boolean,
@@ -280,7 +293,9 @@ export const batchFormat = payloadOf(
     isFrozen: boolean,
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
-    requests: list(struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string })),
+    requests: list(
+      struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string, wantsChanged: boolean }),
+    ),
   }),
 )
 export type Batch = ReturnType<typeof batchFormat.decode>
@@ -292,6 +307,8 @@ export const effectsFormat = payloadOf(
   struct({
     /** For the first requests: those of their first jobs. The others have not run. */
     outcomes: list(list(buffer)),
+    /** The same, for the requests that want them. */
+    changed: list(list(list(changed))),
     /** The first job has failed, because it needs more room. */
     hasNoRoom: boolean,
     reads: list(seen),

@@ -105,12 +105,12 @@ export class JobRun {
     const scope: Scope = { number, isScript: true, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
     const keyCount = integerOf(count)
     const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
-    return lua.run(text, lists, this.#nextSeed(), (args) => this.#call(args, scope))
+    return lua.run(text, lists, this.#nextSeed(), (args, version) => this.#call(args, version, scope))
   }
 
   /** Runs a command for a script. */
-  #call(args: readonly (string | undefined)[], scope: Scope): ScriptValue {
-    const reply = new ReplyValue()
+  #call(args: readonly (string | undefined)[], version: 2 | 3, scope: Scope): ScriptValue {
+    const reply = new ReplyValue(version)
     const name = upper(args[0])
     try {
       // The script can ignore an error, and would then change the wrong database.
@@ -188,6 +188,7 @@ export class JobRun {
       nowMs: () => batch.nowMs,
       valueBytesMax: batch.valueBytesMax,
       cacheTtlMs: batch.cacheTtlMs,
+      hasReplicas: () => batch.hasReplicas,
       // Outside of scripts, the client's node fills it in.
       receiverCount: (topic) => (isScript ? overlay.ask({ type: 'receivers', topic }).count : 0),
     })

@@ -76,6 +76,7 @@ export class JobSender {
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
     const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), isAlone: false }
+    submitted.onSent?.(waiting.done.promise)
     if (submitted.auditOrigin === undefined) this.#join([waiting])
     else void this.#runAside(this.#spaceOf(submitted), [waiting])
     return waiting.done.promise
@@ -297,6 +298,7 @@ export class JobSender {
       isToken: tokenId !== undefined,
       tokenEndsAtMs:
         endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
+      wantsChanged: all.some(({ onSent }) => onSent !== undefined),
       ...content,
     })
     this.#sequence += 1

@@ -143,6 +143,21 @@ export class Overlay {
     return value !== null || isLost
   }
 
+  /** The keys that the current job has changed, with their stored revisions, which then guard the commit. A large job has none. */
+  changedByJob(): Seen[] {
+    const places = this.#replaced
+      .keys()
+      .map((id) => must(this.#changes.get(id), 'it has changed'))
+      .toArray()
+    this.prepare(places)
+    return places.map(({ key, space }) => ({ key, space, revision: this.#read(space, key).found.revision }))
+  }
+
+  /** The IDs of those keys. */
+  get changedIds(): Iterable<string> {
+    return this.#replaced.keys()
+  }
+
   /** The keys that the batch has written or deleted so far. */
   changedKeys(space: Space): Buffer[] {
     return [...this.#changes.values()].flatMap((one) => (one.space === space ? [one.key] : []))
@@ -222,7 +237,9 @@ export class Overlay {
     }))
   }
 
-  effects(retention: Batch['events']): Omit<Effects, 'hasNoRoom' | 'otherCount' | 'outcomes' | 'workerCount'> {
+  effects(
+    retention: Batch['events'],
+  ): Omit<Effects, 'changed' | 'hasNoRoom' | 'otherCount' | 'outcomes' | 'workerCount'> {
     const { ceiling } = this.batch
     let idCount = 0
     const newId = (): Buffer => {

@@ -1,6 +1,7 @@
 // Runs the jobs of a batch one after the other, each with the changes of those before it. It needs nothing else from the node than answers
 // to its questions, so it can run in a thread.
 import { seededInt } from '../../base/hash-mix.ts'
+import { placeId } from '../../cache/claims.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { scriptMemory } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
@@ -14,7 +15,7 @@ import {
   failedOutcome,
   questionFormat,
 } from './formats.ts'
-import type { Effects } from './formats.ts'
+import type { Effects, Seen } from './formats.ts'
 import { JobRun } from './job-run.ts'
 import { Ended, Overlay } from './overlay.ts'
 import { RecordFinder } from './record-finder.ts'
@@ -65,6 +66,9 @@ function effectsOf(
     overlay.onCommand = () => spend(COMMAND_STEPS)
   }
   const outcomes: Buffer[][] = []
+  const changedKeys: Seen[][][] = []
+  /** By the ID of a key, how many jobs have changed it. */
+  const jobCounts = batch.requests.some((one) => one.wantsChanged) ? new Map<string, number>() : null
   let hasNoRoom = false
   let [jobCount, replyBytes] = [0, 0]
   const counts = { workerCount: 0, otherCount: 0 }
@@ -75,13 +79,16 @@ function effectsOf(
     brief.stepCount > BRIEF_STEPS ||
     replyBytes > FULL_REPLY_BYTES ||
     lua.stepCount - startStepCount > FULL_STEPS
-  all: for (const { auditOrigin, jobs, seed, spaces } of batch.requests) {
+  all: for (const { auditOrigin, jobs, seed, spaces, wantsChanged } of batch.requests) {
     const own: Buffer[] = []
+    const ownKeys: Seen[][] = []
     outcomes.push(own)
+    changedKeys.push(ownKeys)
     for (const job of decodeJobs(jobs)) {
       const undo = overlay.mark()
       brief.countMax = brief.stepCount + BRIEF_STEPS
       let outcome: Buffer
+      let keys: Seen[] = []
       let isCut = false
       try {
         const { storeCount } = overlay
@@ -100,6 +107,8 @@ function effectsOf(
           undo(false)
           break all
         }
+        if (wantsChanged) keys = overlay.changedByJob()
+        if (jobCounts) for (const id of overlay.changedIds) jobCounts.set(id, (jobCounts.get(id) ?? 0) + 1)
         if (overlay.storeCount > storeCount) counts[run.isWorker ? 'workerCount' : 'otherCount'] += 1
       } catch (error) {
         isCut = error instanceof NoRoom || error instanceof Ended
@@ -110,6 +119,7 @@ function effectsOf(
         outcome = failedOutcome(error)
       }
       own.push(outcome)
+      if (wantsChanged) ownKeys.push(keys)
       jobCount += 1
       replyBytes += outcome.length
       // The others must not overtake a job that runs again as a large one.
@@ -118,5 +128,7 @@ function effectsOf(
   }
   brief.countMax = Infinity
   lua.onSteps = undefined
-  return { outcomes, hasNoRoom, ...counts, ...overlay.effects(batch.events) }
+  const counted = (one: Seen) => ({ ...one, jobCount: jobCounts?.get(placeId(one.space, one.key)) ?? 0 })
+  const changed = changedKeys.map((jobs) => jobs.map((keys) => keys.map(counted)))
+  return { outcomes, changed, hasNoRoom, ...counts, ...overlay.effects(batch.events) }
 }

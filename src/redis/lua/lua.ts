@@ -79,7 +79,7 @@ const IMAGE_GROWTH_MAX = 32
 const JUMP = new Error('longjmp')
 
 /** Runs a command that a script calls. Arguments have one character for each byte. Those that are neither text nor numbers are undefined. */
-export type RunCommand = (args: readonly (string | undefined)[]) => ScriptValue
+export type RunCommand = (args: readonly (string | undefined)[], version: 2 | 3) => ScriptValue
 
 const NO_COMMAND: RunCommand = () => null
 
@@ -116,6 +116,8 @@ export class Lua {
     pushBytes: (bytes) => this.#pushBytes(bytes),
   })
   #run = NO_COMMAND
+  /** Of the protocol, as the script has chosen it with redis.setresp(). */
+  #version: 2 | 3 = 2
   #returnedBytes = 0
   #entityId = 0
   /** By the entity and the text. */
@@ -150,6 +152,10 @@ export class Lua {
     this.#names = new Map(FIELD_NAMES.map((name) => [name, this.#textAt(name)]))
     this.#addFunction('call', () => this.#command(true))
     this.#addFunction('pcall_command', () => this.#command(false))
+    this.#addFunction('set_version', () => {
+      this.#version = this.#stack.number(1) === 3 ? 3 : 2
+      return 0
+    })
     this.#addFunction('sha1hex', () => {
       const text = this.#bytesAt(1) ?? Buffer.alloc(0)
       this.#pushBytes(Buffer.from(createHash('sha1').update(text).digest('hex')))
@@ -204,6 +210,7 @@ export class Lua {
     run: RunCommand,
   ): ScriptValue {
     this.#run = run
+    this.#version = 2
     try {
       const compiled = this.#codeOf(text)
       if ('failure' in compiled) return compiled.failure
@@ -322,7 +329,7 @@ export class Lua {
       sizeBytes += args.at(-1)?.length ?? 0
       if (sizeBytes > scriptMemory.bytesMax) throw scriptMemory.error()
     }
-    const reply = this.#run(args)
+    const reply = this.#run(args, this.#version)
     this.#push(reply)
     if (!isRaised || reply === null || typeof reply !== 'object' || !('err' in reply)) return 1
     this.#call('luaL_where', this.#state, 1)
@@ -336,7 +343,8 @@ export class Lua {
   }
 
   #push(value: ScriptValue): void {
-    if (value === null) this.#call('lua_pushboolean', this.#state, 0)
+    if (value === null && this.#version === 3) this.#call('lua_pushnil', this.#state)
+    else if (value === null || typeof value === 'boolean') this.#call('lua_pushboolean', this.#state, Number(value))
     else if (typeof value === 'number') this.#api.lua_pushnumber(this.#state, value)
     else if (typeof value === 'string' || value instanceof Uint8Array) this.#pushBytes(value)
     else if (Array.isArray(value)) {
@@ -349,7 +357,25 @@ export class Lua {
       this.#api.lua_createtable(this.#state, 0, 1)
       if ('ok' in value) this.#pushField('ok', value.ok)
       else if ('err' in value) this.#pushField('err', value.err)
+      else if ('sign' in value) this.#pushResp3Field(value)
     }
+  }
+
+  /** Commands only return doubles, maps and sets. */
+  #pushResp3Field(value: Resp3Value): void {
+    const stack = this.#stack
+    stack.push('text' in value ? 'double' : value.sign === '%' ? 'map' : 'set')
+    if ('text' in value) stack.push(Number(String(value.text).replace('inf', 'Infinity')))
+    else {
+      this.#call('lua_checkstack', this.#state, 6)
+      stack.pushTable()
+      for (const [at, item] of value.items.entries()) {
+        this.#push(item)
+        if (value.sign === '~') stack.push(true)
+        if (value.sign === '~' || at % 2 === 1) stack.setField()
+      }
+    }
+    stack.setField()
   }
 
   #pushBytes(bytes: Uint8Array | string): void {
@@ -373,6 +399,7 @@ export class Lua {
     this.#countReturned(VALUE_OVERHEAD_BYTES)
     const type = this.#api.lua_type(this.#state, at)
     if (type === NUMBER) return Math.trunc(this.#call('lua_tonumber', this.#state, at))
+    if (type === BOOLEAN && this.#version === 3) return this.#stack.boolean(at)
     if (type === BOOLEAN) return this.#call('lua_toboolean', this.#state, at) === 1 ? 1 : null
     if (type === STRING) return this.#returned(this.#bytesAt(at) ?? Buffer.alloc(0))
     if (type !== TABLE) return null

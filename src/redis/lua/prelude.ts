@@ -6,7 +6,7 @@ const VERSION_NUMBER = COMPATIBLE_VERSION.split('.').reduce((sum, part) => 256 *
 /** Removes what Redis does not have either, and prevents global variables, because they would not exist the next time. */
 export const PRELUDE = `
 cjson.null = cjson.decode('null')
-local format, loadstring_any, sha1hex = string.format, loadstring, sha1hex
+local format, loadstring_any, set_version, sha1hex = string.format, loadstring, set_version, sha1hex
 
 -- Integers have 32 bits in WebAssembly, but 64 in Redis. Times in milliseconds are larger.
 string.format = function(pattern, ...)
@@ -69,6 +69,11 @@ redis = {
   REDIS_VERSION = '${COMPATIBLE_VERSION}', REDIS_VERSION_NUM = ${VERSION_NUMBER},
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
+  setresp = function(version)
+    version = tonumber(version)
+    if version ~= 2 and version ~= 3 then error('RESP version must be 2 or 3.', 2) end
+    set_version(version)
+  end,
   log = function() end,
   set_repl = function() end,
   replicate_commands = function() return true end,
@@ -80,7 +85,7 @@ redis = {
 }
 server = redis
 print = redis.log
-for _, name in ipairs({ 'call', 'pcall_command', 'rep_long', 'sha1hex', 'wide', 'debug', 'io', 'package', 'module', 'require', 'dofile',
+for _, name in ipairs({ 'call', 'pcall_command', 'rep_long', 'set_version', 'sha1hex', 'wide', 'debug', 'io', 'package', 'module', 'require', 'dofile',
   'loadfile', 'newproxy', 'getfenv', 'setfenv' }) do _G[name] = nil end
 os = { clock = os.clock }
 setmetatable(_G, {

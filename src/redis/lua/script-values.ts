@@ -7,6 +7,7 @@ export type ScriptValue =
   | Buffer
   | string
   | number
+  | boolean
   | null
   | { readonly ok: Buffer }
   | { readonly err: Buffer }
@@ -23,6 +24,8 @@ const FORMAT_BYTES = 4
 
 export function writeValue(out: ReplyWriter, value: ScriptValue): void {
   if (value === null) out.null()
+  else if (typeof value === 'boolean' && out.version === 2) out.integer(Number(value))
+  else if (typeof value === 'boolean') out.raw(Buffer.from(value ? '#t\r\n' : '#f\r\n'))
   else if (typeof value === 'number') out.integer(Math.abs(value) < 2 ** 63 ? BigInt(value) : INT64_MIN)
   else if (typeof value === 'string') out.text(value)
   else if (Buffer.isBuffer(value)) out.bytes(value)
@@ -48,14 +51,18 @@ function writeResp3Value(out: ReplyWriter, value: Resp3Value): void {
 
 /** Makes a value of a reply. */
 export class ReplyValue implements Replies {
-  version = 2 as const
+  readonly version: 2 | 3
   value: ScriptValue = null
   /** The lists that still lack items, innermost last. */
   readonly #open: { readonly items: ScriptValue[]; readonly count: number }[] = []
 
-  array(count: number): void {
+  constructor(version: 2 | 3) {
+    this.version = version
+  }
+
+  array(count: number, sign?: '%' | '~'): void {
     const items: ScriptValue[] = []
-    this.#add(items)
+    this.#add(sign === undefined || this.version === 2 ? items : { sign, items })
     if (count > 0) this.#open.push({ items, count })
   }
 
@@ -64,11 +71,11 @@ export class ReplyValue implements Replies {
   }
 
   map(count: number): void {
-    this.array(2 * count)
+    this.array(2 * count, '%')
   }
 
   set(count: number): void {
-    this.array(count)
+    this.array(count, '~')
   }
 
   text(text: string): void {
@@ -76,7 +83,7 @@ export class ReplyValue implements Replies {
   }
 
   double(text: string): void {
-    this.text(text)
+    this.#add(this.version === 2 ? text : { sign: ',', text: Buffer.from(text) })
   }
 
   nullArray(): void {

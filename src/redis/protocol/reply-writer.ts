@@ -14,6 +14,8 @@ export const isNull = (reply: Buffer): boolean => reply.length <= 5 && /^(_|[$*]
 
 export class ReplyWriter {
   version: 2 | 3 = 2
+  /** Whatever is written meanwhile is dropped. */
+  isMuted = false
   /** Small replies together, with one character per byte. */
   #text = ''
   #parts: Buffer[] = []
@@ -64,7 +66,7 @@ export class ReplyWriter {
   /** Adds what another writer has encoded. */
   raw(bytes: Buffer): void {
     if (bytes.length <= COPIED_BYTES_MAX) this.#add(bytes.toString('latin1'))
-    else {
+    else if (!this.isMuted) {
       this.#endText()
       this.#parts.push(bytes)
       this.#partsBytes += bytes.length
@@ -88,6 +90,7 @@ export class ReplyWriter {
   }
 
   #add(text: string): void {
+    if (this.isMuted) return
     this.#text += text
     if (this.#text.length > TEXT_BYTES_MAX) this.#endText()
   }
@@ -162,6 +165,7 @@ export function asResp2(reply: Buffer): Buffer {
       out.bytes(reply.subarray(at + (sign === '=' ? 'txt:'.length : 0), at + Number(line)))
       at += Number(line) + 2
     } else if (sign === '_') out.null()
+    else if (sign === '#') out.integer(Number(line === 't'))
     else if (sign === '%') out.map(Number(line))
     else if (sign === '~') out.array(Number(line))
     else if (sign === ',' || sign === '(') out.bytes(Buffer.from(line, 'latin1'))

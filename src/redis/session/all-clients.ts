@@ -2,6 +2,7 @@
 import { formatAddress } from '../../base/address.ts'
 import { anything } from '../../contract/shape.ts'
 import type { ClientsQuestion } from '../cluster/questions.ts'
+import { RedisError } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 import { Tenant } from './tenants.ts'
 import type { SlowCommand } from './command-stats.ts'
@@ -15,7 +16,8 @@ export interface ClientFilter {
   ids?: readonly number[]
   exceptId?: number | undefined
   type?: string
-  readonly fields: Partial<Record<keyof typeof NAMES, string>>
+  /** By a name in NAMES or TESTS, or by that with `not-`. A node that does not know one gives no answer. */
+  readonly fields: Record<string, string>
 }
 
 type Own = Tenant<RedisConnection>
@@ -29,6 +31,33 @@ const NAMES = {
   'lib-name': ({ library }) => library.name,
   'lib-ver': ({ library }) => library.version,
 } satisfies Record<string, (connection: RedisConnection) => string>
+
+const typeOf = ({ subscriptions }: RedisConnection): string => (subscriptions.count > 0 ? 'pubsub' : 'normal')
+
+/** Other ways to select them. */
+const TESTS: Readonly<Record<string, (connection: RedisConnection, value: string) => boolean>> = {
+  id: ({ id }, ids) => ids.includes(` ${id} `),
+  type: (one, type) => typeOf(one) === type,
+  ip: ({ address }, ip) => address === ip,
+  db: ({ database }, number) => database.number === Number(number),
+  maxage: (one, seconds) => Number(fieldsOf(one)['age']) >= Number(seconds),
+  idle: (one, seconds) => Number(fieldsOf(one)['idle']) >= Number(seconds),
+  flags: (one, flags) => Array.from(flags).every((flag) => String(fieldsOf(one)['flags']).includes(flag)),
+}
+
+function matches(connection: RedisConnection, name: string, value: string): boolean {
+  if (name.startsWith('not-')) return !matches(connection, name.slice('not-'.length), value)
+  return TESTS[name]?.(connection, value) ?? NAMES[name as keyof typeof NAMES](connection) === value
+}
+
+/** Throws if the filter is newer than another node. */
+export async function requireKnown({ caller, deps }: RedisConnection, { fields }: ClientFilter): Promise<void> {
+  if (Object.keys(fields).every((name) => name in NAMES)) return
+  const question = { about: 'hasTests', entityId: caller.entityId, details: {} }
+  const asked = deps.replicator.channel.otherAddresses().map((one) => deps.questions.ask(one, question, anything))
+  if ((await Promise.all(asked)).includes(null))
+    throw new RedisError('ERR this filter only works when all nodes have been upgraded')
+}
 
 function fieldsOf(connection: RedisConnection): Record<string, number | string> {
   const { blocked, database, deps, library, subscriptions, tracker, transaction, waitingBytes } = connection
@@ -85,8 +114,8 @@ function matching({ connections }: Own, { exceptId, fields, ids, type }: ClientF
   return (ids?.flatMap((id) => connections.get(id) ?? []) ?? [...connections.values()]).filter(
     (one) =>
       one.id !== exceptId &&
-      (type === undefined || type === (one.subscriptions.count > 0 ? 'pubsub' : 'normal')) &&
-      Object.entries(fields).every(([name, value]) => NAMES[name as keyof typeof NAMES](one) === value),
+      (type === undefined || type === typeOf(one)) &&
+      Object.entries(fields).every(([name, value]) => matches(one, name, value)),
   )
 }
 
@@ -99,6 +128,8 @@ const ANSWERS = {
     }
     return text
   },
+
+  hasTests: (_tenant: Own, _details: object): boolean => true,
 
   kill: (tenant: Own, filter: ClientFilter): number => matching(tenant, filter).map((one) => one.quit()).length,
 

@@ -84,6 +84,8 @@ export class RedisConnection {
   name = ''
   readonly library = { name: '', version: '' }
   lastCommand = 'NULL'
+  /** As CLIENT REPLY has set it. */
+  replyMode: 'ON' | 'OFF' | 'SKIP' = 'ON'
   /** Null unless the client has turned tracking on. */
   tracker: Tracker | null = null
   tenant = NO_TENANT
@@ -375,6 +377,8 @@ export class RedisConnection {
     this.#number = 0
     this.name = ''
     this.out.version = 2
+    this.replyMode = 'ON'
+    this.out.isMuted = false
     this.#leaveTenant()
     this.#token = null
     this.#caller = null
@@ -566,7 +570,7 @@ export class RedisConnection {
 
   /** Makes messages wait until the reply to the current command has been sent. */
   holdMessages(): void {
-    this.#ownOutbox().hold()
+    if (!this.out.isMuted) this.#ownOutbox().hold()
   }
 
   /** Messages can arrive while a reply is being written. */

@@ -1,8 +1,9 @@
 // Which clients of a tenant have read each key since it last changed. As in Redis, the same name in another database counts too.
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { Services } from '../../services/services.ts'
-import type { KeyListener } from '../../services/changes/key-feed.ts'
+import type { KeyChange, KeyListener } from '../../services/changes/key-feed.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import type { OwnWrites } from './own-writes.ts'
 
 const NAME_BYTES = 256
 const READER_BYTES = 80
@@ -10,6 +11,7 @@ const READER_BYTES = 80
 const DROPPED_COUNT = 256
 
 export interface KeyReader extends Pick<KeyListener, 'onMissed'> {
+  readonly ownWrites: OwnWrites | undefined
   invalidate(name: string): void
   /** There is no room for the names that it has not sent yet. */
   onOverflow(): void
@@ -34,7 +36,7 @@ export class TrackedKeys {
   join(reader: KeyReader): () => void {
     this.#namesOf.set(reader, new Set())
     this.#endFeed ??= this.#services.keyWrites.listen(this.#entityId, {
-      onChanges: (changes) => this.#drop(changes.map(({ name }) => name)),
+      onChanges: (changes) => this.#drop(changes),
       onMissed: (space) => this.#namesOf.keys().forEach((one) => one.onMissed(space)),
     })
     return () => {
@@ -56,6 +58,13 @@ export class TrackedKeys {
     if (this.#held.isOver && this.#readersOf.size === 0) reader.onOverflow()
   }
 
+  /** Stops tracking a key for a client. Returns whether it was tracked. */
+  take(name: string, reader: KeyReader): boolean {
+    if (this.#namesOf.get(reader)?.has(name) !== true) return false
+    this.#remove(name, reader)
+    return true
+  }
+
   /** Stops tracking the keys that a client has read, and returns their names. */
   takeAll(reader: KeyReader): readonly string[] {
     const names = [...(this.#namesOf.get(reader) ?? [])]
@@ -71,10 +80,13 @@ export class TrackedKeys {
     this.#held.force(-READER_BYTES - (isLast ? NAME_BYTES + name.length : 0))
   }
 
-  #drop(names: Iterable<string>): void {
+  #drop(all: Iterable<KeyChange | string>): void {
     const told = new Set<KeyReader>()
-    for (const name of names) {
+    for (const one of all) {
+      const name = typeof one === 'string' ? one : one.name
       for (const reader of this.#readersOf.get(name) ?? []) {
+        // The key stays tracked, because the client may keep what it has written.
+        if (typeof one !== 'string' && reader.ownWrites?.takes(one) === true) continue
         this.#remove(name, reader)
         reader.invalidate(name)
         told.add(reader)

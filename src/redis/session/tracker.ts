@@ -9,6 +9,7 @@ import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { KeyChange } from '../../services/changes/key-feed.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { Pace } from '../protocol/pace.ts'
+import { OwnWrites } from './own-writes.ts'
 import type { TrackedKeys } from './tracked-keys.ts'
 
 /** Of the names in one message. */
@@ -46,6 +47,7 @@ export class Tracker {
   readonly #held: HeldBytes
   readonly #readSpaces = new Set<Space>()
   readonly #writtenSpaces = new Set<Space>()
+  #ownWrites: OwnWrites | undefined
   #pending: Set<string> | null = new Set()
   #cacheBits: number | undefined
   /** An invalidation must not overtake the reply that it is about. */
@@ -67,6 +69,16 @@ export class Tracker {
 
   get #isBroadcast(): boolean {
     return this.options.flags.has('bcast')
+  }
+
+  /** Undefined without NOLOOP. */
+  get ownWrites(): OwnWrites | undefined {
+    if (!this.options.flags.has('noloop')) return undefined
+    const { caller, deps } = this.#connection
+    return (this.#ownWrites ??= new OwnWrites(deps.services.memory.keys.begin(caller), (changes) => {
+      for (const { name } of changes) if (this.#isBroadcast || this.#keys.take(name, this)) this.invalidate(name)
+      this.send()
+    }))
   }
 
   /** Call this before keys are read. */
@@ -106,7 +118,8 @@ export class Tracker {
   onChanges(changes: readonly KeyChange[]): void {
     for (const change of changes) {
       const isWanted = this.options.prefixes.some((prefix) => change.name.startsWith(prefix))
-      if (isWanted && mayRead(this.#connection.caller, change)) this.invalidate(change.name)
+      if (isWanted && mayRead(this.#connection.caller, change) && this.ownWrites?.takes(change) !== true)
+        this.invalidate(change.name)
     }
     this.send()
   }
@@ -141,6 +154,7 @@ export class Tracker {
     if ((leaderAddress ?? leadsSinceMs) === null || cacheBits !== this.#cacheBits) this.forgetAll()
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits
+    this.#ownWrites?.check()
     // A slow read must not delay them for long. They are sent again after its reply.
     if (!this.#isSending) void this.#deliver(this.#pending && [...this.#pending])
   }
@@ -169,6 +183,7 @@ export class Tracker {
   }
 
   end(): void {
+    this.#ownWrites?.end()
     this.#isReading = false
     // The target of a redirection stays, and hears of no more changes.
     if (this.options.redirectId !== 0) this.forgetAll()

@@ -20,6 +20,9 @@ export interface KeyChange extends Database {
   readonly name: string
   /** Empty for a write. */
   readonly event: string
+  /** Only a write has these two. */
+  readonly revision: number
+  readonly replacedRevision: number
 }
 
 export interface KeyListener {
@@ -90,7 +93,8 @@ export class KeyFeed {
     if (this.#deps.reader.databaseOf(change.entityId, number).space !== space) return true
     const name = latin1Of(nameOf(change.key))
     if (!audience.held.add(CHANGE_BYTES + name.length)) return false
-    audience.waiting.push({ number, space, name, event: change.type === 'notice' ? change.event : '' })
+    const { event = '', replacedRevision = 0, revision = 0 }: Partial<KeyChange> = change
+    audience.waiting.push({ number, space, name, event, revision, replacedRevision })
     if (!this.#due.has(audience)) this.#due.set(audience, stepsOf(audience))
     return true
   }

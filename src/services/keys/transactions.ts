@@ -176,22 +176,24 @@ export class TransactionService {
 
   /**
    * Like an atomic run(), for the executor. It does not wait for a turn, because those who have one may be waiting for its claim. Resolves
-   * with false if a comparison was false.
+   * with the revision of its writes, which is 0 if values and the cache each have their own. Null if a comparison was false.
    */
   async commit(
     caller: Caller,
     operations: readonly StoreOperation[],
     compare: readonly Compare[],
     isWanted?: () => boolean,
-  ): Promise<boolean> {
+  ): Promise<number | null> {
     const { clock, commandOf, proposer } = this.#deps
     const commands = operations.map((operation) => commandOf(caller, operation))
     checkSize(commands, compare)
     const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands, compare }
-    const result = await proposer.submitFor(caller, { type: 'guarded', ...whole, isAtomic: true }, isWanted)
-    if (result.ok) return result.succeeded === true
+    const command = { type: 'guarded', ...whole, isAtomic: true } as const
+    const result = await proposer.submitFor(caller, command, isWanted)
+    if (result.ok && result.succeeded !== true) return null
+    if (result.ok) return Object.values(machinesUsedBy(command)).every(Boolean) ? 0 : result.revision
     // A receipt shows that an earlier attempt was applied.
-    if (result.code === 'KEY_EXISTS') return false
+    if (result.code === 'KEY_EXISTS') return null
     throw rejectionError(result.code, result.details)
   }
 

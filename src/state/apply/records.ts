@@ -105,7 +105,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
   if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
-  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, content))
+  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, content, stored?.revision))
   if (write.keepsPages !== true) releasePages(tx, cell)
   return undefined
 }
@@ -123,7 +123,7 @@ export function applyNotice(
 export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): void {
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
-  const { expiresAtMs, isLost, payload } = must(cell.stored, 'the cell has a record')
+  const { expiresAtMs, isLost, payload, revision } = must(cell.stored, 'the cell has a record')
   if (isExpired(expiresAtMs, cell.seenAtMs ?? tx.timeMs)) notify(tx, cell, 'expired')
   removeExpiry(tx, storeKey, expiresAtMs)
   removeEvictable(tx, cell)
@@ -133,7 +133,7 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   if (space === 'cache' && isKey) tx.tables.cacheCount.change(tx, -1)
   const releasedBytes = storeKey.length - DATA_KEY_OFFSET + payload.length
   if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
-  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null))
+  if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null, revision))
   if (!keepsPages) releasePages(tx, cell)
 }
 

@@ -47,6 +47,29 @@ test.each([0, 1])('in database %d, a cache in a client never keeps an old value'
   }
 })
 
+test.each([0, 1])('in database %d, NOLOOP only leaves out the writes of the client itself', async (number) => {
+  const clients = await Promise.all(
+    cluster.nodeIds.map((id) => connect(id, `SELECT ${number}`, 'HELLO 3', 'CLIENT TRACKING ON BCAST NOLOOP')),
+  )
+  const writer = await connect('node0', `SELECT ${number}`)
+  const rounds = Array.from({ length: 30 }, (_, round) => round)
+  for (const round of rounds) {
+    const writes = clients.map((one, at) =>
+      one.sendAll([`own${at}`, `own${at}`, `shared${round}`].map((name) => ['INCR', name])),
+    )
+    await Promise.all(writes)
+    await Promise.all(clients.flatMap((one, at) => [writer, one].map((who) => who.send('INCR', `both${round}-${at}`))))
+  }
+  await writer.line('SET end 1')
+
+  for (const [at, { pushes }] of clients.entries()) {
+    const names = () => pushes.flatMap((one) => (one as string[][])[1])
+    await until(() => names().includes('end'))
+    expect(names()).not.toContain(`own${at}`)
+    expect(names()).toEqual(expect.arrayContaining(rounds.flatMap((round) => [`shared${round}`, `both${round}-${at}`])))
+  }
+})
+
 test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () => {
   const [asking, worker] = [await connect('node0'), await connect('node1', 'CLIENT SETNAME worker')]
   const id = (await worker.line('CLIENT ID')) as number
@@ -62,6 +85,9 @@ test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () =>
   expect(await asking.send('CLIENT', 'LIST', 'ID', id)).toMatch(
     /^id=\d+ addr=127.0.0.1:\d+ .*name=worker .*flags=b .*cmd=blpop .*\n$/,
   )
+  expect(await asking.line('CLIENT LIST FLAGS b NOT-TYPE pubsub IP 127.0.0.1 DB 0')).toMatch(/^.* name=worker .*\n$/)
+  for (const filter of ['MAXAGE 1000', 'IDLE 1000', 'NOT-DB 0', `NAME worker NOT-ID 1 ${id}`])
+    expect(await asking.line(`CLIENT KILL ${filter}`)).toBe(0)
   expect(await asking.line('PUBSUB NUMPAT')).toBe(1)
   expect(await asking.line('PUBSUB SHARDNUMSUB shard')).toEqual(['shard', 2])
   const stranger = await cluster.redis('node0')

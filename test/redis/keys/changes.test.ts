@@ -91,6 +91,48 @@ test.each([
   expect(await heardBy(reader)).toEqual(names)
 })
 
+describe.each(['', ' BCAST'])('CLIENT TRACKING ON NOLOOP%s', (mode) => {
+  const connectTo = (number: number) =>
+    connect(`SELECT ${number}; CLIENT TRACKING ON NOLOOP${mode}; MGET a b h l n end`)
+
+  test.each([0, 1])(
+    'leaves out all writes of the client in database %d, and still tracks their keys',
+    async (number) => {
+      const client = await connectTo(number)
+      for (const lines of [
+        'SET a 1',
+        'INCR n; INCR n; MSET a 2 b 2; EXPIRE a 100',
+        'HSET h f 1; RPUSH l x y; BLPOP l 0; DEL b',
+        'MULTI; SET a 3; RENAME a b; EXEC',
+        'EVAL return(redis.call("SET","a",4)) 0',
+      ])
+        expect((await run(client, lines)).filter((one) => one instanceof Error)).toEqual([])
+      await run(writer, `SELECT ${number}; SET n 1`)
+
+      expect(await heardBy(client)).toEqual(['n'])
+    },
+  )
+
+  test('reports the write of another client to the same key, even in the same commit', async () => {
+    const other = await connect('CLIENT TRACKING ON NOLOOP')
+    for (const line of ['SET a 1', 'SET a 2 NX', 'HINCRBY h f 1']) {
+      const client = await connectTo(0)
+      await Promise.all([client.line(line), other.line(line.replace(' NX', ''))])
+
+      expect(await heardBy(client)).toEqual([line.split(' ')[1]])
+    }
+  })
+
+  test('reports that a key had expired when the client wrote it', async () => {
+    const client = await connectTo(0)
+    await client.line('SET a 1 PX 1')
+    await eventually('it has expired', async () => (await writer.line('EXISTS a')) === 0 || undefined)
+    await client.line('APPEND a 2')
+
+    expect(await heardBy(client)).toContain('a')
+  })
+})
+
 test('a key that expires or is flushed is invalidated', async () => {
   const reader = await connect('SET a 1; CLIENT TRACKING ON BCAST')
   await writer.line('SET b 1 PX 1')

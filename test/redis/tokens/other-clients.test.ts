@@ -132,3 +132,11 @@ test.each([
 
   expect(await client.send('PUBSUB', count, hidden, own)).toEqual([hidden, 0, own, 1])
 })
+
+test('a key that may run a script cannot read its text', async () => {
+  const hash = (await owner.line('SCRIPT LOAD return(1)')) as string
+  const key = await restricted({ permissions: ['read', 'write'] })
+
+  expect(await redis(key, ['EVALSHA', hash, 0])).toBe(true)
+  expect(await redis(key, ['SCRIPT', 'SHOW', hash])).toBe(false)
+})

@@ -1,17 +1,18 @@
 // CLIENT, which describes and ends the connections of a tenant.
 import { NAME_CHARS_MAX } from '../../../contract/limits.ts'
 import { requireAccess } from '../../../services/authorization/grants.ts'
-import { textsOf, word } from '../../protocol/arguments.ts'
+import { databaseNumberOf, textsOf, word } from '../../protocol/arguments.ts'
 import { RedisError } from '../../protocol/errors.ts'
-import { clientsOf, lineOf } from '../../session/all-clients.ts'
+import { clientsOf, lineOf, requireKnown } from '../../session/all-clients.ts'
 import type { ClientFilter } from '../../session/all-clients.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { acting, family, served } from '../command.ts'
-import { atLeast, fail, integerOf, lower, oneOf } from '../options.ts'
+import { atLeast, fail, integerOf, lower, oneOf, upper } from '../options.ts'
 import { TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 const TYPES = ['normal', 'pubsub', 'master', 'primary', 'replica', 'slave']
-const FIELDS = ['ADDR', 'LADDR', 'USER', 'NAME', 'LIB-NAME', 'LIB-VER'] as const
+/** Each also exists with `NOT-`. */
+const FIELDS = ['ID', 'TYPE', 'ADDR', 'LADDR', 'IP', 'USER', 'NAME', 'LIB-NAME', 'LIB-VER', 'DB', 'FLAGS'] as const
 
 const sumOf = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0)
 
@@ -35,6 +36,16 @@ export const CLIENT = family({
     const text = value?.toString('latin1', 0, NAME_CHARS_MAX).replaceAll(/[^!-~]/g, '_') ?? ''
     library[oneOf(word(name), 'LIB-NAME', 'LIB-VER') === 'LIB-NAME' ? 'name' : 'version'] = text
   }),
+  REPLY: served(3, (connection, [, , given]) => {
+    const mode = oneOf(word(given), 'ON', 'OFF', 'SKIP')
+    if (connection.memory.isForRequest) fail('ERR CLIENT REPLY does not work over HTTP. Use a Redis client')
+    if (mode !== 'SKIP' || connection.replyMode !== 'OFF') connection.replyMode = mode
+    if (mode !== 'ON') return
+    connection.out.isMuted = false
+    connection.out.status('OK')
+  }),
+  // Its only capability is to follow redirections, which no node sends.
+  CAPA: acting(-3, () => {}),
   // These only concern which connections and cache entries are dropped first.
   'NO-EVICT': acting(3, () => {}),
   'NO-TOUCH': acting(3, () => {}),
@@ -53,15 +64,26 @@ function filterOf(ownId: number, args: readonly Buffer[], skipsOwn: boolean): Cl
   const words = args.map((one) => one.toString('latin1', 0, NAME_CHARS_MAX))
   const filter: ClientFilter = { fields: {}, exceptId: skipsOwn ? ownId : undefined }
   for (let at = 0; at < words.length; at += 2) {
-    const [name, value = fail()] = [oneOf(words[at], 'ID', 'TYPE', 'SKIPME', ...FIELDS), words[at + 1]]
+    const [given, value = fail()] = [upper(words[at]), words[at + 1]]
+    const isNegated = given.startsWith('NOT-')
+    const name = isNegated
+      ? oneOf(given.slice('NOT-'.length), ...FIELDS)
+      : oneOf(given, ...FIELDS, 'SKIPME', 'MAXAGE', 'IDLE')
     if (name === 'ID') {
       const ids = new Set([atLeast(1, value, 'ERR client-id should be greater than 0')])
       for (; /^\d+$/.test(words[at + 2] ?? ''); at += 1) ids.add(Number(words[at + 2]))
-      filter.ids = [...ids]
-    } else if (name === 'TYPE')
-      filter.type = TYPES.find((one) => one === lower(value)) ?? fail(`ERR Unknown client type '${value}'`)
-    else if (name === 'SKIPME') filter.exceptId = oneOf(value, 'YES', 'NO') === 'YES' ? ownId : undefined
-    else filter.fields[lower(name)] = value
+      if (isNegated) filter.fields['not-id'] = ` ${[...ids].join(' ')} `
+      else filter.ids = [...ids]
+    } else if (name === 'TYPE') {
+      const type = TYPES.find((one) => one === lower(value)) ?? fail(`ERR Unknown client type '${value}'`)
+      if (isNegated) filter.fields['not-type'] = type
+      else filter.type = type
+    } else if (name === 'SKIPME') filter.exceptId = oneOf(value, 'YES', 'NO') === 'YES' ? ownId : undefined
+    else {
+      if (name === 'DB') databaseNumberOf(args[at + 1])
+      if (name === 'MAXAGE' || name === 'IDLE') atLeast(1, value, `ERR ${lower(name)} should be greater than 0`)
+      filter.fields[lower(given)] = name === 'FLAGS' ? [...new Set(value)].join('') : value
+    }
   }
   return filter
 }
@@ -71,8 +93,10 @@ async function list(connection: RedisConnection, [, , ...args]: readonly Buffer[
   const filter = filterOf(id, args, false)
   // A restricted key may belong to a user who must not see the addresses of others.
   const { grants } = await connection.authenticated()
-  if (grants.length === 0) out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
-  else
+  if (grants.length === 0) {
+    await requireKnown(connection, filter)
+    out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
+  } else
     out.bytes(
       await clientsOf(connection).here('list', { ...filter, ids: filter.ids?.includes(id) === false ? [] : [id] }),
     )
@@ -82,6 +106,7 @@ async function kill(connection: RedisConnection, [, , ...args]: readonly Buffer[
   const isAddress = args.length === 1
   const filter = filterOf(connection.id, isAddress ? [Buffer.from('ADDR'), ...args] : args, !isAddress)
   requireAccess(await connection.authenticated(), { needs: null })
+  await requireKnown(connection, filter)
   const count = sumOf(await clientsOf(connection).everywhere('kill', filter))
   if (isAddress) connection.out.status(count > 0 ? 'OK' : fail('ERR No such client'))
   else connection.out.integer(count)

@@ -52,6 +52,26 @@ export function metersBetween(one: Point, other: Point): number {
   return 2 * EARTH_RADIUS_METERS * Math.asin(Math.sqrt(Math.min(1, haversine)))
 }
 
+/** The point on the surface above the average of the points in space. */
+export function centerOf(points: readonly Point[]): Point {
+  let [x, y, z] = [0, 0, 0]
+  for (const [longitude, latitude] of points) {
+    x += Math.cos(latitude * RADIANS) * Math.cos(longitude * RADIANS)
+    y += Math.cos(latitude * RADIANS) * Math.sin(longitude * RADIANS)
+    z += Math.sin(latitude * RADIANS)
+  }
+  return [Math.atan2(y, x) / RADIANS, Math.atan2(z, Math.hypot(x, y)) / RADIANS]
+}
+
+/** On a flat map, a line from a point inside to the east crosses an odd number of sides. */
+export function isInPolygon([longitude, latitude]: Point, corners: readonly Point[]): boolean {
+  const crossed = corners.filter(([x, y], at) => {
+    const [otherX, otherY] = corners.at(at - 1) ?? [x, y]
+    return y > latitude !== otherY > latitude && longitude < x + ((otherX - x) * (latitude - y)) / (otherY - y)
+  })
+  return crossed.length % 2 === 1
+}
+
 /** Ranges of scores, in order, with all points that are at most this far east or west, and north or south. */
 export function rangesAround(
   [longitude, latitude]: Point,
@@ -62,9 +82,20 @@ export function rangesAround(
   const narrowest = Math.cos(Math.min(LATITUDE_MAX, Math.abs(latitude) + north) * RADIANS)
   const sine = Math.sin(Math.min(Math.PI, eastMeters / EARTH_RADIUS_METERS) / 2) / narrowest
   const east = (2 * Math.asin(Math.min(1, sine))) / RADIANS
-  let [left, right] = [cellOf(longitude - east, LONGITUDE_MAX) - 1, cellOf(longitude + east, LONGITUDE_MAX) + 1]
-  let bottom = Math.max(0, cellOf(latitude - north, LATITUDE_MAX) - 1)
-  let top = Math.min(CELL_COUNT - 1, cellOf(latitude + north, LATITUDE_MAX) + 1)
+  return rangesBetween([
+    [longitude - east, latitude - north],
+    [longitude + east, latitude + north],
+  ])
+}
+
+/** The same for the smallest box that contains these points. */
+export function rangesBetween(points: readonly Point[]): [start: number, end: number][] {
+  let [left, right, bottom, top] = [Infinity, -Infinity, Infinity, -Infinity]
+  for (const [longitude, latitude] of points) {
+    const [column, row] = [cellOf(longitude, LONGITUDE_MAX), cellOf(latitude, LATITUDE_MAX)]
+    ;[left, right] = [Math.min(left, column - 1), Math.max(right, column + 1)]
+    ;[bottom, top] = [Math.max(0, Math.min(bottom, row - 1)), Math.min(CELL_COUNT - 1, Math.max(top, row + 1))]
+  }
   let level = 0
   for (; (right - left + 1) * (top - bottom + 1) > SEARCHED_CELLS_MAX; level += 1)
     [left, right, bottom, top] = [left >> 1, right >> 1, bottom >> 1, top >> 1]

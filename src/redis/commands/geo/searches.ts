@@ -1,18 +1,33 @@
-// The commands that find the members in a circle or a box.
+// The commands that find the members in a circle, a box or a polygon.
+import { Refusal } from '../../protocol/errors.ts'
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
 import type { Commands, Run } from '../command.ts'
 import { fail, firstOf, floatOf, integerOf, oneOf, shown, storeTargetIn, upper } from '../options.ts'
 import { SortedSet } from '../sorted-set.ts'
 import { storeScored } from '../sorted-sets.ts'
-import { LATITUDE_MAX, LONGITUDE_MAX, metersBetween, pointOfScore, rangesAround } from './grid.ts'
+import {
+  LATITUDE_MAX,
+  LONGITUDE_MAX,
+  centerOf,
+  isInPolygon,
+  metersBetween,
+  pointOfScore,
+  rangesAround,
+  rangesBetween,
+} from './grid.ts'
 import type { Point } from './grid.ts'
 
 const UNIT_METERS = new Map(Object.entries({ M: 1, KM: 1_000, FT: 0.3048, MI: 1_609.34 }))
+const CORNERS_MAX = 100_000
+/** Checking this many sides of a polygon takes about as long as looking at a member. */
+const SIDES_PER_MEMBER = 16
 const DETAILS = ['WITHDIST', 'WITHHASH', 'WITHCOORD']
 
 interface Area {
   readonly isBox: boolean
+  /** Only for a polygon. */
+  readonly corners?: readonly Point[]
   /** From the center. */
   readonly eastMeters: number
   readonly northMeters: number
@@ -64,6 +79,15 @@ function boxOf(widthText?: string, heightText?: string, unit?: string): Area {
   return { isBox: true, eastMeters: (width * unitMeters) / 2, northMeters: (height * unitMeters) / 2, unitMeters }
 }
 
+function polygonOf(countText: string, rest: ArrayIterator<string>): Area {
+  const count = integerOf(countText, 'ERR invalid number of vertices')
+  const texts = Array.from({ length: Math.min(2 * count, CORNERS_MAX * 2) }, () => rest.next().value)
+  if (count < 3 || texts.includes(undefined)) fail('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices')
+  if (count > CORNERS_MAX) throw new Refusal(`ERR the polygon has too many vertices. The limit is ${CORNERS_MAX}`)
+  const corners = Array.from({ length: count }, (_, at) => pointOf(texts[2 * at], texts[2 * at + 1]))
+  return { isBox: false, corners, eastMeters: 0, northMeters: 0, unitMeters: 1 }
+}
+
 function readOptions(name: string, search: Search, options: readonly string[]): void {
   const rest = options.values()
   const next = (): string => rest.next().value ?? fail()
@@ -76,21 +100,28 @@ function readOptions(name: string, search: Search, options: readonly string[]): 
     else if (option === 'FROMLONLAT' && !search.center) search.center = pointOf(next(), next())
     else if (option === 'BYRADIUS' && !search.area) search.area = circleOf(next(), next())
     else if (option === 'BYBOX' && !search.area) search.area = boxOf(next(), next(), next())
-    else if (option === 'STOREDIST' && name === 'GEOSEARCHSTORE') search.storesDistances = true
+    else if (option === 'BYPOLYGON' && !search.area && !search.center) {
+      search.area = polygonOf(next(), rest)
+      search.center = centerOf(search.area.corners ?? [])
+    } else if (option === 'STOREDIST' && name === 'GEOSEARCHSTORE') search.storesDistances = true
     else if (name.startsWith('GEOSEARCH') || name.endsWith('_RO')) fail()
     else [search.storesDistances, search.target] = [oneOf(option, 'STORE', 'STOREDIST') === 'STOREDIST', next()]
   }
 }
 
-function* membersIn(set: SortedSet, center: Point, { eastMeters, isBox, northMeters, unitMeters }: Area) {
-  for (const scores of rangesAround(center, eastMeters, northMeters)) {
+function* membersIn(call: Call, set: SortedSet, center: Point, area: Area) {
+  const { corners, eastMeters, isBox, northMeters, unitMeters } = area
+  for (const scores of corners ? rangesBetween(corners) : rangesAround(center, eastMeters, northMeters)) {
     const [start, end] = scores.map((value) => set.rankOfScore({ value, isIncluded: true }, false))
     for (const [member, score] of set.range(start, end)) {
       const point = pointOfScore(score)
       const [meters, corner] = [metersBetween(center, point), [center[0], point[1]] as const]
+      if (corners) call.spend(corners.length / SIDES_PER_MEMBER)
       const isInside = isBox
         ? metersBetween(center, corner) <= northMeters && metersBetween(corner, point) <= eastMeters
-        : meters <= eastMeters
+        : corners
+          ? isInPolygon(point, corners)
+          : meters <= eastMeters
       if (isInside) yield { member, score, distance: meters / unitMeters }
     }
   }
@@ -105,10 +136,10 @@ function run(call: Call, name: string, search: Search, options: readonly string[
       `ERR ${name === 'GEOSEARCHSTORE' ? name : 'STORE option in GEORADIUS'} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`,
     )
   if (!center) fail(`ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name}`)
-  if (!area) fail(`ERR exactly one of BYRADIUS and BYBOX can be specified for ${name}`)
+  if (!area) fail(`ERR exactly one of BYRADIUS, BYBOX and BYPOLYGON can be specified for ${name}`)
   if (flags.has('ANY') && count === Infinity) fail('ERR the ANY argument requires COUNT argument')
   const order = search.order ?? Number(count < Infinity && !flags.has('ANY'))
-  const found = firstOf(membersIn(set, center, area), flags.has('ANY') ? count : Infinity)
+  const found = firstOf(membersIn(call, set, center, area), flags.has('ANY') ? count : Infinity)
     .sort((one, other) => order * (one.distance - other.distance))
     .slice(0, count)
   if (target !== undefined)

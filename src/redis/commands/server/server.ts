@@ -20,10 +20,10 @@ export const SERVER_COMMANDS: Commands = {
     out.array(0)
   }),
   // A majority already has every acknowledged write. How large that is, is not the tenant's business.
-  WAIT: served(3, ({ deps, out }, [, replicaCount, timeout]) => {
+  WAIT: planned(3, null, ([, replicaCount, timeout], { hasReplicas }) => {
     integerOf(replicaCount)
     if (integerOf(timeout) < 0) throw new RedisError('ERR timeout is negative')
-    out.integer(deps.replicator.channel.voters.count > 1 ? 1 : 0)
+    return { operations: [], reply: (out) => out.integer(Number(hasReplicas())) }
   }),
   SLOWLOG,
   // Every node serves reads and writes.

@@ -1,27 +1,22 @@
-// The commands that manage consumer groups and their pending entries, and XINFO.
+// The commands that manage consumer groups and their pending entries.
 import type { Entry } from '../../trees/tree.ts'
 import type { Call } from '../call.ts'
 import { FOR_WORKERS, command, family } from '../command.ts'
 import type { Commands, More } from '../command.ts'
-import { NO_SUCH_KEY, atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
-import { Delivery, Group, UNKNOWN, groupsOf } from './group.ts'
-import { Stream, boundOf, idOf, idOfKey, keyOfId, parseId, replyEntries, replyEntry, textOfId } from './stream.ts'
+import { atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
+import { Delivery, Group, UNKNOWN, noGroup } from './group.ts'
+import { Stream, boundOf, idOf, keyOfId, parseId, replyEntries, textOfKey } from './stream.ts'
 
 const AUTOCLAIM_COUNT = 100
 /** XAUTOCLAIM looks at this many times as many entries as it may claim. */
 const AUTOCLAIM_FACTOR = 10
 
-const textOfKey = (key: string): string => textOfId(idOfKey(key))
-const SECOND: More = { keys: [2, 2, 1] }
-const MANAGING: More = { ...SECOND, ...FOR_WORKERS }
+const MANAGING: More = { keys: [2, 2, 1], ...FOR_WORKERS }
 
 function groupOf(call: Call, key?: string, name?: string): Group {
   const group = new Group(new Stream(call, key), name)
   return group.exists ? group : fail(`NOGROUP No such key '${shown(key)}' or consumer group '${shown(name)}'`)
 }
-
-const noGroup = (key?: string, name?: string): never =>
-  fail(`NOGROUP No such consumer group '${shown(name)}' for key name '${shown(key)}'`)
 
 function manage(call: Call, args: readonly string[]): void {
   const subcommand = upper(args[0])
@@ -104,17 +99,20 @@ interface Claiming {
   deliveryCount?: number
   isForced?: boolean
   onlyIds: boolean
+  /** For imports, because Redis has no command that makes a deleted entry pending. */
+  keepsDeleted?: boolean
 }
 
 /** Gives a pending entry to another consumer, and returns it. One that is no longer in the stream is dropped. */
 function claimOne(call: Call, group: Group, key: string, claiming: Claiming): Entry | 'deleted' | 'kept' {
   const { consumer, deliveredMs, idleMs, isForced, onlyIds } = claiming
   const [packed, pending] = [group.stream.entries.get(key), group.pendingAt(key)]
-  if (packed === undefined) return group.acknowledge(key) ? 'deleted' : 'kept'
+  if (packed === undefined && !(claiming.keepsDeleted === true && onlyIds))
+    return group.acknowledge(key) ? 'deleted' : 'kept'
   if (pending === undefined ? isForced !== true : idleMs > 0 && call.nowMs - pending.deliveredMs < idleMs) return 'kept'
   const deliveryCount = claiming.deliveryCount ?? (pending?.deliveryCount ?? 1) + Number(!onlyIds)
   group.assign({ key, consumer, deliveredMs, deliveryCount })
-  return [key, packed]
+  return [key, packed ?? '']
 }
 
 function replyClaimed(call: Call, group: Group, entries: readonly Entry[], { consumer, onlyIds }: Claiming): void {
@@ -134,6 +132,7 @@ function claim(call: Call, [key, name, consumer = '', idleText, ...rest]: readon
     const number = (): number => integerOf(rest[(at += 1)], `ERR Invalid ${option} option argument for XCLAIM`)
     if (option === 'FORCE') claiming.isForced = true
     else if (option === 'JUSTID') claiming.onlyIds = true
+    else if (option === 'KEEPDELETED') claiming.keepsDeleted = true
     else if (at + 1 === rest.length || !['IDLE', 'TIME', 'RETRYCOUNT', 'LASTID'].includes(option))
       fail(`ERR Unrecognized XCLAIM option '${shown(rest[at])}'`)
     else if (option === 'RETRYCOUNT') claiming.deliveryCount = number()
@@ -185,70 +184,6 @@ function claimIdle(call: Call, [key, name, consumer = '', idleText, start, ...op
   call.texts(deleted)
 }
 
-function replyFacts(call: Call, facts: Readonly<Record<string, Entry | number | string | undefined>>): void {
-  call.out.map(Object.keys(facts).length)
-  for (const [name, fact] of Object.entries(facts)) {
-    call.text(name)
-    if (typeof fact === 'number') call.out.integer(fact)
-    else if (typeof fact === 'object') replyEntry(call, fact)
-    else call.text(fact)
-  }
-}
-
-function describe(call: Call, args: readonly string[]): void {
-  const subcommand = upper(args[0])
-  const [, key, name] = args
-  const stream = new Stream(call, key)
-  const { collection, details, entries } = stream
-  if (!collection.exists) fail(NO_SUCH_KEY)
-  if (subcommand === 'STREAM') {
-    if (name !== undefined) fail('ERR XINFO STREAM FULL is not supported. Use XINFO GROUPS, XRANGE and XPENDING')
-    return replyFacts(call, {
-      length: entries.count,
-      // Clients expect these.
-      'radix-tree-keys': 0,
-      'radix-tree-nodes': 0,
-      'last-generated-id': textOfId(details.lastId),
-      'max-deleted-entry-id': textOfId(details.deletedId),
-      'entries-added': details.addedCount,
-      'recorded-first-entry-id': textOfId(stream.firstId),
-      groups: groupsOf(stream).count,
-      'first-entry': entries.at(0),
-      'last-entry': entries.at(entries.count - 1),
-    })
-  }
-  const all =
-    subcommand === 'GROUPS'
-      ? Array.from(groupsOf(stream).range(), ([one]) => factsOf(new Group(stream, one)))
-      : consumerFacts(call, new Group(stream, name), key)
-  call.out.array(all.length)
-  for (const facts of all) replyFacts(call, facts)
-}
-
-function factsOf(group: Group) {
-  const { lastId, readCount } = group.position
-  const { entries } = group.stream
-  return {
-    name: group.name,
-    consumers: group.consumerCount,
-    pending: group.pendingCount(),
-    'last-delivered-id': textOfId(lastId),
-    'entries-read': readCount === UNKNOWN ? undefined : readCount,
-    lag: entries.count - entries.rankAfter(keyOfId(lastId)),
-  }
-}
-
-function consumerFacts({ nowMs }: Call, group: Group, key?: string) {
-  if (!group.exists) noGroup(key, group.name)
-  const since = (ms: number): number => (ms === UNKNOWN ? UNKNOWN : Math.max(0, Math.floor(nowMs) - ms))
-  return group.consumers.map(({ activeMs, name, seenMs }) => ({
-    name,
-    pending: group.pendingCount(name),
-    idle: since(seenMs),
-    inactive: since(activeMs),
-  }))
-}
-
 function acknowledge(call: Call, [key, name, ...texts]: readonly string[]): void {
   const group = new Group(new Stream(call, key), name)
   const keys = group.exists ? texts.map((text) => keyOfId(idOf(text))) : []
@@ -267,9 +202,4 @@ export const STREAM_GROUP_COMMANDS: Commands = {
   XCLAIM: command(-6, 'cas', claim, FOR_WORKERS),
   XAUTOCLAIM: command(-6, 'cas', claimIdle, FOR_WORKERS),
   XPENDING: command(-3, 'get', listPending),
-  XINFO: family({
-    STREAM: command(-3, 'get', describe, SECOND),
-    GROUPS: command(3, 'get', describe, SECOND),
-    CONSUMERS: command(4, 'get', describe, SECOND),
-  }),
 }

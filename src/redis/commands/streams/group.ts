@@ -6,6 +6,7 @@
 //   4  pack(group, consumer) | ID     nothing
 import { must } from '../../../base/assert.ts'
 import { pack, unpack } from '../../trees/nodes.ts'
+import { fail, shown } from '../options.ts'
 import { ID_BYTES, ID_MAX, idOfKey, keyOfId, ranksOfIds } from './stream.ts'
 import type { Stream, StreamId } from './stream.ts'
 import type { Entry, Tree } from '../../trees/tree.ts'
@@ -31,6 +32,9 @@ export interface Position {
 }
 
 export const groupsOf = ({ collection }: Stream): Tree => collection.tree(1)
+
+export const noGroup = (key?: string, name?: string): never =>
+  fail(`NOGROUP No such consumer group '${shown(name)}' for key name '${shown(key)}'`)
 
 const rangeOf = (tree: Tree, prefix: string): [number, number] => [tree.rankOf(prefix), tree.rankAfter(prefix)]
 

@@ -5,7 +5,7 @@ import { FOR_WORKERS, command } from '../command.ts'
 import type { Command, Commands, Run } from '../command.ts'
 import { fail, firstOf, integerOf, shown, upper } from '../options.ts'
 import { Delivery, Group } from './group.ts'
-import { ID_MAX, Stream, idOf, replyEntries, textOfId } from './stream.ts'
+import { ID_MAX, Stream, idOf, keyOfId, replyEntries, textOfId } from './stream.ts'
 
 type Name = 'XREAD' | 'XREADGROUP'
 type Found = readonly (readonly [string, string | undefined])[]
@@ -62,6 +62,12 @@ function readStream(call: Call, key: string, idText: string, { count }: Options)
   const stream = new Stream(call, key)
   if (idText === '>')
     fail('ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.')
+  if (idText === '+') {
+    // As in Valkey, there is none if the entry that was added last has been deleted.
+    const last = keyOfId(stream.details.lastId)
+    const packed = stream.entries.get(last)
+    return packed === undefined ? null : [[last, packed]]
+  }
   const entries = idText === '$' ? [] : [...stream.after(idOf(idText), count)]
   return entries.length === 0 ? null : entries
 }
@@ -76,9 +82,9 @@ function readGroup(
   const deliveredMs = Math.floor(call.nowMs)
   if (!group.exists)
     fail(`NOGROUP No such key '${shown(key)}' or consumer group '${shown(name)}' in XREADGROUP with GROUP option`)
-  if (idText === '$')
+  if (idText === '$' || idText === '+')
     fail(
-      'ERR The $ ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for those that are pending',
+      `ERR The ${idText} ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for those that are pending`,
     )
   if (idText === '>') {
     const entries = group.take(count, delivery)

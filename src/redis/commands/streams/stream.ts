@@ -29,6 +29,7 @@ export function idOfKey(key: string): StreamId {
 }
 
 export const textOfId = (id: StreamId): string => `${id >> PART_BITS}-${id & PART_MAX}`
+export const textOfKey = (key: string): string => textOfId(idOfKey(key))
 
 /** `sequence` is for a text that only has a time. Undefined if it is not an ID. */
 export function parseId(text: string, sequence = 0n): StreamId | undefined {
@@ -63,7 +64,7 @@ export function replyEntries(call: Call, entries: readonly (readonly [string, st
 
 export function replyEntry(call: Call, [key, packed]: readonly [string, string | undefined]): void {
   call.out.array(2)
-  call.text(textOfId(idOfKey(key)))
+  call.text(textOfKey(key))
   if (packed === undefined) call.out.nullArray()
   else call.texts(unpack(packed))
 }
