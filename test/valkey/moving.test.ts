@@ -163,10 +163,6 @@ test('whatever cannot be copied is listed, and leaves nothing behind', async () 
   await fill(
     ['RPUSH', 'large', ...times(300, String), 'x'.repeat(5_300_000)],
     ['RPUSH', 'huge', ...times(600, String), 'x'.repeat(30_000_000)],
-    ['XADD', 'stream', '1-1', 'a', 'b'],
-    ['XGROUP', 'CREATE', 'stream', 'group', 0],
-    ['XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', 'stream', '>'],
-    ['XDEL', 'stream', '1-1'],
     ['HSET', 'hash', 'a', 'b'],
     ['HEXPIRE', 'hash', 100_000, 'FIELDS', 1, 'a'],
     ['SELECT', 20],
@@ -179,21 +175,33 @@ test('whatever cannot be copied is listed, and leaves nothing behind', async () 
   expect([code, JSON.parse(stdout)]).toEqual([
     1,
     {
-      entries: 2,
+      entries: 1,
       left_out: {
         value_too_large: { count: 2, examples: expect.arrayContaining(['large', 'huge']) },
-        pending_but_deleted_stream_entry: { count: 1, examples: ['stream'] },
         ttls_of_hash_fields: { count: 1, examples: ['hash'] },
         database_above_15: { count: 1, examples: ['20'] },
       },
     },
   ])
-  expect(await client.line('KEYS *')).toEqual(['hash', 'large', 'stream'])
+  expect(await client.line('KEYS *')).toEqual(['hash', 'large'])
   expect(await client.line('LRANGE large 0 -1')).toEqual(['old'])
 })
 
 const failure = (text: string): object => ({ code: 1, stdout: expect.stringContaining(text) })
 const commandsIn = (text: string): string[][] => text.split('; ').map((line) => line.split(' '))
+
+test('pending IDs are copied even if their entries were deleted', async () => {
+  await fill(
+    ...commandsIn('XGROUP CREATE s g 0 MKSTREAM; XADD s 1-0 a 1; XADD s 2-0 a 1; XADD s 3-0 a 1; XADD s 4-0 a 1'),
+    ...commandsIn('XREADGROUP GROUP g dead STREAMS s >; XTRIM s MAXLEN 3; XDEL s 3-0'),
+  )
+  const key = await node.http.createKey()
+  const copy = await node.connect(key)
+
+  for (const flag of ['', ' --compare']) expect(await insic(key, `import ${address}${flag}`)).toMatchObject({ code: 0 })
+  expect(await copy.line('XPENDING s g')).toEqual([4, '1-0', '4-0', [['dead', '4']]])
+  expect(await copy.line('XAUTOCLAIM s g new 0 0 JUSTID')).toEqual(['0-0', ['2-0', '4-0'], ['1-0', '3-0']])
+})
 
 test('the commands of the guide make a copy without the jobs that were finished after the trial', async () => {
   const guide = /^## From Redis$(.*?)^##/ms.exec(readFileSync('docs/IMPORT.md', 'utf8'))![1]!

@@ -110,7 +110,9 @@ export class CollectionWriter {
         const startMs = Date.now()
         const commands = steps.map(([, command]) => command)
         const replies = await this.#ask(db, commands, signal)
-        for (const [at, [draft, [command]]] of steps.entries()) {
+        const deleted: Step[] = []
+        for (const [at, [draft, words]] of steps.entries()) {
+          const [command] = words
           const reply = replies[at]
           const message = reply instanceof Error ? reply.message : undefined
           if (draft.problem !== undefined) continue
@@ -119,10 +121,26 @@ export class CollectionWriter {
               hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
           else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
           else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.location}: ${message}`)
-          else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0)
-            this.#leftOut.add('pending_but_deleted_stream_entry', draft.key)
+          else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0) deleted.push([draft, words])
         }
+        if (deleted.length > 0) await this.#claimDeleted(db, deleted, signal)
       }
+    }
+  }
+
+  /** Repeats XCLAIM for IDs that are pending without an entry. An older server does not know the option. */
+  async #claimDeleted(db: number, steps: readonly Step[], signal: AbortSignal): Promise<void> {
+    const replies = await this.#ask(
+      db,
+      steps.map(([, words]) => [...words, 'KEEPDELETED']),
+      signal,
+    )
+    for (const [at, [{ first, key }]] of steps.entries()) {
+      const reply = replies[at]
+      if (!(reply instanceof Error)) continue
+      if (!reply.message.includes('KEEPDELETED'))
+        throw new ClientError('COMMAND_FAILED', `${first.location}: ${reply.message}`)
+      this.#leftOut.add('pending_but_deleted_stream_entry', key)
     }
   }
 

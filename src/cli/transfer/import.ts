@@ -68,6 +68,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
   const warnIfHidden = hiddenKeysWarner(context, space)
   if (isAddress && !isWholeServer(context)) await warnIfHidden(db)
   let [count, memberCount, expectedCount, evictedCount, replacedCount] = [0, 0, 0, 0, 0]
+  let hasEntries = false
   const replacedLines = (): string[] =>
     replacedCount === 0 ? [] : [`Replaced ${entriesText(replacedCount)} that already existed.`]
   const progress = (): string =>
@@ -76,6 +77,7 @@ export async function importEntries(context: CommandContext): Promise<void> {
     (memberCount > 0 ? `, ${memberCount} members` : '')
   const storeAll = async (entries: AsyncIterable<ImportedEntry>): Promise<void> => {
     for await (const batch of batchesOf(entries)) {
+      hasEntries ||= batch.entries.length > 0
       const sentMs = Date.now()
       const placed = batch.entries.map((entry): PlacedEntry => ({ space, ...entry, db: entry.db ?? db }))
       const strings = placed.filter(({ part }) => part === undefined)
@@ -137,6 +139,8 @@ export async function importEntries(context: CommandContext): Promise<void> {
     ]
     throw new CommandFailure(lines, signal.aborted ? {} : { cause: error })
   }
+  if (!isAddress && !hasEntries && Number(context.flags.skip) === 0)
+    warn(`${path === STDIO ? 'The input' : path} is empty. If it is an export, check that the export has succeeded.`)
   const remaining = count - evictedCount
   const { comparedCount, deletedCount, differences } = comparison
   const isRight = leftOut.isEmpty && differences.isEmpty

@@ -18,6 +18,10 @@ beforeEach(async () => {
 const insic = (line: string, stdin: string | Uint8Array = ''): Promise<Ran> =>
   run(line.split(' '), environment, { stdin })
 
+test.each(['', '\n', '[]'])('the empty file %j causes a warning', async (text) => {
+  expect(await insic('import', text)).toMatchObject({ code: 0, stderr: expect.stringContaining('is empty') })
+})
+
 const utf16be = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()
 
 describe.each<[string, (text: string) => Uint8Array]>([
