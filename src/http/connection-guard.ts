@@ -168,7 +168,8 @@ export class ConnectionGuard {
   #closeUnread(): void {
     const nowMs = this.#clock.monotonicMs()
     for (const [socket, held] of this.#sockets) {
-      const sentBytes = sentBytesOf(socket)
+      // Most connections have nothing to send.
+      const sentBytes = socket.writableLength === 0 ? held.sentBytes : sentBytesOf(socket)
       if (socket.writableLength === 0 || sentBytes !== held.sentBytes) {
         held.sentBytes = sentBytes
         held.unreadSinceMs = nowMs

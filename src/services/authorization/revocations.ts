@@ -6,6 +6,9 @@ import { AUTHORIZATION_LEASE_MS, AUTHORIZATION_RENEW_MS, REVOCATION_WAIT_MS } fr
 import type { Replicator } from '../../peers/replicator.ts'
 import type { Parts } from '../core/parts.ts'
 
+/** Thousands of clients can wait for the same barrier. If all continued at once, the node would miss heartbeats and lose its lease again. */
+const TAKERS_PER_TURN_MAX = 64
+
 // Determines whether this node can use its own state to decide which keys are valid. It can do so for a while after passing a read
 // barrier, because its state then contains all deletions acknowledged before the barrier started. Later deletions are acknowledged with a
 // delay (see Revocations), so that none can be acknowledged without this node knowing about it while its lease is valid.
@@ -19,6 +22,9 @@ export class AuthorizationLease {
   /** When the last successful barrier started. */
   #begun = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0 }
   #isRenewing = false
+  #takerCount = 0
+  /** Those that have passed their barrier, and wait for a later turn of the event loop. */
+  readonly #passed: (() => void)[] = []
 
   constructor(deps: { readonly clock: Clock; readonly replicator: Replicator }) {
     this.#clock = deps.clock
@@ -38,6 +44,26 @@ export class AuthorizationLease {
    * barrier's errors.
    */
   async take(): Promise<void> {
+    this.#takerCount += 1
+    try {
+      await this.#passBarrier()
+    } finally {
+      if (this.#takerCount > TAKERS_PER_TURN_MAX) await this.#laterTurn()
+      this.#takerCount -= 1
+    }
+  }
+
+  #laterTurn(): Promise<void> {
+    const { channel } = this.#replicator
+    const wake = (): void => {
+      for (const resolve of this.#passed.splice(0, TAKERS_PER_TURN_MAX)) resolve()
+      if (this.#passed.length > 0) channel.schedule(wake)
+    }
+    if (this.#passed.length === 0) channel.schedule(wake)
+    return new Promise((resolve) => this.#passed.push(resolve))
+  }
+
+  async #passBarrier(): Promise<void> {
     const begun = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.nowMs() }
     await this.#replicator.readBarrier()
     // Deletions are not delayed for a node that is not a member according to its own state, so it cannot have a lease.

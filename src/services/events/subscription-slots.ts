@@ -78,11 +78,15 @@ export class SubscriptionSlots {
    * AUTHENTICATION_FAILED if the entity has been deleted in the meantime, or with any error of a proposal.
    */
   acquire(caller: Caller): Promise<number> {
-    const { clock, reader } = this.#deps
+    const { clock, reader, replicator } = this.#deps
     const endMs = clock.monotonicMs() + SLOT_WAIT_MS_MAX
     return this.#turns.run(caller.entityId, async () => {
       if (this.#isStopping) throw insiError('NODE_STOPPING')
-      if (clock.monotonicMs() > endMs) throw insiError('OVERLOADED')
+      if (clock.monotonicMs() > endMs) {
+        // Otherwise, all that are late would be refused in one turn of the event loop.
+        await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
+        throw insiError('OVERLOADED')
+      }
       await this.#refuseWhenFull(caller.entityId)
       for (let attempt = 1; attempt <= ACQUIRE_ATTEMPTS_MAX; attempt += 1) {
         await this.#reported()

@@ -1,4 +1,5 @@
 // How many clients a node holds, and what happens to one more.
+import { AuthorizationLease } from '../../../src/services/authorization/revocations.ts'
 import { createConnectionRooms } from '../../../src/services/fairness/connection-room.ts'
 import { Patterns } from '../../../src/redis/session/patterns.ts'
 import { channelGlobOf } from '../../../src/redis/protocol/glob.ts'
@@ -56,6 +57,17 @@ test('a tenant at its quota of subscribers is not a failure of the server', asyn
     expect(((await late.line('SUBSCRIBE a')) as Error).message).toMatch(/"shop".*subscribers \(1\)/)
   expect(await small.http.metrics.text()).toMatch(/^insi_redis_server_errors_total\S* 0$/m)
   expect(log.lines.filter(({ level }) => level === 'warn')).toMatchObject([{ fields: { entity: 'shop' } }])
+})
+
+test('clients that have waited for the same barrier do not all continue in one turn', async () => {
+  const { parts, replicator } = (node = await RedisNode.start()).http
+  const lease = new AuthorizationLease({ clock: parts.clock, replicator })
+  let doneCount = 0
+  const all = Array.from({ length: 1_000 }, () => lease.take().then(() => (doneCount += 1)))
+  await Promise.race(all)
+  await new Promise(setImmediate)
+  expect(doneCount).toBeLessThan(200)
+  await Promise.all(all)
 })
 
 test('the index of patterns finds the same as comparing all of them', () => {

@@ -18,6 +18,8 @@ const MS_PER_SECOND = 1_000
 const SECONDS_PER_DAY = 86_400
 /** Many clients send INFO whenever they connect, so a node that hangs must not delay it much. */
 const FIGURES_WAIT_MS = 250
+/** Finding this out reads several files. */
+const SYSTEM_MEMORY_BYTES = Math.min(totalmem(), process.constrainedMemory() || Infinity)
 
 /** Those that are undefined are left out. */
 type Facts = Readonly<Record<string, number | string | undefined>>
@@ -78,7 +80,7 @@ export function memoryOf({ database: { space }, deps, tenant }: RedisConnection,
         used_memory: usedBytes,
         used_memory_rss: usedBytes,
         used_memory_peak: tenant.peakBytes[space],
-        total_system_memory: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+        total_system_memory: SYSTEM_MEMORY_BYTES,
         maxmemory: reader.entity(caller.entityId)?.limits[kind] ?? 0,
       }),
     ),
