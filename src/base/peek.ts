@@ -12,12 +12,13 @@ export async function peek<Item>(
     if (done === true) break
     first.push(value)
   } while (!isEnough(first))
-  return { first, all: continued(first, rest) }
+  return { first, all: continued([...first], rest) }
 }
 
-async function* continued<Item>(first: readonly Item[], rest: AsyncIterator<Item>): AsyncGenerator<Item> {
+async function* continued<Item>(first: Item[], rest: AsyncIterator<Item>): AsyncGenerator<Item> {
   try {
-    yield* first
+    // A slow reader must not keep them in memory until the end.
+    while (first.length > 0) yield first.shift() as Item
     yield* { [Symbol.asyncIterator]: () => rest }
   } finally {
     await rest.return?.()

@@ -259,15 +259,14 @@ export const REDIS_EVENT_EFFORT_MAX = 200_000
 /** Characters that are compared again while a Redis pattern is matched with a page of keys. */
 export const REDIS_PATTERN_EFFORT_MAX = 5_000_000
 
-/** Uploads that a node handles at a time, for one entity and in total. The same applies to downloads. Each needs an open file. */
-export const BLOB_TRANSFERS_PER_ENTITY_MAX = 32
-export const BLOB_TRANSFERS_MAX = 256
-/** Uploads and downloads that can wait for their turn. */
-export const WAITING_BLOB_TRANSFERS_MAX = 1_000
+/** The memory that is counted for an upload or download. */
+export const BLOB_TRANSFER_BYTES = 96 * 1024
 
 /** Content is written and read in pieces of this size. */
 export const BLOB_WRITE_BYTES = 256 * 1024
 export const BLOB_READ_BYTES = 256 * 1024
+/** The same while there are many transfers. */
+export const BLOB_CROWDED_BYTES = 64 * 1024
 
 /** How long a node waits for a piece of content from another one. */
 export const BLOB_PIECE_TIMEOUT_MS = 5_000

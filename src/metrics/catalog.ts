@@ -61,7 +61,7 @@ export const HTTP_SERIES = seriesTable({
   },
   insi_client_memory_bytes: {
     labels: ['kind'],
-    help: 'Memory that clients make this node hold: for `requests` and connections, for `streams`, for `arriving` bodies, for `unread` responses, and for the unread `messages` of Redis clients.',
+    help: 'Memory that clients make this node hold: for `requests` and connections, for `streams`, for the `transfers` of files, for `arriving` bodies, for `unread` responses, and for the unread `messages` of Redis clients.',
   },
   insi_client_memory_limit_bytes: {
     labels: ['kind'],

@@ -10,6 +10,7 @@
 import { createHash } from 'node:crypto'
 import fs from 'node:fs/promises'
 import path from 'node:path'
+import { crc32 } from 'node:zlib'
 import { BLOCK_BYTES, BlockSummer, BlockSums } from './block-sums.ts'
 import { missingAsUndefined, syncDirectory } from '../base/files.ts'
 
@@ -23,6 +24,8 @@ const LINK = '.link'
 const KEPT = `kept${UNFINISHED}`
 /** Disk space charged for a blob's inodes. ext4 has one inode per 16 KiB, so many small files use up the inodes first. */
 const INODES_BYTES = 3 * 16 * 1024
+/** A reader that asks for less than a block gets pieces of this size. */
+const PIECE_BYTES = BLOCK_BYTES / 4
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
 
@@ -159,6 +162,8 @@ class Content {
   readonly sizeBytes: number
   readonly #handle: fs.FileHandle
   readonly #sums: BlockSums | null
+  /** The checksums of the pieces of the last block that was read in pieces, by their offsets. */
+  readonly #pieceSums = new Map<number, number>()
 
   constructor(handle: fs.FileHandle, sizeBytes: number, sums: BlockSums | null) {
     this.#handle = handle
@@ -166,8 +171,33 @@ class Content {
     this.#sums = sums
   }
 
-  /** The bytes [offset, offset + length), or fewer at the end. Null if they are damaged. Reads whole blocks. */
+  /** The bytes [offset, offset + length), or fewer at the end. Null if they are damaged. */
   async read(offsetBytes: number, lengthBytes: number): Promise<Buffer | null> {
+    const startBytes = offsetBytes - (offsetBytes % PIECE_BYTES)
+    if (offsetBytes + lengthBytes > startBytes + PIECE_BYTES || this.sizeBytes <= PIECE_BYTES)
+      return this.#readBlocks(offsetBytes, lengthBytes)
+    const piece = await this.#readPiece(startBytes)
+    return piece?.subarray(offsetBytes - startBytes, offsetBytes - startBytes + lengthBytes) ?? null
+  }
+
+  /** Checks a block once for all of its pieces, without keeping it in memory. */
+  async #readPiece(startBytes: number): Promise<Buffer | null> {
+    const sum = this.#pieceSums.get(startBytes)
+    if (sum !== undefined) {
+      const piece = await readAll(this.#handle, startBytes, PIECE_BYTES).catch(unreadableAsNull)
+      return piece !== null && crc32(piece) === sum ? piece : null
+    }
+    const blockStart = startBytes - (startBytes % BLOCK_BYTES)
+    const block = await this.#readBlocks(blockStart, BLOCK_BYTES)
+    if (block === null) return null
+    const pieceAt = (at: number): Buffer => block.subarray(at - blockStart, at - blockStart + PIECE_BYTES)
+    this.#pieceSums.clear()
+    for (let at = startBytes + PIECE_BYTES; at < blockStart + block.length; at += PIECE_BYTES)
+      this.#pieceSums.set(at, crc32(pieceAt(at)))
+    return Buffer.from(pieceAt(startBytes))
+  }
+
+  async #readBlocks(offsetBytes: number, lengthBytes: number): Promise<Buffer | null> {
     const firstBlock = Math.floor(offsetBytes / BLOCK_BYTES)
     const startBytes = firstBlock * BLOCK_BYTES
     const endBytes = Math.min(this.sizeBytes, Math.ceil((offsetBytes + lengthBytes) / BLOCK_BYTES) * BLOCK_BYTES)

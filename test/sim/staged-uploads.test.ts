@@ -1,5 +1,5 @@
 // Uploads in several requests that go to different nodes.
-import { BLOB_TRANSFERS_PER_ENTITY_MAX } from '../../src/contract/limits.ts'
+import { FEW_TRANSFERS_MAX } from '../../src/services/blobs/transfers.ts'
 import type { BlobService } from '../../src/services/blobs/blobs.ts'
 import { must } from '../../src/base/assert.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
@@ -44,7 +44,7 @@ class Uploads {
 
 test('a node can receive any number of files that become blobs on another node', async () => {
   const uploads = await new Uploads().start()
-  for (let count = 0; count <= BLOB_TRANSFERS_PER_ENTITY_MAX; count += 1) {
+  for (let count = 0; count <= FEW_TRANSFERS_MAX; count += 1) {
     // The simulated network loses some messages, so the client may have to repeat a part.
     const append = (): Promise<number> => uploads.append(0, `file${count}`, 0, SIZE_BYTES)
     expect(await append().catch(append)).toBe(SIZE_BYTES)

@@ -6,9 +6,7 @@ import {
   PAGES_PER_ENTITY_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
   BLOB_READ_BYTES,
-  BLOB_TRANSFERS_MAX,
-  BLOB_TRANSFERS_PER_ENTITY_MAX,
-  WAITING_BLOB_TRANSFERS_MAX,
+  BLOB_CROWDED_BYTES,
 } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { Change } from '../../state/changes.ts'
@@ -17,6 +15,7 @@ import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
+import type { Parts } from '../core/parts.ts'
 import { Turns } from '../fairness/turns.ts'
 import { GROUP_BOUNDS, isCertainlyUnchanged, readKeyPage } from '../keys/key-values.ts'
 import type { KeyPage, ListRequest } from '../keys/key-values.ts'
@@ -30,6 +29,7 @@ import { ContentKeeper } from './content-keeper.ts'
 import { ContentRepair, keepScrubbing } from './content-repair.ts'
 import { StagedUploads } from './staged-uploads.ts'
 import type { FilePart } from './staged-uploads.ts'
+import { Transfers } from './transfers.ts'
 import { isRepeatedUpload, repeatedUpload, Upload } from './upload.ts'
 import type { BlobDeps, FileUpload } from './upload.ts'
 
@@ -45,20 +45,17 @@ export class BlobService {
   readonly #deps: BlobDeps
   readonly #stopping = new AbortController()
   #scrubbing: Promise<void> | undefined
-  // Anyone who has a link can download very slowly. That must not delay uploads and lists.
-  readonly #uploads = new Transfers()
-  readonly #downloads = new Transfers()
-  readonly #smallDownloads = new Transfers()
   readonly #pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
   /** Many range deletions of one entity must not fill the queue of writes. */
   readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
-  constructor(node: BlobNode) {
+  constructor(node: BlobNode & Parts<'memory'>) {
+    const transfers = new Transfers(node.memory.transfers)
     const exchange = new ContentExchange(node)
     const fetcher = new ContentFetcher({ ...node, exchange })
     const repair = new ContentRepair({ ...node, fetcher })
     const keeper = new ContentKeeper({ ...node, repair })
-    this.#deps = { ...node, arriving: new Set(), exchange, fetcher, keeper, repair }
+    this.#deps = { ...node, arriving: new Set(), exchange, fetcher, keeper, repair, transfers }
     this.staged = new StagedUploads(this.#deps)
     answerHolds(node, fetcher, keeper)
     node.channel.setCopying(() => !keeper.hasAllContent)
@@ -87,7 +84,7 @@ export class BlobService {
 
   /** Runs `work` with a new upload. If it fails, the upload leaves nothing behind, unless its outcome is unknown. */
   upload<Result>(caller: Caller, work: (upload: Upload) => Promise<Result>): Promise<Result> {
-    return this.#uploads.run(caller, async () => {
+    return this.#deps.transfers.run(caller, 'upload', async () => {
       const upload = new Upload(this.#deps, caller)
       try {
         const result = await work(upload)
@@ -104,7 +101,7 @@ export class BlobService {
   async uploadOnce<Result>(caller: Caller, work: (file: FileUpload) => Promise<Result>): Promise<Result> {
     if (caller.idempotency === undefined) return this.upload(caller, work)
     if (await isRepeatedUpload(this.#deps, caller)) {
-      return this.#uploads.run(caller, () => work(repeatedUpload(this.#deps, caller)))
+      return this.#deps.transfers.run(caller, 'upload', () => work(repeatedUpload(this.#deps, caller)))
     }
     return this.upload(caller, async (upload) => {
       try {
@@ -119,7 +116,7 @@ export class BlobService {
 
   /** See StagedUploads. */
   append(caller: Caller, part: FilePart): Promise<number> {
-    return this.#uploads.run(caller, () => this.staged.append(caller, part))
+    return this.#deps.transfers.run(caller, 'upload', () => this.staged.append(caller, part))
   }
 
   /** The metadata of a blob. Rejects with KEY_NOT_FOUND. */
@@ -132,7 +129,7 @@ export class BlobService {
 
   /**
    * Passes the bytes [start, end) of a blob to `send`. Rejects with BLOB_UNAVAILABLE before calling it. Resolves with false if the blob has
-   * been replaced or deleted, and its content was removed before this request's turn.
+   * been replaced or deleted, and its content was removed in the meantime.
    */
   read(
     caller: Caller,
@@ -140,9 +137,7 @@ export class BlobService {
     { end, start }: { readonly start: number; readonly end: number },
     send: (chunks: AsyncIterable<Buffer>) => Promise<void>,
   ): Promise<boolean> {
-    // A few slow downloads of large files must not delay small ones.
-    const downloads = end - start > BLOB_READ_BYTES ? this.#downloads : this.#smallDownloads
-    return downloads.run(caller, async () => {
+    return this.#deps.transfers.run(caller, 'download', async () => {
       const owned = { ...blob, entityId: caller.entityId }
       const chunks = await this.#open(owned, start, end)
       if (chunks !== null) await send(this.#whileKeyExists(caller, chunks))
@@ -195,19 +190,23 @@ export class BlobService {
 
   /** Reads this node's copy. The other nodes provide what is missing or damaged, and the copy is repaired. */
   async *#chunksOf(blob: OwnedContent, start: number, end: number): AsyncGenerator<Buffer> {
-    const { channel, exchange, files } = this.#deps
+    const { channel, exchange, files, transfers } = this.#deps
+    const { isCrowded } = transfers
     const name = contentNameOf(blob.contentId)
-    const content = await files.open(name)
+    const content = await transfers.read(blob.entityId, 0, () => files.open(name))
     const isWhole = content?.sizeBytes === blob.sizeBytes
     let isWanted = false
     try {
       for (let at = start; at < end;) {
-        const blockEnd = isWhole ? Math.min(end, at - (at % BLOB_READ_BYTES) + BLOB_READ_BYTES) : end
-        const block = isWhole ? await content.read(at, blockEnd - at) : null
+        const blockBytes = isCrowded() ? BLOB_CROWDED_BYTES : BLOB_READ_BYTES
+        const blockEnd = isWhole ? Math.min(end, at - (at % blockBytes) + blockBytes) : end
+        const block = isWhole
+          ? await transfers.read(blob.entityId, at - start, content.read.bind(content, at, blockEnd - at))
+          : null
         if (block === null) {
           if (!isWanted) this.#repair(blob)
           isWanted = true
-          yield* exchange.read(name, channel.otherAddresses(), { start: at, end: blockEnd })
+          yield* exchange.read(name, channel.otherAddresses(), { start: at, end: blockEnd, isCrowded })
         } else yield block
         at = blockEnd
       }
@@ -344,15 +343,5 @@ export class BlobService {
       await this.#deps.readGate.enter(caller, consistency)
       return read({ space: 'blob', entityId })
     })
-  }
-}
-
-/** Limits the transfers in one direction, per entity and in total. */
-class Transfers {
-  readonly #turns = new Turns({ runningMax: BLOB_TRANSFERS_PER_ENTITY_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
-  readonly #allTurns = new Turns({ runningMax: BLOB_TRANSFERS_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
-
-  run<Result>({ entityId }: Caller, work: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(entityId, () => this.#allTurns.run(ROOT_ENTITY_ID, work))
   }
 }

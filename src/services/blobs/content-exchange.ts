@@ -2,7 +2,7 @@
 // has room for it, and only a few pieces are in flight at a time, so that heartbeats are never delayed for long.
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
-import { BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS, WAITING_BLOB_TRANSFERS_MAX } from '../../contract/limits.ts'
+import { BLOB_CROWDED_BYTES, BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS } from '../../contract/limits.ts'
 import type { ServiceRequestOf, ServiceResponseTo } from '../../peers/service-messages.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import { Turns } from '../fairness/turns.ts'
@@ -17,6 +17,13 @@ const BLOB_PIECES_IN_FLIGHT_MAX = 8
 type ReadRequest = ServiceRequestOf<'blob-read'>
 type ReadResponse = ServiceResponseTo<'blob-read'>
 
+interface Range {
+  readonly start: number
+  readonly end: number | null
+  /** Whether to hold only one small piece. */
+  readonly isCrowded: () => boolean
+}
+
 const NOTHING = Buffer.alloc(0)
 const AHEAD_BYTES = BLOB_PIECES_PER_TRANSFER_MAX * BLOB_PIECE_BYTES
 
@@ -24,7 +31,7 @@ export class ContentExchange {
   readonly #deps: BlobNode
   /** Content that is arriving on this node. */
   readonly #arriving = new Map<string, ContentWriter>()
-  readonly #pieces = new Turns({ runningMax: BLOB_PIECES_IN_FLIGHT_MAX, waitingMax: WAITING_BLOB_TRANSFERS_MAX })
+  readonly #pieces = new Turns({ runningMax: BLOB_PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
 
   constructor(deps: BlobNode) {
     this.#deps = deps
@@ -44,7 +51,7 @@ export class ContentExchange {
   async *read(
     contentId: string,
     addresses: readonly string[],
-    { end = null, start = 0 }: { readonly start?: number; readonly end?: number | null } = {},
+    { end = null, isCrowded = () => false, start = 0 }: Partial<Range> = {},
   ): AsyncGenerator<Buffer> {
     let at = start
     let failedAt = start
@@ -53,7 +60,7 @@ export class ContentExchange {
     for (let turn = 0; failedCount < addresses.length; turn += 1) {
       const address = must(addresses[turn % addresses.length], 'there is an address')
       try {
-        for await (const piece of this.#readFrom(address, contentId, at, end)) {
+        for await (const piece of this.#readFrom(address, contentId, { start: at, end, isCrowded })) {
           at += piece.length
           yield piece
         }
@@ -68,14 +75,17 @@ export class ContentExchange {
     throw new SourceFailed(isUnsure)
   }
 
-  async *#readFrom(address: string, contentId: string, start: number, end: number | null): AsyncGenerator<Buffer> {
+  async *#readFrom(address: string, contentId: string, { end, isCrowded, start }: Range): AsyncGenerator<Buffer> {
     const underWay: Promise<Buffer>[] = []
     let next = start
     let availableBytes = end ?? 0
     let isWhole = end !== null
     for (;;) {
-      while (underWay.length < BLOB_PIECES_PER_TRANSFER_MAX && next < availableBytes) {
-        const length = Math.min(BLOB_PIECE_BYTES, availableBytes - next)
+      const [countMax, pieceBytes] = isCrowded()
+        ? [1, BLOB_CROWDED_BYTES]
+        : [BLOB_PIECES_PER_TRANSFER_MAX, BLOB_PIECE_BYTES]
+      while (underWay.length < countMax && next < availableBytes) {
+        const length = Math.min(pieceBytes, availableBytes - next)
         const request = { contentId, offset: next, length }
         const piece = this.#pieces.run(ROOT_ENTITY_ID, () => this.#piece(address, request))
         // Errors are thrown when this piece is awaited.

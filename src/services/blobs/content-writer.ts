@@ -49,12 +49,12 @@ export class ContentWriter {
    * Frees the chunk once it is written, so the caller must not use it again. Resolves when there is room for the next one. Rejects if the file
    * cannot be written.
    */
-  async add(chunk: Buffer): Promise<void> {
+  async add(chunk: Buffer, heldBytesMax = BLOB_WRITE_BYTES): Promise<void> {
     this.#hash.update(chunk)
     this.#chunks.push(chunk)
     this.sizeBytes += chunk.length
     this.#waitingBytes += chunk.length
-    if (this.#waitingBytes >= BLOB_WRITE_BYTES || this.#chunks.length >= CHUNKS_MAX) await this.#flush()
+    if (this.#waitingBytes >= heldBytesMax || this.#chunks.length >= CHUNKS_MAX) await this.#flush()
   }
 
   /** Resolves when everything added so far is in the file. */

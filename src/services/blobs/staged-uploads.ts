@@ -11,8 +11,6 @@ import {
   IDEMPOTENCY_WINDOW_MS,
   BLOB_PIECE_TIMEOUT_MS,
   BLOB_SILENCE_MS_MAX,
-  BLOB_TRANSFERS_MAX,
-  BLOB_TRANSFERS_PER_ENTITY_MAX,
   PAGES_PER_ENTITY_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
@@ -22,6 +20,7 @@ import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { isRepeated } from '../core/idempotency.ts'
+import { tooManyTransfers } from './transfers.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
 import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
 
@@ -276,7 +275,8 @@ export class StagedUploads {
     const { entityId } = caller
     const all = [...this.#staged.values()]
     const own = all.filter((one) => one.caller.entityId === entityId)
-    const [ownCrowd, crowd] = [crowdAmong(own, BLOB_TRANSFERS_PER_ENTITY_MAX), crowdAmong(all, BLOB_TRANSFERS_MAX)]
+    const { countMax } = this.#deps.transfers
+    const [ownCrowd, crowd] = [crowdAmong(own, countMax), crowdAmong(all, Math.floor(NODE_FACTOR * countMax))]
     if (ownCrowd !== null) this.#makeRoom(ownCrowd, 'presentedKeyUuid')
     else if (crowd !== null) this.#makeRoom(crowd, 'entityId')
     const id = idOf(entityId, upload)
@@ -308,11 +308,12 @@ export class StagedUploads {
   /** Ends the upload that has been idle longest, from the owner with the most uploads. Throws OVERLOADED if none is idle. */
   #makeRoom(among: readonly Staged[], owner: 'entityId' | 'presentedKeyUuid'): void {
     const latestMs = this.#deps.clock.monotonicMs() - BLOB_SILENCE_MS_MAX
-    const countOf = (one: Staged): number => among.filter((other) => other.caller[owner] === one.caller[owner]).length
+    const byOwner = Map.groupBy(among, ({ caller }) => caller[owner])
+    const countOf = ({ caller }: Staged): number => byOwner.get(caller[owner])?.length ?? 0
     const [oldest] = among
       .filter(({ commitId, idleSinceMs }) => commitId === null && idleSinceMs <= latestMs)
       .toSorted((one, other) => countOf(other) - countOf(one) || one.idleSinceMs - other.idleSinceMs)
-    if (oldest === undefined) throw insiError('OVERLOADED', 'Too many uploads are in progress')
+    if (oldest === undefined) throw tooManyTransfers()
     void this.#end(oldest)
   }
 
@@ -447,6 +448,8 @@ function crowdAmong(uploads: readonly Staged[], unfinishedMax: number): readonly
 }
 
 const COMPLETE_FACTOR = 4
+/** All entities together can have this many times the uploads of one. */
+const NODE_FACTOR = 2
 
 function idOf(entityId: EntityId, upload: string): string {
   return `${entityId} ${upload}`

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import { BLOB_WRITE_BYTES } from '../../contract/limits.ts'
+import { BLOB_CROWDED_BYTES, BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { ReadyContent } from '../../peers/service-messages.ts'
 import { refusalOf } from '../../state/apply/blobs.ts'
 import type { BlobExpectation } from '../../state/commands/blob-codec.ts'
@@ -18,11 +18,15 @@ import type { ContentFetcher } from './content-fetcher.ts'
 import type { ContentKeeper } from './content-keeper.ts'
 import type { ContentRepair } from './content-repair.ts'
 import { ContentWriter } from './content-writer.ts'
+import type { Transfers } from './transfers.ts'
 import { ArrivingContent } from './upload-quota.ts'
 import type { UploadQuotaDeps } from './upload-quota.ts'
 
 /** How much of the content to examine for its media type. */
 const CONTENT_HEAD_BYTES = 512
+
+/** Among many uploads, other nodes only copy one while it arrives if it brings this much in a second. They would keep asking for the others. */
+const FAST_BYTES = 4 * 1024 * 1024
 
 const TEXT = 'text/plain; charset=utf-8'
 const BINARY = 'application/octet-stream'
@@ -35,6 +39,7 @@ export interface BlobDeps extends UploadQuotaDeps {
   readonly fetcher: ContentFetcher
   readonly keeper: ContentKeeper
   readonly repair: ContentRepair
+  readonly transfers: Transfers
 }
 
 /** Where to store the content, and on what condition. */
@@ -79,6 +84,7 @@ export class Upload {
   #copies: ContentCopies | null = null
   /** A command may need the content until this time. Null if there is no such command. */
   #neededUntilMs: number | null = null
+  #isOver = false
   /** Whether the command that turns the content into a blob was sent. */
   isCommitSent = false
 
@@ -111,6 +117,7 @@ export class Upload {
   /** Lets the next process continue the upload. No other calls may follow. */
   async keep(): Promise<KeptUpload> {
     const { contentName: contentId, receivedBytes } = this
+    this.#isOver = true
     this.#copies?.end(true)
     this.#endOffer()
     if (this.#received === null) await this.#writer?.close()
@@ -169,7 +176,9 @@ export class Upload {
     try {
       if (this.#writer === null) this.#open(new ContentWriter(await this.#deps.files.create(this.contentName)))
       const writer = must(this.#writer, 'the file is open')
-      let checkedBytes = writer.sizeBytes
+      const { clock, transfers } = this.#deps
+      const [startBytes, startMs] = [writer.sizeBytes, clock.monotonicMs()]
+      let checkedBytes = startBytes
       for await (const chunk of chunks) {
         const sizeBytes = writer.sizeBytes + chunk.length
         // Checking the quota can take much longer than writing a small chunk.
@@ -180,8 +189,10 @@ export class Upload {
         if (this.#head.length < CONTENT_HEAD_BYTES) {
           this.#head = Buffer.concat([this.#head, chunk.subarray(0, CONTENT_HEAD_BYTES - this.#head.length)])
         }
-        await writer.add(chunk)
-        if (writer.writtenBytes > 0) this.#copies ??= new ContentCopies(this.#deps, this.contentName)
+        await writer.add(chunk, transfers.isCrowded() ? BLOB_CROWDED_BYTES / 2 : BLOB_WRITE_BYTES)
+        if (this.#copies !== null || writer.writtenBytes === 0) continue
+        const isFast = sizeBytes - startBytes >= FAST_BYTES * Math.max(1, (clock.monotonicMs() - startMs) / 1000)
+        if (isFast || !transfers.isCrowded()) this.#copies = new ContentCopies(this.#deps, this.contentName)
       }
       if (writer.sizeBytes > checkedBytes) this.#arriving.reach(writer.sizeBytes)
       // Another node may continue the upload and needs everything received so far.
@@ -195,9 +206,10 @@ export class Upload {
   /** Call this after the last part. */
   async finish(expectedSha256?: Uint8Array): Promise<void> {
     const writer = must(this.#writer, 'something was received')
+    const { transfers } = this.#deps
     try {
-      this.#copies ??= new ContentCopies(this.#deps, this.contentName)
-      const sha256 = await writer.finish(expectedSha256)
+      if (!transfers.isCrowded()) this.#copies ??= new ContentCopies(this.#deps, this.contentName)
+      const sha256 = await transfers.storing.run(this.#caller.entityId, () => writer.finish(expectedSha256))
       this.#deps.keeper.hold(this.contentName, Number.POSITIVE_INFINITY)
       this.#received = { sha256, sizeBytes: writer.sizeBytes }
       this.#endOffer()
@@ -210,8 +222,13 @@ export class Upload {
   /** Waits until a majority has the complete content, and resolves with the time until which they keep it. Rejects with UPLOAD_EXPIRED. */
   async copied(): Promise<number> {
     if (this.#received === null) throw fileMissing()
-    this.#copies ??= new ContentCopies(this.#deps, this.contentName)
-    return this.#copies.complete(this.#received.sha256)
+    const { sha256 } = this.#received
+    return this.#deps.transfers.storing.run(this.#caller.entityId, async () => {
+      // Nothing would tell the other nodes to stop.
+      if (this.#isOver) throw insiError('UPLOAD_EXPIRED')
+      this.#copies ??= new ContentCopies(this.#deps, this.contentName)
+      return this.#copies.complete(sha256)
+    })
   }
 
   /** Like copied(), for a command that will need the content. */
@@ -244,6 +261,7 @@ export class Upload {
   async end(): Promise<void> {
     const { clock, keeper, replicator } = this.#deps
     const untilMs = this.#neededUntilMs
+    this.#isOver = true
     this.#copies?.end(untilMs !== null)
     if (untilMs !== null) {
       keeper.release(this.contentName, untilMs)

@@ -27,6 +27,9 @@ const MIB = 1024 * 1024
 const COMMAND_SHARE = 1 / 5
 const [COMMAND_MIB_MIN, COMMAND_MIB_MAX] = [64, 256]
 
+/** Each transfer also has an open file, so a larger heap does not allow more. */
+const [TRANSFERS_SHARE, TRANSFERS_BYTES_MAX] = [1 / 4, 300 * MIB]
+
 export const defaultCommandBytes = (heapBytes: number): number =>
   MIB * Math.min(COMMAND_MIB_MAX, Math.max(COMMAND_MIB_MIN, Math.floor((heapBytes * COMMAND_SHARE) / MIB)))
 
@@ -47,6 +50,8 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number) {
     streams: new ByteBudget(heapBytes * HEAP_SHARES.streams),
     /** The keys that Redis clients cache, and the changes of keys that they have not been told yet. */
     keys: new ByteBudget(heapBytes * HEAP_SHARES.keys),
+    /** Outside the heap: the buffers of uploads and downloads. */
+    transfers: new ByteBudget(Math.min(heapBytes * TRANSFERS_SHARE, TRANSFERS_BYTES_MAX)),
     /** Outside the heap: bodies and commands that have not been processed yet. */
     arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
     /** Outside the heap: messages that Redis clients have not read yet. See redis/session/outbox.ts. */

@@ -345,6 +345,15 @@ export const LIMITS = {
     remedy: 'none',
     effect: 'The watch ends with 4410, and its client lists the keys again',
   },
+  transfers: {
+    reason: 'capacity',
+    name: 'limit on uploads, and on downloads',
+    size: ({ memory }) =>
+      count(Math.floor(memory.transfers.accountBytesMax / FIXED.BLOB_TRANSFER_BYTES), ' on each node'),
+    remedy: 'more nodes',
+    effect: '`OVERLOADED`. It is lower with a smaller heap',
+    isCauseOf: error('OVERLOADED', /uploads or downloads/),
+  },
   unreadTime: {
     reason: 'capacity',
     name: 'time limit for reading a response',

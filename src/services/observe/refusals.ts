@@ -152,7 +152,7 @@ export class Refusals {
     const inChart = (value: string): string => `To raise it, set the chart value \`${value}\`.`
     if (remedy === 'none') return 'It cannot be raised.'
     if (remedy === 'more files') return 'To raise it, let the node open more files (`ulimit -n`).'
-    if (remedy === 'more nodes') return 'Read faster, or spread the subscribers over more nodes.'
+    if (remedy === 'more nodes') return 'Spread the clients over more nodes.'
     if (remedy === 'another key') return 'To raise it, create a key with a higher rate: `insic key add`.'
     if (remedy === 'larger disks')
       return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'

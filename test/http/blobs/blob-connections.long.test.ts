@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import net from 'node:net'
 import { text as textOf } from 'node:stream/consumers'
 import { silentLog } from '../../../src/base/log.ts'
-import { BLOB_TRANSFERS_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
+import { FEW_TRANSFERS_MAX } from '../../../src/services/blobs/transfers.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { sendRaw } from '../../support/connections/raw-http.ts'
@@ -28,11 +28,12 @@ async function upload(key: string, body: Buffer | string): Promise<void> {
   expect(answer.status).toBe(200)
 }
 
-test('stalled downloads do not block uploads or lists', async () => {
-  await upload('large', randomBytes(8 * MIB))
+test('stalled downloads do not block other downloads, uploads or lists', async () => {
+  const large = randomBytes(8 * MIB + 5)
+  await upload('large', large)
   await upload('small', 'x')
   const signal = AbortSignal.timeout(20_000)
-  const sockets = Array.from({ length: BLOB_TRANSFERS_PER_ENTITY_MAX }, () => {
+  const sockets = Array.from({ length: FEW_TRANSFERS_MAX + 1 }, () => {
     const socket = net.connect(node.port('public'), '127.0.0.1').on('error', () => {})
     socket.write(`GET ${GET}?key=large HTTP/1.1\r\nHost: insi\r\nAuthorization: ${token}\r\n\r\n`)
     return socket
@@ -44,16 +45,41 @@ test('stalled downloads do not block uploads or lists', async () => {
   const stored = await fetch(`${base}${SET}?key=new`, { method: 'PUT', headers, body: 'x', signal })
   expect(stored.status).toBe(200)
   expect(await (await fetch(`${base}${GET}?key=small`, { headers, signal })).text()).toBe('x')
+  for (const start of [0, 70_000]) {
+    const part = await fetch(`${base}${GET}?key=large`, { headers: { ...headers, Range: `bytes=${start}-` }, signal })
+    expect(large.subarray(start).equals(Buffer.from(await part.arrayBuffer()))).toBe(true)
+  }
   for (const socket of sockets) socket.destroy()
+})
+
+test('past the limit, a download is refused at once, and uploads and other tenants are served', async () => {
+  const small = await HttpNode.start({ services: { heapBytes: 4 * MIB } })
+  const [own, other] = [await small.createKey('video'), await small.createKey()]
+  const call = (key: string, url: string, body?: Buffer) =>
+    small.call('public', url, { token: key, ...(body && { body }) })
+  for (const key of [own, other]) await call(key, `${SET}?key=a`, randomBytes(key === own ? 8 * MIB : 1))
+  const sockets = Array.from({ length: 5 }, () => {
+    const socket = net.connect(small.port('public'), '127.0.0.1').on('error', () => {})
+    socket.write(`GET ${GET}?key=a HTTP/1.1\r\nHost: insi\r\nAuthorization: ${own}\r\n\r\n`)
+    return socket
+  })
+  await Promise.all(sockets.map((socket) => once(socket, 'readable')))
+  expect((await call(own, `${GET}?key=a`)).json()).toMatchObject({
+    error_type: 'OVERLOADED',
+    hint: expect.stringContaining('Tenant "video" has reached the limit on uploads, and on downloads (5 ') as string,
+  })
+  expect((await call(own, `${SET}?key=b`, randomBytes(1))).status).toBe(200)
+  expect((await call(other, `${GET}?key=a`)).status).toBe(200)
+  for (const socket of sockets) socket.destroy()
+  await small.stop()
 })
 
 test('downloads that wait for an earlier response end with their connection, even after a CONNECT request', async () => {
   await upload('waiting', randomBytes(MIB))
   const get = `GET ${GET}?key=waiting HTTP/1.1\r\nHost: insi\r\nAuthorization: ${token}\r\n\r\n`
-  const requests = get.repeat(BLOB_TRANSFERS_PER_ENTITY_MAX + 1)
+  const requests = get.repeat(FEW_TRANSFERS_MAX + 1)
   await sendRaw(node.port('public'), `${requests}CONNECT insi:1 HTTP/1.1\r\nHost: insi\r\n\r\n`)
-  const answer = await fetch(`${base}${GET}?key=waiting`, { headers: { Authorization: token } })
-  expect((await answer.arrayBuffer()).byteLength).toBe(MIB)
+  await eventually('they have ended', () => node.services.memory.transfers.totalBytes === 0 || undefined)
 })
 
 test('after an upload, the next request on the connection has a timeout again', async () => {
@@ -68,7 +94,7 @@ test('after an upload, the next request on the connection has a timeout again', 
   await quick.stop()
 })
 
-test('an upload whose client disconnects while it waits for others is not an internal error', async () => {
+test('stalled uploads do not block others, and it is no internal error if their clients disconnect', async () => {
   const lines: unknown[] = []
   const log = { ...silentLog, error: (...line: unknown[]) => void lines.push(line) }
   const crowded = await HttpNode.start({ log })
@@ -84,12 +110,11 @@ test('an upload whose client disconnects while it waits for others is not an int
       return text.includes(`insi_http_requests_in_flight ${count + 1}\n`) ? true : undefined
     })
   }
-  const held = Array.from({ length: BLOB_TRANSFERS_PER_ENTITY_MAX }, (_, key) =>
-    begin(key, 'Content-Length: 2\r\n\r\nx'),
-  )
+  const held = Array.from({ length: FEW_TRANSFERS_MAX }, (_, key) => begin(key, 'Content-Length: 2\r\n\r\nx'))
   await inFlight(held.length)
-  const waiting = begin(held.length, 'Content-Length: 1\r\n\r\nx')
+  const waiting = begin(held.length, 'Content-Length: 2\r\n\r\nx')
   await inFlight(held.length + 1)
+  expect((await crowded.call('public', `${SET}?key=new`, { token: own, body: randomBytes(MIB) })).status).toBe(200)
   waiting.resetAndDestroy()
   for (const socket of held) socket.destroy()
   await inFlight(0)

@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { BackupReader, decodeContentHead } from '../../../src/contract/backup-stream.ts'
 import { FRAME_TYPES } from '../../../src/contract/frames.ts'
+import { BlobFiles } from '../../../src/storage/blob-files.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
@@ -62,6 +63,20 @@ test('the intact parts of a damaged file can be read, but never the damaged ones
   expect((await download('rotten', '600000-600009')).status).toBe(503)
   // The response has begun when the damage is found, so only a broken connection tells the client.
   await expect(download('rotten')).rejects.toThrow('terminated')
+})
+
+test('a piece that is damaged after its block was checked is not returned', async () => {
+  const files = await BlobFiles.open(path.join(node.directory, 'pieces'))
+  const written = await files.create('a')
+  await written.write([content])
+  await written.finish()
+  const opened = await files.open('a')
+  const pieceAt = async (at: number) => (await opened?.read(at, 100))?.equals(content.subarray(at, at + 100))
+  expect(await pieceAt(5)).toBe(true)
+  const damaged = Buffer.from(content).fill(0, 150_000, 150_100)
+  await writeFile(path.join(node.directory, 'pieces/blob-content/a'), damaged, { flag: 'r+' })
+  expect([await pieceAt(70_000), await pieceAt(140_000)]).toEqual([true, undefined])
+  await opened?.close()
 })
 
 test('a backup leaves out a damaged file, and contains all others', async () => {

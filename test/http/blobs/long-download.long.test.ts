@@ -4,7 +4,6 @@ import { once } from 'node:events'
 import { readdir } from 'node:fs/promises'
 import http from 'node:http'
 import path from 'node:path'
-import { BLOB_TRANSFERS_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import type { Answer, CallOptions } from '../../support/nodes/http-node.ts'
@@ -36,25 +35,20 @@ test('a download ends when its API key is deleted', async () => {
   expect((await call('/db/api/v1/blob/delete', { body: { key: 'long' } })).headers['x-insi-revision']).toMatch(/^\d+$/)
 })
 
-test('a download that waits for its turn while the blob is replaced returns the new one', async () => {
-  await call('/db/api/v1/blob/set?key=slow', { body: randomBytes(10_000_000) })
+test('a download whose blob is replaced before it has opened the file returns the new one', async () => {
   await call('/db/api/v1/blob/set?key=short', { body: randomBytes(500_000) })
-  const get = async (key: string): Promise<http.IncomingMessage> => {
-    const options = { port: node.port('public'), headers: { Authorization: token }, agent: false }
-    const [response] = await once(http.get({ ...options, path: `/db/api/v1/blob/get?key=${key}` }), 'response')
-    return response as http.IncomingMessage
+  const { blobs } = node.services
+  const find = blobs.find.bind(blobs)
+  blobs.find = async (...args) => {
+    blobs.find = find
+    const old = await find(...args)
+    await call('/db/api/v1/blob/set?key=short&overwrite=true', { body: randomBytes(400_000) })
+    await eventually('the old content is gone', async () => {
+      return (await readdir(path.join(node.directory, 'blob-content'))).length === 1 || undefined
+    })
+    return old
   }
-  const slow = await Promise.all(Array.from({ length: BLOB_TRANSFERS_PER_ENTITY_MAX }, () => get('slow')))
-  const waiting = get('short')
-  // The request must have found the old blob.
-  await call('/db/api/v1/blob/get?key=none', {})
-  await call('/db/api/v1/blob/set?key=short&overwrite=true', { body: randomBytes(400_000) })
-  await eventually('the old content is gone', async () => {
-    return (await readdir(path.join(node.directory, 'blob-content'))).length === 2 || undefined
-  })
-  for (const one of slow) one.on('error', () => {}).destroy()
-  const response = await waiting
-  expect([response.statusCode, response.headers['content-length']]).toEqual([200, '400000'])
-  response.destroy()
+  const { headers, status } = await call('/db/api/v1/blob/get?key=short', {})
+  expect([status, headers['content-length']]).toEqual([200, '400000'])
   expect(node.services.blobs.missingCount).toBe(0)
 })

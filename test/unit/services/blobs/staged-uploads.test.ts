@@ -2,11 +2,7 @@
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { must } from '../../../../src/base/assert.ts'
-import {
-  IDEMPOTENCY_WINDOW_MS,
-  BLOB_SILENCE_MS_MAX,
-  BLOB_TRANSFERS_PER_ENTITY_MAX,
-} from '../../../../src/contract/limits.ts'
+import { IDEMPOTENCY_WINDOW_MS, BLOB_SILENCE_MS_MAX, BLOB_TRANSFER_BYTES } from '../../../../src/contract/limits.ts'
 import { STAGED_UPLOAD_MS_MAX } from '../../../../src/services/blobs/staged-uploads.ts'
 import { contentNameOf } from '../../../../src/services/blobs/blob-storage.ts'
 import type { FilePart } from '../../../../src/services/blobs/staged-uploads.ts'
@@ -72,7 +68,8 @@ test('interrupted uploads make room for new ones, starting with the API key that
     return services.blobs.append(caller, part)
   }
   expect(await begin(ROOT_CALLER, 'own')).toBe(1)
-  for (let at = 1; at < BLOB_TRANSFERS_PER_ENTITY_MAX; at += 1) expect(await begin(page, `page${at - 1}`)).toBe(1)
+  const countMax = Math.floor(services.memory.transfers.accountBytesMax / BLOB_TRANSFER_BYTES)
+  for (let at = 1; at < countMax; at += 1) expect(await begin(page, `page${at - 1}`)).toBe(1)
   await expect(begin(page, 'early')).rejects.toMatchObject({ code: 'OVERLOADED' })
   clock.advance(BLOB_SILENCE_MS_MAX)
   expect(await begin(page, 'late')).toBe(1)
