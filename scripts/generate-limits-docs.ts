@@ -56,7 +56,7 @@ export async function renderLimitsDocs(): Promise<GeneratedFile> {
   const commandBytesMax = defaultCommandBytes(CHART_HEAP_BYTES)
   const memory = createClientMemory(CHART_HEAP_BYTES, commandBytesMax)
   const cacheBytesMax = CHART_HEAP_BYTES * HEAP_SHARES.cache
-  const facts = { config, memory, commandBytesMax, cacheBytesMax, quotas: config.entityDefaults }
+  const facts = { config, memory, commandBytesMax, cacheBytesMax, nodeBytesMax: 2 ** 31, quotas: config.entityDefaults }
   let document = await readFile(path.join(ROOT, FILE), 'utf8')
   for (const [section, limits] of Map.groupBy<string, Limit>(Object.values(LIMITS), sectionOf)) {
     const rows = limits.map(({ effect, name, remedy, size }) => [

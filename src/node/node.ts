@@ -56,6 +56,7 @@ import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { affordableSockets, limitConnections, reportLimit } from './connection-limit.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
+import { processMemory } from './process-memory.ts'
 
 export interface StartOptions {
   readonly log: Log
@@ -170,6 +171,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     socketsMax: context.socketsMax,
     clock: systemClock,
     random: systemRandom,
+    processMemory: processMemory(heapBytes, config.limits.commandMemoryBytes),
     log,
     reader: state.reader,
     replicator: replica,

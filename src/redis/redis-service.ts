@@ -29,7 +29,11 @@ export function createRedisService(
   deps: Pick<RedisDeps, 'clock' | 'config' | 'random' | 'reader' | 'replicator' | 'services'> & {
     readonly thresholds?: Thresholds
   },
-  engine: Engine = new Threads(deps.clock, { reader: deps.reader, msMax: deps.config.limits.commandTimeMs }),
+  engine: Engine = new Threads(deps.clock, {
+    reader: deps.reader,
+    msMax: deps.config.limits.commandTimeMs,
+    isExhausted: deps.services.nodeMemory.isExhausted,
+  }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
   const stalls = new Stalls(deps.clock)

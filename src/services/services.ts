@@ -31,6 +31,8 @@ import { EventService } from './events/events.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { createConnectionRooms } from './fairness/connection-room.ts'
+import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
+import type { ProcessMemory } from './fairness/node-memory.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
 import { LockWaits } from './core/lock-waits.ts'
@@ -81,6 +83,8 @@ export interface ServicesDeps
   readonly isInKubernetes?: boolean
   /** How many sockets the listeners can have together. Default: any number. */
   readonly socketsMax?: number
+  /** Default: no limit. */
+  readonly processMemory?: ProcessMemory
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Release version. */
@@ -118,7 +122,8 @@ export function createServices(given: ServicesDeps) {
   const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup, clock, locks })
   const commandBytesMax = config.limits.commandMemoryBytes ?? defaultCommandBytes(given.heapBytes)
-  const memory = createClientMemory(given.heapBytes, commandBytesMax)
+  const memory = createClientMemory(given.heapBytes, commandBytesMax, given.socketsMax)
+  const nodeMemory = new NodeMemory(localClock, given.processMemory ?? UNMEASURED, Object.values(memory))
   const shared = { ...given, clock, localClock, commandOf, locks, memory, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
 
@@ -150,6 +155,7 @@ export function createServices(given: ServicesDeps) {
     health,
     commandBytesMax,
     cacheBytesMax: given.heapBytes * HEAP_SHARES.cache,
+    nodeBytesMax: nodeMemory.bytesMax,
   })
   const cluster = new ClusterService({ clock, admin, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
@@ -199,6 +205,7 @@ export function createServices(given: ServicesDeps) {
     memory,
     /** For the connections of each listener. */
     rooms,
+    nodeMemory,
     admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
@@ -236,7 +243,7 @@ export function createServices(given: ServicesDeps) {
     usage,
     purgeDriver,
     /** The node starts and stops it. */
-    upkeep: together([purgeDriver, largeCommits, apiKeyKeeper, declared, blobs]),
+    upkeep: together([nodeMemory, purgeDriver, largeCommits, apiKeyKeeper, declared, blobs]),
     addresses,
     operations,
     watches: {

@@ -12,12 +12,15 @@ import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
 const { answers, kind, signal, store } = workerData as ThreadData
 let lua = new Lua()
-const garbage = kind === 'large' ? new Garbage() : null
+const garbage = new Garbage()
+/** An ordinary batch that has used this much has usually run out of room. Its garbage would stay while it runs again as a large one. */
+const MUCH_KIB = 8 * 1024
 
 function onProgress(sizeBytes: number | null): void {
-  if (sizeBytes === null) return garbage?.onIdle()
-  signal[1] = sizeBytes / 1024
-  garbage?.onProgress(sizeBytes)
+  if (sizeBytes !== null) signal[1] = sizeBytes / 1024
+  if (kind !== 'large') return
+  if (sizeBytes === null) garbage.onIdle()
+  else garbage.onProgress(sizeBytes)
 }
 
 function send(bytes: Buffer, about: Omit<ThreadMessage, 'data'>): void {
@@ -37,10 +40,11 @@ function serve(readValue?: ReadValue): void {
     const before = process.threadCpuUsage()
     const effects = runBatch(lua, bufferOf(batch), ask, readValue, onProgress)
     const { system, user } = process.threadCpuUsage(before)
+    const hasGarbage = kind === 'large' || Atomics.load(signal, 1) >= MUCH_KIB
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })
     // Its memory never shrinks.
     if (lua.sizeBytes > ENTRY_CEILING.memoryBytesMax) lua = new Lua()
-    if (garbage !== null) setImmediate(() => garbage.onIdle())
+    if (hasGarbage) setImmediate(() => garbage.onIdle())
   })
   parentPort?.postMessage('ready')
 }

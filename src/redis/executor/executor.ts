@@ -35,13 +35,14 @@ export class Executor {
   readonly #deps: ExecutorDeps
   readonly #receipts: Receipts
   readonly #runner: BatchRunner
-  readonly #turns = new LargeTurns()
+  readonly #turns: LargeTurns
   readonly #pace: TokenPace
   /** By entity and pool. Only contains those that have requests. */
   readonly #queues = new Map<string, Queued[]>()
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
+    this.#turns = new LargeTurns(deps.services)
     this.#receipts = new Receipts(deps)
     this.#runner = new BatchRunner(deps, this.#receipts, (one) => !this.#turns.isFree(one) || this.#isHeldBack(one))
     this.#pace = new TokenPace(deps.clock)

@@ -1,5 +1,7 @@
-// Limits how many large and huge jobs a node runs at a time. Entities take turns, and writers do not wait for readers.
+// Limits how many large and huge jobs a node runs at a time. Entities take turns, and writers only wait for readers if memory is short.
 import { Turns } from '../../services/fairness/turns.ts'
+import type { NodeMemory } from '../../services/fairness/node-memory.ts'
+import { ENTRY_CEILING } from './ceiling.ts'
 import type { Pending } from './pending-request.ts'
 
 const turnsOf = (runningMax: number) => ({
@@ -8,19 +10,38 @@ const turnsOf = (runningMax: number) => ({
   ofNode: new Turns({ runningMax, waitingMax: Infinity }),
 })
 
+/** With all copies, a job needs up to this many times its ceiling. */
+const COPY_COUNT = 3
+
+interface TurnsDeps {
+  readonly nodeMemory: NodeMemory
+  readonly commandBytesMax: number
+}
+
 export class LargeTurns {
+  readonly #deps: TurnsDeps
   readonly #large = turnsOf(2)
   readonly #huge = turnsOf(1)
 
+  constructor(deps: TurnsDeps) {
+    this.#deps = deps
+  }
+
   isFree(one: Pending): boolean {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
-    return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine)
+    return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#bytesOf(one))
   }
 
   /** `untilReady` waits for anything else that the job needs, so that it does not leave its turn unused. */
   run(one: Pending, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
-    return ofEntity.run(entityLine, () => untilReady().then(() => ofNode.run(nodeLine, work)))
+    // Memory comes last, so that a job that has it waits for no turn. It takes its locks only then, so no job waits for one without memory.
+    const withMemory = (): Promise<void> => this.#deps.nodeMemory.run(this.#bytesOf(one), work)
+    return ofEntity.run(entityLine, () => untilReady().then(() => ofNode.run(nodeLine, withMemory)))
+  }
+
+  #bytesOf({ state }: Pending): number {
+    return COPY_COUNT * (state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_CEILING.memoryBytesMax)
   }
 
   #linesOf({ isReader, request, state }: Pending) {

@@ -30,6 +30,9 @@ const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
     `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
   )
 
+const outOfMemory = (cause?: unknown): RedisError =>
+  new RedisError('ERR the command needs more memory than the node has. Nothing was changed', { cause })
+
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
   usedMs: number
@@ -40,11 +43,14 @@ interface ThreadsOptions {
   /** Without it, threads ask for all records. */
   readonly reader?: Pick<StateReader, 'hasCollections' | 'sharedStore'>
   readonly msMax?: number
+  /** Whether the node is about to run out of memory. */
+  readonly isExhausted?: () => boolean
 }
 
 export class Threads implements Engine {
   readonly #clock: Clock
   readonly #msMax: number
+  readonly #isExhausted: () => boolean
   readonly #reader: ThreadsOptions['reader']
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
@@ -53,9 +59,10 @@ export class Threads implements Engine {
   #threadCount = 0
   #isClosed = false
 
-  constructor(clock: Clock, { msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
+  constructor(clock: Clock, { isExhausted = () => false, msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
     this.#clock = clock
     this.#msMax = msMax
+    this.#isExhausted = isExhausted
     this.#reader = reader
     this.#preparing = clock.every(CHECK_MS, () => void this.#prepare().catch(() => {}), { unref: true })
   }
@@ -117,7 +124,8 @@ export class Threads implements Engine {
       const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
       const msMax = time === undefined ? Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs) : this.#msMax
       const usedMs = nowMs - startMs - longestWaitMs
-      if (time?.isBrief === true) {
+      if (kind === 'large' && this.#isExhausted()) reject(outOfMemory())
+      else if (time?.isBrief === true) {
         if (usedMs >= BRIEF_MS_MAX) reject(new NoRoom())
       } else if (usedMs + (time?.usedMs ?? 0) >= msMax) reject(takesTooLong(msMax, time !== undefined))
     })
@@ -146,7 +154,7 @@ export class Threads implements Engine {
     } catch (error) {
       void worker.terminate()
       if ((error as { code?: string }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
-      throw new RedisError('ERR the command needs more memory than the node has. Nothing was changed', { cause: error })
+      throw outOfMemory(error)
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()

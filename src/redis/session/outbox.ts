@@ -65,12 +65,12 @@ export class Backlogs {
   /** If memory is short, disconnects the clients that are furthest behind, of the tenant that holds the most. */
   relieve(): void {
     const memory = this.#memory
-    if (memory.totalBytes <= memory.totalBytesMax) return
+    if (memory.totalBytes <= memory.allowedBytes) return
     const lines = [...this.#all.values()].map(({ held, outboxes }) => ({
       held,
       waiting: [...outboxes].toSorted((one, other) => one.behindBytes - other.behindBytes),
     }))
-    while (memory.totalBytes > RELIEVED_SHARE * memory.totalBytesMax) {
+    while (memory.totalBytes > RELIEVED_SHARE * memory.allowedBytes) {
       const furthest = lines
         .reduce((most, one) => (one.held.sizeBytes > most.held.sizeBytes ? one : most))
         .waiting.pop()

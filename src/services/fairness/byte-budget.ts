@@ -11,19 +11,29 @@ export type Lifetime = 'brief' | 'lasting'
 const accountOf = (owner: Owner, lifetime: Lifetime): number =>
   2 * (owner?.entityId ?? -1) + Number(lifetime === 'lasting')
 
+const SMALL_SHARE = 1 / 64
+
 export class ByteBudget {
   readonly totalBytesMax: number
   readonly accountBytesMax: number
   readonly #accounts = new Map<number, number>()
+  /** Less than `totalBytesMax` while the node is short of memory. */
+  allowedBytes: number
   totalBytes = 0
 
   constructor(totalBytesMax: number, accountBytesMax = totalBytesMax / 2) {
-    this.totalBytesMax = totalBytesMax
+    this.totalBytesMax = this.allowedBytes = totalBytesMax
     this.accountBytesMax = accountBytesMax
   }
 
   begin(owner: Owner, lifetime: Lifetime = 'brief'): HeldBytes {
     return new HeldBytes(this, owner, lifetime)
+  }
+
+  /** Lets it grow only by what the node has left. Entities that hold very little always get more. */
+  allowOnly(freeBytes: number): void {
+    const moreBytes = Math.max(freeBytes, this.totalBytesMax * SMALL_SHARE)
+    this.allowedBytes = Math.min(this.totalBytesMax, this.totalBytes + moreBytes)
   }
 
   /** Whether this much would fit if nothing else were held. */
@@ -33,7 +43,7 @@ export class ByteBudget {
 
   hasRoom(account: number, sizeBytes: number): boolean {
     const ownBytes = this.bytesOf(account) + sizeBytes
-    return ownBytes <= this.accountBytesMax && ownBytes <= this.totalBytesMax - this.totalBytes - sizeBytes
+    return ownBytes <= this.accountBytesMax && ownBytes <= this.allowedBytes - this.totalBytes - sizeBytes
   }
 
   bytesOf(account: number): number {

@@ -3,6 +3,7 @@ import { insiError } from '../../contract/errors.ts'
 import {
   ARRIVING_BYTES_MAX,
   ARRIVING_BYTES_PER_ENTITY_MAX,
+  BLOB_TRANSFER_BYTES,
   UNREAD_BYTES_MAX,
   UNREAD_BYTES_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
@@ -29,6 +30,7 @@ const [COMMAND_MIB_MIN, COMMAND_MIB_MAX] = [64, 256]
 
 /** Each transfer also has an open file, so a larger heap does not allow more. */
 const [TRANSFERS_SHARE, TRANSFERS_BYTES_MAX] = [1 / 4, 300 * MIB]
+const SOCKETS_PER_FILE = 5
 
 export const defaultCommandBytes = (heapBytes: number): number =>
   MIB * Math.min(COMMAND_MIB_MAX, Math.max(COMMAND_MIB_MIN, Math.floor((heapBytes * COMMAND_SHARE) / MIB)))
@@ -41,7 +43,7 @@ const unreadMessagesBytes = (heapBytes: number): number =>
 export type ClientMemory = ReturnType<typeof createClientMemory>
 
 /** All listeners share these budgets. `heapBytes` is the limit of the heap. */
-export function createClientMemory(heapBytes: number, commandBytesMax: number) {
+export function createClientMemory(heapBytes: number, commandBytesMax: number, socketsMax = Infinity) {
   const scale = Math.max(1, commandBytesMax / 2 / ARRIVING_BYTES_PER_ENTITY_MAX)
   return {
     /** Requests and commands in progress, and what connections and streams keep between them. */
@@ -51,7 +53,9 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number) {
     /** The keys that Redis clients cache, and the changes of keys that they have not been told yet. */
     keys: new ByteBudget(heapBytes * HEAP_SHARES.keys),
     /** Outside the heap: the buffers of uploads and downloads. */
-    transfers: new ByteBudget(Math.min(heapBytes * TRANSFERS_SHARE, TRANSFERS_BYTES_MAX)),
+    transfers: new ByteBudget(
+      Math.min(heapBytes * TRANSFERS_SHARE, TRANSFERS_BYTES_MAX, (socketsMax / SOCKETS_PER_FILE) * BLOB_TRANSFER_BYTES),
+    ),
     /** Outside the heap: bodies and commands that have not been processed yet. */
     arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
     /** Outside the heap: messages that Redis clients have not read yet. See redis/session/outbox.ts. */

@@ -29,6 +29,7 @@ export interface LimitFacts {
   readonly memory: ClientMemory
   readonly commandBytesMax: number
   readonly cacheBytesMax: number
+  readonly nodeBytesMax: number
   /** Those of the tenant. */
   readonly quotas: EntityLimits
 }
@@ -59,7 +60,7 @@ export interface Limit {
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
 
 export function bytes(sizeBytes: number | null): string {
-  if (sizeBytes === null) return 'unlimited'
+  if (sizeBytes === null || sizeBytes === Infinity) return 'unlimited'
   const unit = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log2(sizeBytes) / 10)))
   const amount = sizeBytes / 1024 ** unit
   return `${amount < 100 ? Number(amount.toFixed(2)) : Math.floor(amount)} ${UNITS[unit]}`
@@ -351,7 +352,7 @@ export const LIMITS = {
     size: ({ memory }) =>
       count(Math.floor(memory.transfers.accountBytesMax / FIXED.BLOB_TRANSFER_BYTES), ' on each node'),
     remedy: 'more nodes',
-    effect: '`OVERLOADED`. It is lower with a smaller heap',
+    effect: '`OVERLOADED`. It is lower with a smaller heap or `ulimit -n`',
     isCauseOf: error('OVERLOADED', /uploads or downloads/),
   },
   unreadTime: {
@@ -383,6 +384,14 @@ export const LIMITS = {
     remedy: 'none',
     effect: '`OVERLOADED`',
     isCauseOf: error('OVERLOADED', /too many large requests/),
+  },
+  nodeMemory: {
+    reason: 'capacity',
+    name: 'memory of the node',
+    size: ({ nodeBytesMax }) => bytes(nodeBytesMax),
+    remedy: 'more memory',
+    effect: 'Large Redis commands wait, or fail. The other limits on memory shrink',
+    isCauseOf: error('', /^ERR the command needs more memory than the node has/),
   },
   requestMemory: {
     reason: 'capacity',

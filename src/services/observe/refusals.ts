@@ -142,8 +142,7 @@ export class Refusals {
       const [, amount, unit = ''] = STATED_SIZE.exec(cause.text) ?? []
       if (amount !== undefined) return unit === ' bytes' ? bytes(Number(amount)) : amount + unit
     }
-    const { cacheBytesMax, commandBytesMax, config, memory } = this.#deps
-    return limit.size({ cacheBytesMax, commandBytesMax, config, memory, quotas: entity?.limits ?? UNLIMITED })
+    return limit.size({ ...this.#deps, quotas: entity?.limits ?? UNLIMITED })
   }
 
   #adviceFor({ remedy }: Limit, entity: EntityRecord | undefined): string {

@@ -1,0 +1,39 @@
+// Finds out how much memory the process of a node may use, and how much it uses.
+import { openSync, readSync } from 'node:fs'
+import { totalmem } from 'node:os'
+import type { ProcessMemory } from '../services/fairness/node-memory.ts'
+
+/** As in the image. */
+const HEAP_SHARE = 0.6
+/** Without a limit from the system, a small heap does not mean that there is little memory for the rest. */
+const OUTSIDE_BYTES_MIN = 820 * 1024 * 1024
+const COMMANDS_MIN = 4
+const ANONYMOUS = /^RssAnon:\s+(\d+) kB/m
+
+const status = Buffer.alloc(4096)
+/** It stays open, because a node that is short of memory may be short of descriptors too. Null on systems without it. */
+let statusFile: number | null | undefined
+
+/** `commandBytes` is `limits.commandMemory`, if it is set. */
+export function processMemory(heapBytes: number, commandBytes: number | null): ProcessMemory {
+  const limitBytes = process.constrainedMemory() || Infinity
+  const outsideBytes = Math.max(OUTSIDE_BYTES_MIN, COMMANDS_MIN * (commandBytes ?? 0))
+  const assumedBytes = Math.min(totalmem(), Math.max(heapBytes / HEAP_SHARE, heapBytes + outsideBytes))
+  return { bytesMax: limitBytes < totalmem() ? limitBytes : assumedBytes, usedBytes }
+}
+
+/** The resident size also counts the mapped files of LevelDB, which the kernel drops when it needs the memory. */
+function usedBytes(): number {
+  if (statusFile === undefined) statusFile = openStatus()
+  const length = statusFile === null ? 0 : readSync(statusFile, status, 0, status.length, 0)
+  const kib = ANONYMOUS.exec(status.toString('latin1', 0, length))?.[1]
+  return kib === undefined ? process.memoryUsage.rss() : 1024 * Number(kib)
+}
+
+function openStatus(): number | null {
+  try {
+    return openSync('/proc/self/status', 'r')
+  } catch {
+    return null
+  }
+}
