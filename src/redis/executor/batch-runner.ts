@@ -20,7 +20,7 @@ import { outcomeFormat } from './formats.ts'
 import type { Ceiling, Outcome } from './formats.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
-import { nameOfRequest } from './receipts.ts'
+import { detached, nameOfRequest } from './receipts.ts'
 import type { Receipts, ReceiptsDeps } from './receipts.ts'
 import type { Ending, RequestState } from './request-state.ts'
 import { ceilingOf } from './ceiling.ts'
@@ -135,7 +135,7 @@ export class BatchRunner {
         for (const { changed, one, outcomes } of ran)
           endings.set(one, {
             type: 'committed',
-            outcomes: outcomes.map((outcome, at) => withChanged(outcome, attempt.revision, changed[at])),
+            outcomes: outcomes.map((outcome, at) => detached(withChanged(outcome, attempt.revision, changed[at]))),
           })
         return NOT_RUN
       }
@@ -190,7 +190,7 @@ export class BatchRunner {
     const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
     const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
-    const outcome = must(effects.outcomes[0]?.[0], 'it has run')
+    const outcome = detached(must(effects.outcomes[0]?.[0], 'it has run'))
     this.#deps.services.keyReads.add(one.request.entityId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])

@@ -44,6 +44,12 @@ export interface ReceiptsDeps extends Pick<RedisDeps, 'reader' | 'replicator' | 
 export const nameOfRequest = ({ laneId, sequence }: JobsRequest): string =>
   `${Buffer.from(laneId).toString('hex')} ${sequence}`
 
+const SHARED_BYTES_MAX = 64 * 1024
+
+/** An outcome is remembered for retries. It shares a buffer with all changes of its batch, which would stay in memory with it. */
+export const detached = (outcome: Buffer): Buffer =>
+  outcome.buffer.byteLength > SHARED_BYTES_MAX + 2 * outcome.length ? Buffer.from(outcome) : outcome
+
 export class Receipts {
   readonly #deps: ReceiptsDeps
   /** By lane. A batch that has only read must not run again, because it might write then. */
