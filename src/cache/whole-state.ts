@@ -9,6 +9,7 @@ import {
   DATA_KEY_OFFSET,
   PREFIXES,
   entityIdOfKey,
+  isExpiryKey,
   parseExpiryKey,
   prefixRange,
   usageKey,
@@ -28,6 +29,7 @@ type Source = Pick<OrderedStore, 'snapshot'>
 const SOURCES = byPrefix<'state' | 'memory' | 'both' | 'combined' | 'neither'>({
   cache: 'memory',
   expiry: 'both',
+  fieldExpiry: 'both',
   usage: 'combined',
   eviction: 'neither',
   hold: 'neither',
@@ -53,8 +55,7 @@ const prefixesFrom = (...sources: readonly string[]): number[] =>
 const REPLACED_PREFIXES = new Set(prefixesFrom('memory', 'both', 'combined', 'neither'))
 
 function isReplaced(key: Buffer): boolean {
-  const prefix = key[0] ?? 0
-  return prefix === PREFIXES.expiry ? isCacheExpiry(key) : REPLACED_PREFIXES.has(prefix)
+  return isExpiryKey(key) ? isCacheExpiry(key) : REPLACED_PREFIXES.has(key[0] ?? 0)
 }
 
 const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] === PREFIXES.cache
@@ -83,7 +84,8 @@ export async function wholeState(
   const cached = cachePoint === undefined ? applied : decodeAppliedPoint(cachePoint)
   const hasCollections = applied.hasCollections || cached.hasCollections
   const hasLargeCommits = applied.hasLargeCommits || cached.hasLargeCommits
-  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections, hasLargeCommits })
+  const hasFieldTtls = applied.hasFieldTtls || cached.hasFieldTtls
+  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections, hasLargeCommits, hasFieldTtls })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
     for await (const entry of entriesOf(values, wholeRange())) {
@@ -104,7 +106,7 @@ export async function wholeState(
 
 async function* cacheRecords(entries: StoreSnapshot, omitted: ReadonlySet<string>): AsyncGenerator<StoreEntry> {
   const isOmitted = (key: Buffer): boolean =>
-    omitted.has(latin1Of(key[0] === PREFIXES.expiry ? parseExpiryKey(key).storeKey : key))
+    omitted.has(latin1Of(isExpiryKey(key) ? parseExpiryKey(key).storeKey : key))
   for (const prefix of prefixesFrom('memory', 'both')) {
     for await (const entry of entriesOf(entries, prefixRange(prefix)))
       if (omitted.size === 0 || !isOmitted(entry.key)) yield entry

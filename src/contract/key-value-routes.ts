@@ -147,7 +147,7 @@ function reads(noun: Noun) {
             ...ENTRY,
             /** Of the whole value or collection. Only in a preview, or with the type `string`. */
             sizeBytes: optional(count(180)),
-            /** How many members a collection has. Only in a preview. */
+            /** How many members a collection has. Only in a preview, and not while a hash has expired fields that have not been removed yet. */
             members: optional(count(3)),
           }),
         ),

@@ -17,7 +17,7 @@ import { snapshotCorrupt } from '../contract/frames.ts'
 import { BLOB_READ_BYTES } from '../contract/limits.ts'
 import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
 import { ContentWriter } from '../services/blobs/content-writer.ts'
-import { COMMAND_VERSION, decodeCommand, encodeCommand } from '../state/commands/command-codec.ts'
+import { decodeCommand, encodeCommand } from '../state/commands/command-codec.ts'
 import { assertReadable } from '../state/snapshots/backup-records.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -61,7 +61,7 @@ export async function replayLog<Result>(
     snapshot = await state.openSnapshot(await wholeState(state.loaded.store.snapshot(), noCache, new Set()))
     const manifest = {
       ...base,
-      commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : base.commandVersion,
+      commandVersion: snapshot.commandVersion,
       createdAt: timeText(Number.isFinite(plan.through) ? state.timeMs : plan.reachedMs),
       index: snapshot.index,
       term: snapshot.term,

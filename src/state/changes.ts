@@ -1,6 +1,6 @@
 // The changes made by applying entries. Subscribers, watchers and open streams are notified of them.
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
-import { summaryOf } from './collection-records.ts'
+import { ownExpiryOf, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
@@ -91,7 +91,7 @@ export function writeChangeOf(
     expiresAtMs: record?.expiresAtMs ?? 0,
   }
   return record?.isCollection === true
-    ? { ...change, value: NO_BYTES, collection: summaryOf(record.payload as Buffer) }
+    ? { ...change, value: NO_BYTES, expiresAtMs: ownExpiryOf(record), collection: summaryOf(record.payload as Buffer) }
     : change
 }
 

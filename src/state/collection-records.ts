@@ -1,10 +1,13 @@
 // What the state knows about hashes, lists, sets, sorted sets and streams. The record of a collection's key is its head. Large collections
 // also have pages, which are records of the same space under keys that no database has. See docs/architecture/collections.md for the rest.
 //
-//   head       type u8 | memberCount u48 | hasPages u8 | id 12 and pagesBytes u48, with hasPages | the content
+//   head       type u8 | memberCount u48 | hasPages u8 | id 12 and pagesBytes u48, with hasPages | the content | the times, with TIMED
+//   times      ownMs u48 | firstMs u48 | lastMs u48
 //   page key   0xfe | 0xff | id 12 | number u48
 //
 // When a head is removed, an expired record under `0xfe | 0xff | id` takes its place. The pages are removed together with that record.
+//
+// A hash whose fields have TTLs has TIMED in its type. Its record expires with the key's own TTL, or with its last field if that is earlier.
 import { must } from '../base/assert.ts'
 import { HEAD_TYPES } from '../contract/collection-types.ts'
 import type { HeadType } from '../contract/collection-types.ts'
@@ -20,9 +23,17 @@ export const PAGE_KEY_BYTES = PAGES_KEY_BYTES + NUMBER_BYTES
 const HAS_PAGES_OFFSET = 1 + NUMBER_BYTES
 const ID_OFFSET = HAS_PAGES_OFFSET + 1
 const PAGES_BYTES_OFFSET = ID_OFFSET + COLLECTION_ID_BYTES
+const TIMED = 0x80
+const TIMES_BYTES = 3 * NUMBER_BYTES
 
 /** The first byte of a page that only says which pages have the pieces of a node. */
 export const PIECES_MARK = 2
+
+/** When the fields of a hash expire. `lastMs` is 0 if one never does. */
+export interface FieldTimes {
+  readonly firstMs: number
+  readonly lastMs: number
+}
 
 export interface Head {
   readonly type: HeadType
@@ -33,6 +44,8 @@ export interface Head {
   /** What its pages count toward the quota. */
   readonly pagesBytes: number
   readonly content: Buffer
+  /** Null unless a field has a TTL. */
+  readonly fieldTimes: FieldTimes | null
 }
 
 /** What readers get instead of a value. `sizeBytes` includes the pages. */
@@ -40,28 +53,76 @@ export interface CollectionSummary {
   readonly type: HeadType
   readonly memberCount: number
   readonly sizeBytes: number
+  /** Only in lists: `memberCount` includes fields that have expired. */
+  readonly hasExpiredFields?: true
 }
 
-export function encodeHead({ content, id, memberCount, pagesBytes, type }: Head): Buffer {
+export function encodeHead({ content, fieldTimes, id, memberCount, pagesBytes, type }: Head): Buffer {
   const start = Buffer.allocUnsafe(id === null ? ID_OFFSET : PAGES_BYTES_OFFSET + NUMBER_BYTES)
-  start[0] = HEAD_TYPES.indexOf(type)
+  start[0] = HEAD_TYPES.indexOf(type) | (fieldTimes === null ? 0 : TIMED)
   start.writeUIntBE(memberCount, 1, NUMBER_BYTES)
   start[HAS_PAGES_OFFSET] = Number(id !== null)
   if (id !== null) {
     start.set(id, ID_OFFSET)
     start.writeUIntBE(pagesBytes, PAGES_BYTES_OFFSET, NUMBER_BYTES)
   }
-  return Buffer.concat([start, content])
+  if (fieldTimes === null) return Buffer.concat([start, content])
+  // The state fills in the key's own TTL.
+  const times = Buffer.alloc(TIMES_BYTES)
+  times.writeUIntBE(fieldTimes.firstMs, NUMBER_BYTES, NUMBER_BYTES)
+  times.writeUIntBE(fieldTimes.lastMs, 2 * NUMBER_BYTES, NUMBER_BYTES)
+  return Buffer.concat([start, content, times])
 }
 
 export function decodeHead(payload: Buffer): Head {
-  const type = must(HEAD_TYPES[payload[0] ?? 0], 'a head has a type')
+  const type = must(HEAD_TYPES[(payload[0] ?? 0) & ~TIMED], 'a head has a type')
   const memberCount = payload.readUIntBE(1, NUMBER_BYTES)
+  const fieldTimes = isTimed(payload) ? timesOf(payload) : null
+  const end = payload.length - (fieldTimes === null ? 0 : TIMES_BYTES)
   if (payload[HAS_PAGES_OFFSET] === 0)
-    return { type, memberCount, id: null, pagesBytes: 0, content: payload.subarray(ID_OFFSET) }
+    return { type, memberCount, id: null, pagesBytes: 0, content: payload.subarray(ID_OFFSET, end), fieldTimes }
   const id = payload.subarray(ID_OFFSET, PAGES_BYTES_OFFSET)
   const pagesBytes = payload.readUIntBE(PAGES_BYTES_OFFSET, NUMBER_BYTES)
-  return { type, memberCount, id, pagesBytes, content: payload.subarray(PAGES_BYTES_OFFSET + NUMBER_BYTES) }
+  const content = payload.subarray(PAGES_BYTES_OFFSET + NUMBER_BYTES, end)
+  return { type, memberCount, id, pagesBytes, content, fieldTimes }
+}
+
+/** Whether a head is that of a hash whose fields have TTLs. */
+export const isTimed = (head: Uint8Array): boolean => (head[0] ?? 0) >= TIMED
+
+const timeAt = (head: Uint8Array, at: number): number =>
+  Buffer.from(head.buffer, head.byteOffset, head.length).readUIntBE(
+    head.length - TIMES_BYTES + at * NUMBER_BYTES,
+    NUMBER_BYTES,
+  )
+
+const timesOf = (head: Uint8Array): FieldTimes => ({ firstMs: timeAt(head, 1), lastMs: timeAt(head, 2) })
+
+interface Expiring {
+  readonly payload: Uint8Array
+  readonly expiresAtMs: number
+  readonly isCollection: boolean
+}
+
+/** What is stored for a key whose own TTL ends at `expiresAtMs`. */
+export function storedContentOf(content: Expiring): Expiring {
+  const { expiresAtMs, isCollection } = content
+  if (!isCollection || !isTimed(content.payload)) return content
+  const payload = Buffer.from(content.payload)
+  payload.writeUIntBE(expiresAtMs, payload.length - TIMES_BYTES, NUMBER_BYTES)
+  const { lastMs } = timesOf(payload)
+  return { payload, isCollection, expiresAtMs: Math.min(expiresAtMs || lastMs, lastMs || expiresAtMs) }
+}
+
+/** When the own TTL of a stored key ends, which is the one that clients see. */
+export const ownExpiryOf = ({ expiresAtMs, isCollection, payload }: Expiring): number =>
+  isCollection && isTimed(payload) ? timeAt(payload, 0) : expiresAtMs
+
+/** When the first field of a stored hash has to be removed. 0 if none expires before the whole record does. */
+export function fieldsDueMsOf(record: Expiring | undefined): number {
+  if (record?.isCollection !== true || !isTimed(record.payload)) return 0
+  const { firstMs } = timesOf(record.payload)
+  return firstMs < (record.expiresAtMs || Infinity) ? firstMs : 0
 }
 
 export function summaryOf(payload: Buffer): CollectionSummary {
@@ -94,11 +155,7 @@ export const refusalOfHead = ({ type }: CollectionSummary) => (type === 'string'
 const QUEUE_TYPES = new Set((['list', 'zset', 'stream'] as const).map((type) => HEAD_TYPES.indexOf(type)))
 
 /** Applications keep jobs in such keys, and cannot compute those again. */
-export function mayBeQueue(record: {
-  readonly payload: Uint8Array
-  readonly expiresAtMs: number
-  readonly isCollection: boolean
-}): boolean {
+export function mayBeQueue(record: Expiring): boolean {
   return record.isCollection && record.expiresAtMs === 0 && QUEUE_TYPES.has(record.payload[0] ?? 0)
 }
 

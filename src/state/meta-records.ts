@@ -32,6 +32,8 @@ const APPLIED_VERSION = 2
 const COLLECTIONS_VERSION = 3
 /** The same with large commits and long values. */
 const LARGE_VERSION = 4
+/** The same with TTLs of hash fields. */
+const FIELD_TTLS_VERSION = 5
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -51,6 +53,8 @@ export interface AppliedPoint {
   readonly hasCollections: boolean
   /** Whether there has ever been a large commit, a long value or a newer command. Implies `hasCollections`. */
   readonly hasLargeCommits: boolean
+  /** Whether the fields of hashes may have TTLs. Implies `hasLargeCommits`. */
+  readonly hasFieldTtls: boolean
 }
 
 /** The state before the first entry. */
@@ -64,11 +68,17 @@ export const INITIAL_POINT: AppliedPoint = {
   nextEventId: 1,
   hasCollections: false,
   hasLargeCommits: false,
+  hasFieldTtls: false,
+}
+
+function versionOf({ hasCollections, hasFieldTtls, hasLargeCommits }: AppliedPoint): number {
+  if (hasFieldTtls) return FIELD_TTLS_VERSION
+  return hasLargeCommits ? LARGE_VERSION : hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION
 }
 
 export function encodeAppliedPoint(point: AppliedPoint): Buffer {
   const payload = new ByteWriter(APPLIED_SIZE_BYTES)
-    .uint8(point.hasLargeCommits ? LARGE_VERSION : point.hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION)
+    .uint8(versionOf(point))
     .uint48(point.index)
     .uint48(point.term)
     .uint32(point.stateHash)
@@ -94,8 +104,10 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > LARGE_VERSION) {
-    throw unreadableState(`format version ${version}, but this release only supports versions up to ${LARGE_VERSION}`)
+  if (version < 1 || version > FIELD_TTLS_VERSION) {
+    throw unreadableState(
+      `format version ${version}, but this release only supports versions up to ${FIELD_TTLS_VERSION}`,
+    )
   }
   const index = reader.uint48()
   return {
@@ -108,6 +120,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     nextEventId: version === 1 ? nextEventIdInVersion1(index) : reader.safeInteger(),
     hasCollections: version >= COLLECTIONS_VERSION,
     hasLargeCommits: version >= LARGE_VERSION,
+    hasFieldTtls: version >= FIELD_TTLS_VERSION,
   }
 }
 

@@ -1,12 +1,20 @@
 // Lists and counts the values, cache entries and blobs of an entity, and adds up their sizes.
 import { isExpired } from '../base/expiry.ts'
-import { DATA_KEY_OFFSET, PREFIXES, dataKey, dataRange, entityRange, parseExpiryKey } from '../storage/keyspace.ts'
+import {
+  DATA_KEY_OFFSET,
+  PREFIXES,
+  dataKey,
+  dataRange,
+  entityRange,
+  fieldExpiryKey,
+  parseExpiryKey,
+} from '../storage/keyspace.ts'
 import type { KeyRange } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { decodeHead, isPage, summaryOf } from './collection-records.ts'
+import { decodeHead, fieldsDueMsOf, isPage, ownExpiryOf, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
@@ -25,7 +33,7 @@ const SEPARATORS = new Set(Buffer.from(':/'))
 /** The memory that a group needs besides its name. */
 const GROUP_BYTES = 128
 
-/** A stored record. `revision` is the log index of its last write. `expiresAtMs` is 0 if it never expires. */
+/** A stored record. `revision` is the log index of its last write. `expiresAtMs` is 0 if the key has no TTL. */
 export interface StoredRecord {
   /** For a collection: its head, but empty in lists. */
   readonly value: Buffer
@@ -131,6 +139,36 @@ export async function readTtls({ store }: LoadedState, { number, space }: Databa
   return ttls
 }
 
+/** A hash that has expired fields. `marker` is its key in the index. */
+export interface DueHash {
+  readonly space: Space
+  readonly key: Buffer
+  readonly marker: Buffer
+}
+
+/** The first hashes with fields that have expired at `nowMs`, or those that follow the marker `after`. */
+export async function listDueHashes(
+  { store, tables }: LoadedState,
+  { after, entityId, limit }: Pick<IterateOptions, 'after' | 'entityId' | 'limit'>,
+  nowMs: number,
+): Promise<DueHash[]> {
+  const firstAt = (ms: number): Buffer => fieldExpiryKey(ms, dataKey(PREFIXES.value, entityId, Buffer.alloc(0)))
+  const start = after ? Buffer.concat([after, Buffer.of(0)]) : firstAt(tables.fieldExpiry.readableLeastMs(entityId))
+  const iterator = store.iterate({ start, end: firstAt(Math.floor(nowMs) + 1), keysOnly: true })
+  try {
+    return (await iterator.next(limit, STEP_SIZE_BYTES_MAX)).map(({ key: marker }) => {
+      const { storeKey } = parseExpiryKey(marker)
+      return {
+        space: storeKey[0] === PREFIXES.cache ? 'cache' : 'value',
+        key: storeKey.subarray(DATA_KEY_OFFSET),
+        marker,
+      }
+    })
+  } finally {
+    await iterator.close()
+  }
+}
+
 export async function listRecords(state: LoadedState, options: ListOptions, nowMs: number): Promise<ListPage> {
   const { store, applied } = state
   const atMs = Math.max(nowMs, applied.timeMs)
@@ -145,15 +183,19 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
       const entries = await iterator.next(wanted, STEP_SIZE_BYTES_MAX)
       if (entries.length === 0) return { records, hasMore: false }
       for (const { key: storeKey, value: bytes } of entries) {
-        const { payload, revision, expiresAtMs, isCollection, isLost } = decodeRecord(storeKey, bytes)
+        const record = decodeRecord(storeKey, bytes)
+        const { payload, revision, expiresAtMs, isCollection, isLost } = record
         if (isExpired(expiresAtMs, atMs)) continue
         const key = storeKey.subarray(DATA_KEY_OFFSET)
         sizeBytes += key.length + payload.length
         const isFull = records.length >= options.limit || (records.length > 0 && sizeBytes > options.sizeBytesMax)
         if (isFull) return { records, hasMore: true }
         if (isLost) throw valueLost(key)
-        const content = isCollection ? { value: Buffer.alloc(0), collection: summaryOf(payload) } : { value: payload }
-        records.push({ key, ...content, revision, expiresAtMs })
+        const due = isExpired(fieldsDueMsOf(record), atMs) && ({ hasExpiredFields: true } as const)
+        const content = isCollection
+          ? { value: Buffer.alloc(0), collection: { ...summaryOf(payload), ...due } }
+          : { value: payload }
+        records.push({ key, ...content, revision, expiresAtMs: ownExpiryOf(record) })
       }
     }
   } finally {

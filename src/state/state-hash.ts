@@ -3,7 +3,7 @@
 // rolling hash: covers every change in log order. It is the same on all replicas at the same index, however the entries were batched.
 // content sum:  covers the current content of the store except the meta records, in any order. A scan of the store must give the same sum.
 import { crc32 } from 'node:zlib'
-import { PREFIXES } from '../storage/keyspace.ts'
+import { PREFIXES, isMarker } from '../storage/keyspace.ts'
 import type { StoreEntry } from '../storage/ordered-store.ts'
 import { decodeRecord, recordChecksum } from '../storage/record.ts'
 
@@ -58,7 +58,7 @@ export class ContentAudit {
 
   /** Verifies a record and adds it to the sum. Throws InsiError RECORD_CORRUPT. */
   add({ key, value }: StoreEntry): void {
-    if (key[0] === PREFIXES.expiry || key[0] === PREFIXES.eviction) {
+    if (isMarker(key)) {
       this.#sum = addToSum(this.#sum, markerChecksum(key))
       return
     }

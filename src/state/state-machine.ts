@@ -225,9 +225,9 @@ export class StateMachine {
   protected async applyBatch(entries: readonly Entry[], isCacheFull = false): Promise<(CommandResult | undefined)[]> {
     const { store, tables, applied, checkpoints } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
-    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits } = applied
+    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits }
+    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
@@ -260,6 +260,7 @@ export class StateMachine {
       if (pause !== undefined) await pause
       if (entry.index % STATE_HASH_INTERVAL === 0) passed.push([entry.index, writes.hash])
     }
+    if (tables.fieldExpiry.isDrained) await tables.fieldExpiry.refillDrained(writes)
     tables.writeRows(writes)
     const point = {
       index: tx.index,
@@ -271,6 +272,7 @@ export class StateMachine {
       nextEventId: tx.nextEventId,
       hasCollections: tx.hasCollections,
       hasLargeCommits: tx.hasLargeCommits,
+      hasFieldTtls: tx.hasFieldTtls,
     }
     const ops = writes.ops()
     ops.push({ type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) })

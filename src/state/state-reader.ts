@@ -8,18 +8,27 @@ import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
 import type { EventWindow, StoredEvent } from './apply/events.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { summaryOf } from './collection-records.ts'
+import { ownExpiryOf, summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import { LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
+import { FIELD_TTLS_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
-import { countLiveKeys, listLiveKeys, listRecords, readGroups, readSizes, readTtls } from './record-lists.ts'
+import {
+  countLiveKeys,
+  listDueHashes,
+  listLiveKeys,
+  listRecords,
+  readGroups,
+  readSizes,
+  readTtls,
+} from './record-lists.ts'
 import type {
+  DueHash,
   GroupOptions,
   GroupsPage,
   IterateOptions,
@@ -137,11 +146,16 @@ export class StateReader {
 
   /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
+    if (this.hasFieldTtls || this.cache.hasFieldTtls) return commandVersion >= FIELD_TTLS_VERSION
     return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
   }
 
   get hasLargeCommits(): boolean {
     return this.#current().applied.hasLargeCommits
+  }
+
+  get hasFieldTtls(): boolean {
+    return this.#current().applied.hasFieldTtls
   }
 
   /** For threads that read values themselves. */
@@ -179,6 +193,15 @@ export class StateReader {
     const due = expiry.dueEntities(nowMs)
     const forgetful = resultExpiry.dueEntities(nowMs - RESULTS_LEFT_MS)
     return forgetful.length === 0 ? due : [...new Set([...due, ...forgetful])]
+  }
+
+  /** Entities that may have hash fields that have expired at `nowMs` but have not been removed yet. */
+  entitiesWithExpiredFields(nowMs: number): EntityId[] {
+    return this.#current().tables.fieldExpiry.dueEntities(nowMs)
+  }
+
+  dueHashes(options: Parameters<typeof listDueHashes>[1], nowMs: number): Promise<DueHash[]> {
+    return listDueHashes(this.#current(), options, nowMs)
   }
 
   /** Whether the replicated state has the result of an encoded command, which was applied before the cache moved into memory. */
@@ -253,12 +276,13 @@ export class StateReader {
     const bytes = store.get(storeKey)
     if (bytes === undefined) return undefined
     this.#current().tables.useOrder?.touch(storeKey)
-    const { payload, revision, expiresAtMs, isCollection, isLost } = decodeRecord(storeKey, bytes)
+    const stored = decodeRecord(storeKey, bytes)
+    const { payload, revision, expiresAtMs, isCollection, isLost } = stored
     // Records that commands have treated as expired remain expired, even if this node's clock is behind.
     if (isExpired(expiresAtMs, Math.max(nowMs, applied.timeMs))) return undefined
     if (isLost) throw valueLost(key)
     const record = { value: payload, revision, expiresAtMs }
-    return isCollection ? { ...record, collection: summaryOf(payload) } : record
+    return isCollection ? { ...record, expiresAtMs: ownExpiryOf(stored), collection: summaryOf(payload) } : record
   }
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */

@@ -43,6 +43,8 @@ export const PREFIXES = {
   hold: 0x15,
   /** entityId u32 | number u32: a part of a large commit, or of its reply. */
   staged: 0x17,
+  /** The same as for `expiry`: empty, for each hash with a field that expires before its record does. */
+  fieldExpiry: 0x19,
   /** entityId u32 | number u48 */
   event: 0x20,
   /** entityId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
@@ -101,6 +103,7 @@ export const lockKey = keyWithId(PREFIXES.lock)
 // All remembered results of an entity, and its ranges in the indexes.
 export const resultRange = rangeWithId(PREFIXES.result)
 export const expiryRange = rangeWithId(PREFIXES.expiry)
+export const fieldExpiryRange = rangeWithId(PREFIXES.fieldExpiry)
 export const evictionRange = rangeWithId(PREFIXES.eviction)
 
 export function metaKey(name: string): Buffer {
@@ -193,9 +196,19 @@ export function expiryKey(expiresAtMs: number, storeKey: Uint8Array): Buffer {
   return bytes
 }
 
+/** The key in the index of expiring fields for the hash at `storeKey`. */
+export const fieldExpiryKey = (dueMs: number, storeKey: Uint8Array): Buffer =>
+  expiryKey(dueMs, storeKey).fill(PREFIXES.fieldExpiry, 0, 1)
+
+/** Whether a key is in one of these two indexes. */
+export const isExpiryKey = (key: Uint8Array): boolean => key[0] === PREFIXES.expiry || key[0] === PREFIXES.fieldExpiry
+
+/** Whether a key is in an index, so that it has no record. */
+export const isMarker = (key: Uint8Array): boolean => isExpiryKey(key) || key[0] === PREFIXES.eviction
+
 /** The expiration time and the store key in an expiry key. */
 export function parseExpiryKey(key: Buffer): { readonly expiresAtMs: number; readonly storeKey: Buffer } {
-  assert(key.length >= EXPIRY_KEY_OFFSET && key[0] === PREFIXES.expiry, 'not an expiry key')
+  assert(key.length >= EXPIRY_KEY_OFFSET && isExpiryKey(key), 'not an expiry key')
   const storeKey = Buffer.concat([key.subarray(0, DATA_KEY_OFFSET), key.subarray(EXPIRY_KEY_OFFSET)])
   storeKey[0] = key[SPACE_OFFSET] ?? 0
   return { expiresAtMs: key.readUIntBE(DATA_KEY_OFFSET, 6), storeKey }

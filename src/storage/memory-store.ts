@@ -3,7 +3,7 @@ import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { latin1Of } from '../base/latin1.ts'
-import { PREFIXES, STORE_PREFIX, entityIdOfKey, expiryKey } from './keyspace.ts'
+import { PREFIXES, STORE_PREFIX, entityIdOfKey, expiryKey, isExpiryKey } from './keyspace.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -201,7 +201,7 @@ function memoryOf(key: Uint8Array, value: { readonly length: number } | undefine
   if (value === undefined) return 0
   // The order of use has a second copy of the key.
   if (key[0] === PREFIXES.cache) return ENTRY_BYTES + 2 * key.length + value.length
-  return key[0] === PREFIXES.expiry || key[0] === PREFIXES.result ? RECORD_BYTES + key.length + value.length : 0
+  return isExpiryKey(key) || key[0] === PREFIXES.result ? RECORD_BYTES + key.length + value.length : 0
 }
 
 /** The memory that a cache entry needs, with its expiration if it has one. */

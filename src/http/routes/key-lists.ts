@@ -50,7 +50,7 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: 
               ? { sizeBytes: collection.memberCount }
               : previewBytes !== null && {
                   sizeBytes: collection?.sizeBytes ?? value.length,
-                  members: collection?.memberCount,
+                  members: collection?.hasExpiredFields ? undefined : collection?.memberCount,
                 }),
           }
         })

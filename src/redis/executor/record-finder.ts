@@ -1,5 +1,6 @@
 // The ways in which a thread finds a record without asking the node for just that one.
 import type { Space } from '../../contract/limits.ts'
+import { ownExpiryOf } from '../../state/collection-records.ts'
 import { RecordRanges } from '../../state/record-ranges.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import type { Batch, Found } from './formats.ts'
@@ -39,7 +40,8 @@ export class RecordFinder {
       return undefined
     try {
       const record = isServed ? this.#readValue?.(entityId, key, nowMs) : this.#ranges?.get(space, entityId, key, nowMs)
-      const { expiresAtMs = 0, isCollection = false, isLost = false, payload = null, revision = 0 } = record ?? {}
+      const { isCollection = false, isLost = false, payload = null, revision = 0 } = record ?? {}
+      const expiresAtMs = record === undefined ? 0 : ownExpiryOf(record)
       return isLost ? undefined : { space, key, revision, value: payload, expiresAtMs, isLost, isCollection }
     } catch {
       return undefined

@@ -5,6 +5,7 @@
 import type { HeadType } from '../../contract/collection-types.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { PAGE_KEY_BYTES, PIECES_MARK, decodeHead, encodeHead } from '../../state/collection-records.ts'
+import type { FieldTimes } from '../../state/collection-records.ts'
 import { EMPTY_NODE, decodeNode, encodeNode, hasSameChildren, pack, unpack } from './nodes.ts'
 import type { Child, Node } from './nodes.ts'
 import { Tree } from './tree.ts'
@@ -36,6 +37,7 @@ export interface CollectionState {
   readonly nextPage: number
   /** What a type stores besides its trees. */
   readonly details: string
+  readonly fieldTimes: FieldTimes | null
   /** The first tree has an entry for each member. */
   readonly roots: readonly Node[]
   readonly freed: Freed | null
@@ -58,14 +60,24 @@ export const emptyState = (type: HeadType): CollectionState => ({
   pagesBytes: 0,
   nextPage: 1,
   details: '',
+  fieldTimes: null,
   roots: [],
   freed: null,
 })
 
 export function decodeState(head: Buffer): CollectionState {
-  const { content, id, pagesBytes, type } = decodeHead(head)
+  const { content, fieldTimes, id, pagesBytes, type } = decodeHead(head)
   const [nextPage, details = '', ...roots] = unpack(content.toString('latin1'))
-  return { type, id, pagesBytes, nextPage: Number(nextPage), details, roots: roots.map(decodeNode), freed: null }
+  return {
+    type,
+    id,
+    pagesBytes,
+    nextPage: Number(nextPage),
+    details,
+    fieldTimes,
+    roots: roots.map(decodeNode),
+    freed: null,
+  }
 }
 
 export interface EncodedState {
@@ -116,7 +128,8 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
   const roots = state.roots.map((root) => encodeNode(root, pageOf))
   const content = Buffer.from(pack([String(nextPage), state.details, ...roots]), 'latin1')
   const memberCount = state.type === 'string' ? Number(state.details) : (state.roots[0]?.count ?? 0)
-  const head = encodeHead({ type: state.type, memberCount, id, pagesBytes: state.pagesBytes + addedBytes, content })
+  const { fieldTimes, type } = state
+  const head = encodeHead({ type, memberCount, id, pagesBytes: state.pagesBytes + addedBytes, content, fieldTimes })
   return { head, id, pages, removedBytes, addedBytes }
 }
 
@@ -132,7 +145,8 @@ export function copyOf(state: CollectionState, store: PageStore): CollectionStat
     })
     return { ...node, items }
   }
-  return { ...emptyState(state.type), details: state.details, roots: state.roots.map(copied) }
+  const { details, fieldTimes, roots, type } = state
+  return { ...emptyState(type), details, fieldTimes, roots: roots.map(copied) }
 }
 
 /** A collection while a command runs. */
@@ -140,6 +154,8 @@ export class Collection {
   /** False if the key is missing. */
   readonly exists: boolean
   details: string
+  /** Only changes together with a tree. */
+  fieldTimes: FieldTimes | null
   readonly #before: CollectionState
   readonly #store: PageStore
   #base: CollectionState
@@ -149,6 +165,7 @@ export class Collection {
   constructor(state: CollectionState, exists: boolean, store: PageStore) {
     this.exists = exists
     this.details = state.details
+    this.fieldTimes = state.fieldTimes
     this.#before = state
     this.#base = state
     this.#store = store
@@ -190,6 +207,7 @@ export class Collection {
   /** Removes all members at once. Their pages are removed in the background. */
   clear(): void {
     this.#base = emptyState(this.#base.type)
+    this.fieldTimes = null
     this.#trees = []
     this.#freed = null
   }
@@ -203,6 +221,6 @@ export class Collection {
     for (let at = 0; at < Math.max(base.roots.length, this.#trees.length); at += 1)
       roots.push(this.#trees[at]?.root ?? base.roots[at] ?? EMPTY_NODE)
     if (base.type !== 'stream' && (roots[0]?.count ?? 0) === 0) return null
-    return { ...base, details: this.details, roots, freed: this.#freed }
+    return { ...base, details: this.details, fieldTimes: this.fieldTimes, roots, freed: this.#freed }
   }
 }

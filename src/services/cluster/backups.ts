@@ -6,9 +6,7 @@ import { encodeContentHead, encodeManifest, encodePiece } from '../../contract/b
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BACKUP_DURATION_MS_MAX } from '../../contract/limits.ts'
-import { RELEASED_COMMAND_VERSIONS } from '../../config/previous-release.ts'
 import type { Consistency } from '../../contract/route.ts'
-import { COMMAND_VERSION } from '../../state/commands/command-codec.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../../state/snapshots/streamed-snapshot.ts'
 import type { BlobService } from '../blobs/blobs.ts'
@@ -157,7 +155,7 @@ export class Backup {
     this.#manifest = {
       ...origin,
       insiVersion: deps.version,
-      commandVersion: snapshot.hasLargeCommits ? COMMAND_VERSION : RELEASED_COMMAND_VERSIONS['0.1.0'],
+      commandVersion: snapshot.commandVersion,
       index: snapshot.index,
       term: snapshot.term,
       lostValueCount: deps.reader.lostValueCount,

@@ -30,6 +30,7 @@ const PURGED: ForEachKind<((tx: EntryContext, key: Buffer) => void) | 'with its 
   staged: removePlain,
   result: removeResult,
   expiry: 'with its data',
+  fieldExpiry: 'with its data',
   eviction: 'with its data',
   usage: 'last',
   lock: 'last',

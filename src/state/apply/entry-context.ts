@@ -13,6 +13,7 @@ export interface EntryContext extends EntryWrites {
   nextEventId: number
   hasCollections: boolean
   hasLargeCommits: boolean
+  hasFieldTtls: boolean
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

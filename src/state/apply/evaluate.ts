@@ -3,11 +3,12 @@ import { InsiError } from '../../base/errors.ts'
 import type { LogIndex } from '../../raft/types.ts'
 import {
   COMMAND_VERSION,
+  FIELD_TTLS_VERSION,
   LARGE_COMMITS_VERSION,
   OUTDATED_COMMAND_VERSION,
   decodeCommand,
 } from '../commands/command-codec.ts'
-import { LOCKED, SEND_AGAIN, directOf, rejected } from '../commands/commands.ts'
+import { LOCKED, SEND_AGAIN, accepted, directOf, rejected } from '../commands/commands.ts'
 import type {
   Command,
   CommandOf,
@@ -64,6 +65,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   tx.timeMs = Math.max(tx.timeMs, command.timeMs)
   tx.writes.fold(tx.timeMs)
   if ((data[0] ?? 0) >= LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
+  if ((data[0] ?? 0) >= FIELD_TTLS_VERSION) tx.hasFieldTtls = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -119,6 +121,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'entity.delete': applyEntityDelete,
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,
+  'field-ttls.allow': (tx) => accepted(tx.index),
   'blob.put': applyBlobPut,
   'blob.delete': applyBlobDelete,
   'restore.begin': applyRestore,

@@ -5,7 +5,15 @@ import { UNLIMITED } from '../../contract/limits.ts'
 import { dataRange } from '../../storage/keyspace.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
-import { foundHead, isLongString, isPage, pagesKeyOf, refusalOfHead, summaryOf } from '../collection-records.ts'
+import {
+  foundHead,
+  isLongString,
+  isPage,
+  ownExpiryOf,
+  pagesKeyOf,
+  refusalOfHead,
+  summaryOf,
+} from '../collection-records.ts'
 import { entriesUsedBy } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { accepted, rejected } from '../commands/commands.ts'
@@ -211,8 +219,15 @@ function applyExpire(tx: EntryContext, cell: Cell, limits: EntityLimits, command
 }
 
 /** Writes the content of a cell's record again. */
-function unchanged(tx: EntryContext, cell: Cell, { expiresAtMs, isCollection, payload }: RecordContent) {
-  return { value: payload, expiresAtMs, evict: isEvictable(tx, cell), isCollection, keepsPages: true }
+function unchanged(tx: EntryContext, cell: Cell, record: RecordContent) {
+  const { isCollection, payload } = record
+  return {
+    value: payload,
+    expiresAtMs: ownExpiryOf(record),
+    evict: isEvictable(tx, cell),
+    isCollection,
+    keepsPages: true,
+  }
 }
 
 export function applyPut(
@@ -278,7 +293,8 @@ function valueSizeBytes(command: KvCommand, currentBytes: number): number {
 function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command: UpdateCommand): CommandResult {
   const { withValue } = command
   if (needsValue(command) && isLost(tx, cell)) return rejected('VALUE_LOST')
-  const current = liveRecord(tx, cell)
+  const live = liveRecord(tx, cell)
+  const current = live?.isCollection === true ? { ...live, expiresAtMs: ownExpiryOf(live) } : live
   if (current?.isCollection === true && needsString(command)) return rejected(refusalOfHead(summaryOf(current.payload)))
   const { next, succeeded } = updated(current, command, tx.timeMs)
   if (typeof next === 'string') return rejected(next)

@@ -5,15 +5,24 @@ import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
-import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey } from '../../storage/keyspace.ts'
+import {
+  DATA_KEY_OFFSET,
+  PREFIXES,
+  dataKey,
+  entityIdOfKey,
+  evictionKey,
+  expiryKey,
+  fieldExpiryKey,
+} from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
-import { isPage, mayBeQueue, pagesKeyOf } from '../collection-records.ts'
+import { fieldsDueMsOf, isPage, mayBeQueue, ownExpiryOf, pagesKeyOf, storedContentOf } from '../collection-records.ts'
 import { accepted } from '../commands/commands.ts'
 import type { CommandResult, EntityId, EntityLimits, NoticeCommand, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
+import type { ExpiryIndex } from '../tables/expiry-index.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 import { notify } from './notices.ts'
@@ -71,6 +80,7 @@ export function isLost(tx: EntryContext, cell: Cell): boolean {
 export interface RecordWrite {
   readonly limits: EntityLimits
   readonly value: Uint8Array
+  /** Of the key's own TTL. */
   readonly expiresAtMs: number
   /** Whether the record can be evicted. */
   readonly evict: boolean
@@ -83,21 +93,23 @@ export interface RecordWrite {
 /** Writes a record. If it exceeds `limits`, returns the rejection and changes nothing. */
 export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): CommandResult | undefined {
   const { storeKey, space, entityId, raw, stored } = cell
-  const { limits, value, expiresAtMs, isCollection = false } = write
+  const { limits, isCollection = false } = write
+  const content = storedContentOf({ payload: write.value, expiresAtMs: write.expiresAtMs, isCollection })
+  const { expiresAtMs, payload: value } = content
   const { usage } = tx.tables
   const deltaBytes =
     stored === undefined ? storeKey.length - DATA_KEY_OFFSET + value.length : value.length - stored.payload.length
   const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
   if (rejection !== undefined) return rejection
   const previousExpiresAtMs = stored?.expiresAtMs ?? 0
-  if (isExpired(previousExpiresAtMs, cell.seenAtMs ?? tx.timeMs)) notify(tx, cell, 'expired')
+  notifyIfExpired(tx, cell)
   if (previousExpiresAtMs !== expiresAtMs) {
     removeExpiry(tx, storeKey, previousExpiresAtMs)
     addExpiry(tx, storeKey, expiresAtMs)
   }
+  moveFieldExpiry(tx, cell, fieldsDueMsOf(content))
   removeEvictable(tx, cell)
   const isKey = !isPage(storeKey)
-  const content = { payload: value, expiresAtMs, isCollection }
   if (space === 'cache' && isKey && (write.evict || tx.tables.useOrder !== null))
     addEvictable(tx, cell, mayBeQueue(content))
   tx.writes.put(storeKey, (isCollection ? encodeHeadRecord : encodeRecord)(storeKey, tx.index, expiresAtMs, value), raw)
@@ -124,8 +136,9 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
   const { expiresAtMs, isLost, payload, revision } = must(cell.stored, 'the cell has a record')
-  if (isExpired(expiresAtMs, cell.seenAtMs ?? tx.timeMs)) notify(tx, cell, 'expired')
+  notifyIfExpired(tx, cell)
   removeExpiry(tx, storeKey, expiresAtMs)
+  moveFieldExpiry(tx, cell, 0)
   removeEvictable(tx, cell)
   tx.writes.delete(storeKey, raw)
   if (isLost) tx.tables.lostValues.change(tx, entityId, -1)
@@ -135,6 +148,13 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
   if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null, revision))
   if (!keepsPages) releasePages(tx, cell)
+}
+
+function notifyIfExpired(tx: EntryContext, cell: Cell): void {
+  const { seenAtMs = tx.timeMs, stored } = cell
+  if (stored === undefined || !isExpired(stored.expiresAtMs, seenAtMs)) return
+  for (const event of ownExpiryOf(stored) === stored.expiresAtMs ? ['expired'] : ['hexpired', 'del'])
+    notify(tx, cell, event)
 }
 
 /** Leaves the pages of a cell's collection to the removal of expired records. */
@@ -152,19 +172,30 @@ function readCell(tx: EntryContext, space: Space, entityId: EntityId, storeKey: 
 }
 
 function addExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): void {
-  if (expiresAtMs === 0) return
-  const key = expiryKey(expiresAtMs, storeKey)
-  tx.writes.putMarker(key)
-  tx.tables.expiry.add(key)
-  if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.expiry.remove(key))
+  if (expiresAtMs !== 0) addMarker(tx, tx.tables.expiry, expiryKey(expiresAtMs, storeKey))
 }
 
 function removeExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): void {
-  if (expiresAtMs === 0) return
-  const key = expiryKey(expiresAtMs, storeKey)
+  if (expiresAtMs !== 0) removeMarker(tx, tx.tables.expiry, expiryKey(expiresAtMs, storeKey))
+}
+
+function moveFieldExpiry(tx: EntryContext, { storeKey, stored }: Cell, dueMs: number): void {
+  const beforeMs = fieldsDueMsOf(stored)
+  if (beforeMs === dueMs) return
+  if (beforeMs !== 0) removeMarker(tx, tx.tables.fieldExpiry, fieldExpiryKey(beforeMs, storeKey))
+  if (dueMs !== 0) addMarker(tx, tx.tables.fieldExpiry, fieldExpiryKey(dueMs, storeKey))
+}
+
+function addMarker(tx: EntryContext, index: ExpiryIndex, key: Buffer): void {
+  tx.writes.putMarker(key)
+  index.add(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => index.remove(key))
+}
+
+function removeMarker(tx: EntryContext, index: ExpiryIndex, key: Buffer): void {
   tx.writes.deleteMarker(key)
-  tx.tables.expiry.remove(key)
-  if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.expiry.add(key))
+  index.remove(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => index.add(key))
 }
 
 // The eviction index has the order in which an entity's cache entries were written, so that the oldest can be evicted first. It only contains

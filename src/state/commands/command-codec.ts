@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { isSimple } from '../../contract/grant.ts'
-import { isOfLongValue } from '../collection-records.ts'
+import { isOfLongValue, isTimed } from '../collection-records.ts'
 import { isMarked } from '../database-keys.ts'
 import { readOutdated } from '../legacy/outdated-commands.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
@@ -69,7 +69,10 @@ export const OUTDATED_COMMAND_VERSION = 0
 export const LARGE_COMMITS_VERSION = 7
 
 /** The version that added flush protection, keyspace notifications, and an overlap for chosen keys. */
-const SETTINGS_VERSION = 8
+export const SETTINGS_VERSION = 8
+
+/** The version that added TTLs of hash fields. */
+export const FIELD_TTLS_VERSION = 9
 
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
@@ -93,6 +96,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'commit.clear': LARGE_COMMITS_VERSION,
   'entity.declare-all': SETTINGS_VERSION,
   'settings.change': SETTINGS_VERSION,
+  'field-ttls.allow': FIELD_TTLS_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
@@ -100,7 +104,7 @@ const DATABASES_VERSION = 5
 const GUARDED_COMMANDS_MAX_BEFORE = 16_384
 
 /** The version that added API keys with several rules or with upload limits. */
-const RULES_VERSION = 6
+export const RULES_VERSION = 6
 
 /** The newest version that this release supports. */
 export const COMMAND_VERSION = Math.max(RULES_VERSION, ...Object.values(SINCE))
@@ -140,7 +144,10 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 /** The version that a release must support to execute `command`. */
 function versionOf(command: Command): number {
   if (command.type === 'key.create' && command.grant !== null && !isSimple(command.grant.rules)) return RULES_VERSION
-  if (command.type === 'restore.write' && command.records.some(isOfLongValue)) return LARGE_COMMITS_VERSION
+  if (command.type === 'restore.write') {
+    if (command.records.some(({ isCollection, value }) => isCollection && isTimed(value))) return FIELD_TTLS_VERSION
+    if (command.records.some(isOfLongValue)) return LARGE_COMMITS_VERSION
+  }
   const version = Math.max(
     SINCE[command.type] ?? FIRST_COMMAND_VERSION,
     isSinceDatabases(command) ? DATABASES_VERSION : 0,

@@ -171,6 +171,8 @@ export const COMMAND_KINDS = {
   'settings.change': steady(58, { ...entity, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
+  /** Comes before the first hash whose fields have TTLs, also in the cache. It keeps earlier releases away, which cannot read one. */
+  'field-ttls.allow': steady(63, {}),
 
   /** Creates another key of an entity. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
   'key.create': growing(20, {

@@ -10,6 +10,7 @@ import {
   entityIdOfKey,
   evictionKey,
   expiryKey,
+  isMarker,
   parseAuditKey,
   parseExpiryKey,
   prefixRange,
@@ -71,6 +72,7 @@ const STEPS: ForEachKind<Step | RecordKind | 'last' | 'never on disk'> = {
   value: (from, state, report) => salvageData(from, PREFIXES.value, state, report),
   usage: 'value',
   lostValues: 'value',
+  fieldExpiry: 'value',
   cache: (from, state, report) => salvageData(from, PREFIXES.cache, state, report),
   expiry: salvageExpiry,
   eviction: salvageEviction,
@@ -183,10 +185,9 @@ async function surveyOf(store: OrderedStore, { appliedIndexMin, nowMs }: Salvage
   for await (const entry of entriesOf(store, wholeRange())) {
     const { key, value } = entry
     if (key[0] === PREFIXES.meta) continue
-    const isMarker = key[0] === PREFIXES.expiry || key[0] === PREFIXES.eviction
-    if (isMarker) sum = addToSum(sum, markerChecksum(key))
+    if (isMarker(key)) sum = addToSum(sum, markerChecksum(key))
     else if (value.length >= RECORD_CHECKSUM_END) sum = addToSum(sum, recordChecksum(value))
-    if (known === undefined && !isMarker) revision = Math.max(revision, soundRecord(entry)?.revision ?? 0)
+    if (known === undefined && !isMarker(key)) revision = Math.max(revision, soundRecord(entry)?.revision ?? 0)
   }
   if (known !== undefined) return { applied: known, isComplete: known.contentSum === sum }
   const nextEventId = firstEventIdAfterRestore(0, nowMs)

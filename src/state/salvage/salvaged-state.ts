@@ -1,8 +1,9 @@
 // Builds the new state during a salvage, in batches of limited size. Computes sums, usage and counts from the records added to it.
 import { must } from '../../base/assert.ts'
-import { DATA_KEY_OFFSET, byPrefix, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, byPrefix, entityIdOfKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
 import type { RecordContent } from '../../storage/record.ts'
+import { fieldsDueMsOf, isTimed } from '../collection-records.ts'
 import type { EntryContext } from '../apply/entry-context.ts'
 import { ChangeCollector } from '../changes.ts'
 import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
@@ -25,12 +26,14 @@ export class SalvagedState {
   #sizeBytes = 0
   #nextEntityId: number
   #hasCollections: boolean
+  #hasFieldTtls: boolean
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
     this.applied = applied
     this.#nextEntityId = applied.nextEntityId
     this.#hasCollections = applied.hasCollections
+    this.#hasFieldTtls = applied.hasFieldTtls
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
 
@@ -62,6 +65,7 @@ export class SalvagedState {
     { expiresAtMs, isCollection, isLost, payload }: RecordContent,
   ): Promise<void> {
     this.#hasCollections ||= isCollection
+    this.#hasFieldTtls ||= isCollection && isTimed(payload)
     const entityId = entityIdOfKey(key)
     const sizeBytes = key.length - DATA_KEY_OFFSET + payload.length
     this.tables.usage.charge(
@@ -72,6 +76,8 @@ export class SalvagedState {
     )
     if (isLost) this.tables.lostValues.change(this.tx, entityId, 1)
     if (expiresAtMs !== 0) this.#writes.putMarker(expiryKey(expiresAtMs, key))
+    const dueMs = fieldsDueMsOf({ expiresAtMs, isCollection, payload })
+    if (dueMs !== 0) this.#writes.putMarker(fieldExpiryKey(dueMs, key))
     await this.put({ key, value })
   }
 
@@ -108,6 +114,7 @@ export class SalvagedState {
       stateHash,
       nextEntityId: this.#nextEntityId,
       hasCollections: this.#hasCollections,
+      hasFieldTtls: this.#hasFieldTtls,
     }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))

@@ -6,7 +6,7 @@ import { insiError } from '../../contract/errors.ts'
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, byPrefix } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
-import { isPage } from '../collection-records.ts'
+import { isPage, ownExpiryOf } from '../collection-records.ts'
 import type { KeptPages } from '../collection-records.ts'
 import { COMMAND_VERSION } from '../commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
@@ -45,6 +45,7 @@ const RESTORED_AS = byPrefix<EntityDatum['space'] | null>({
   resultMemory: null,
   endedSessions: null,
   expiry: null,
+  fieldExpiry: null,
   eviction: null,
   event: null,
   result: null,
@@ -80,7 +81,7 @@ export function datumOf(
     space,
     key: key.subarray(DATA_KEY_OFFSET),
     value: payload,
-    expiresAtMs,
+    expiresAtMs: ownExpiryOf(record),
     isLost,
     isCollection,
     isPage: isPage(key),

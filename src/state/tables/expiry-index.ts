@@ -24,6 +24,8 @@ export class ExpiryIndex {
   readonly #windows = new Map<EntityId, MarkerWindow>()
   /** Lower bound of each entity's next expiration. It can be too early, but never too late. */
   readonly #leastMs = new StagedMap<EntityId, number>()
+  /** The entities whose windows have become empty, so that their bounds may be too early. */
+  readonly #drained = new Set<EntityId>()
   /** How many keys were added since the index was loaded. It is not part of the state. */
   addedCount = 0
 
@@ -57,6 +59,11 @@ export class ExpiryIndex {
     return this.isDue(entityId, timeMs) || (this.#leastMs.getCommitted(entityId) ?? Number.POSITIVE_INFINITY) <= timeMs
   }
 
+  /** A time before which no key of the entity expires, as seen by readers. */
+  readableLeastMs(entityId: EntityId): number {
+    return this.#leastMs.getCommitted(entityId) ?? 0
+  }
+
   /** All entities that have records with a TTL, as seen by the transaction. */
   get entityIds(): EntityId[] {
     return [...this.#windows.keys()].sort((a, b) => a - b)
@@ -83,6 +90,17 @@ export class ExpiryIndex {
     this.#update(entityId)
   }
 
+  get isDrained(): boolean {
+    return this.#drained.size > 0
+  }
+
+  /** For an index that no command searches. */
+  async refillDrained(writes: PendingWrites): Promise<void> {
+    for (const entityId of this.#drained)
+      if (this.#windows.get(entityId)?.needsRefill) await this.refill(entityId, writes)
+    this.#drained.clear()
+  }
+
   add(key: Buffer): void {
     const entityId = entityIdOfKey(key)
     let window = this.#windows.get(entityId)
@@ -97,7 +115,9 @@ export class ExpiryIndex {
 
   remove(key: Buffer): void {
     const entityId = entityIdOfKey(key)
-    this.#windows.get(entityId)?.remove(key)
+    const window = this.#windows.get(entityId)
+    window?.remove(key)
+    if (window?.needsRefill) this.#drained.add(entityId)
     this.#update(entityId)
   }
 
@@ -109,6 +129,7 @@ export class ExpiryIndex {
     const least = this.#windows.get(entityId)?.lowerBound ?? null
     if (least === null) {
       this.#windows.delete(entityId)
+      this.#drained.delete(entityId)
       this.#leastMs.delete(entityId)
     } else this.#leastMs.set(entityId, this.#keys.expiresAtMsOf(Buffer.from(least, 'latin1')))
   }

@@ -1,5 +1,12 @@
 // The part of the state that is kept in memory: entities, keys, several small rows per entity, and the start of each expiry index.
-import { KEY_SECRET_KEY, PREFIXES, expiryRange, parseExpiryKey, prefixRange } from '../../storage/keyspace.ts'
+import {
+  KEY_SECRET_KEY,
+  PREFIXES,
+  expiryRange,
+  fieldExpiryRange,
+  parseExpiryKey,
+  prefixRange,
+} from '../../storage/keyspace.ts'
 import { batchesFrom, batchesOf, iterateForLong } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry, StoreIterator } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -62,6 +69,7 @@ export class Tables {
   ]
   readonly resultExpiry = new ExpiryIndex(RESULT_EXPIRY)
   readonly expiry = new ExpiryIndex(DATA_EXPIRY)
+  readonly fieldExpiry = new ExpiryIndex({ ...DATA_EXPIRY, prefix: PREFIXES.fieldExpiry, rangeOf: fieldExpiryRange })
   readonly evictionWindows = new EvictionWindows()
   readonly cacheCount = new CacheCount()
   readonly audit = new AuditTable()
@@ -83,6 +91,7 @@ export class Tables {
     for (const table of tables.#rows) await eachEntry(store, table.prefix, ({ key, value }) => table.load(key, value))
     await eachEntry(store, PREFIXES.audit, ({ key }) => tables.audit.add(key), { keysOnly: true })
     await tables.expiry.load(store)
+    await tables.fieldExpiry.load(store)
     await tables.resultExpiry.load(store)
     tables.cacheCount.begin(store)
     return tables
@@ -112,6 +121,7 @@ export class Tables {
     this.keySecret.commit()
     for (const table of this.#rows) table.commit()
     this.expiry.commit()
+    this.fieldExpiry.commit()
     this.resultExpiry.commit()
     this.cacheCount.commit()
   }

@@ -30,6 +30,7 @@ export const QUOTAS = {
   resultMemory: null,
   endedSessions: null,
   expiry: null,
+  fieldExpiry: null,
   eviction: null,
   event: null,
   result: null,

@@ -11,7 +11,14 @@ test.each(['the same leader', 'the next leader', 'a restarted leader'])(
     await startAll()
     world.elect(a)
     const put = (key: string, type: (typeof COLLECTION_TYPES)[number], expiresAtMs = 0) => {
-      const value = encodeHead({ type, memberCount: 1, id: null, pagesBytes: 0, content: Buffer.alloc(1) })
+      const value = encodeHead({
+        type,
+        memberCount: 1,
+        id: null,
+        pagesBytes: 0,
+        content: Buffer.alloc(1),
+        fieldTimes: null,
+      })
       const flags = { isCollection: true, isFree: false, keepsPages: false }
       return submit(a, { ...set(key, ''), type: 'kv.put', value, expiresAtMs, ...flags })
     }

@@ -13,6 +13,8 @@ export interface ModelRecord {
   readonly evictable: boolean
   /** For the head of a collection with pages: what their keys begin with. */
   readonly pagesKey?: string
+  /** For a hash: when its first field expires. */
+  readonly firstFieldMs?: number | undefined
 }
 
 export interface ModelEvent {

@@ -25,6 +25,7 @@ const DAY_MS = 86_400_000
 const EVENT_BYTES = 128
 const EVENT_HEAD_BYTES = 17
 const TRIM_COUNT = 16
+const FIELD_TIMES_BYTES = 18
 export const PAGE_MARK = '\xfe\xff'
 
 export function rejection(code: RejectionCode, details?: Readonly<Record<string, number>>): CommandResult {
@@ -228,10 +229,20 @@ function putRecord(entity: ModelEntity, step: ModelStep, command: PutCommand): C
   if (value !== null) {
     const full = isFree ? null : overQuota(entity, space, key, textOf(value))
     if (full !== null) return full
-    const id = isCollection ? decodeHead(Buffer.from(value)).id : null
+    const { fieldTimes = null, id = null } = isCollection ? decodeHead(Buffer.from(value)) : {}
+    const stored = Buffer.from(value)
+    if (fieldTimes !== null) stored.writeUIntBE(expiresAtMs, stored.length - FIELD_TIMES_BYTES, 6)
+    const [endMs = 0] = [expiresAtMs, fieldTimes?.lastMs ?? 0].filter((ms) => ms !== 0).toSorted((a, b) => a - b)
     const pages = id === null ? {} : { pagesKey: PAGE_MARK + textOf(id) }
     const evictable = evict && !key.startsWith(PAGE_MARK)
-    entity.put(step, space, key, { value: textOf(value), revision: step.index, expiresAtMs, evictable, ...pages })
+    entity.put(step, space, key, {
+      value: textOf(stored),
+      revision: step.index,
+      expiresAtMs: endMs,
+      evictable,
+      firstFieldMs: fieldTimes?.firstMs,
+      ...pages,
+    })
   } else if (before !== undefined) entity.remove(step, space, key)
   if (before?.pagesKey !== undefined && !keepsPages)
     entity.put(step, space, before.pagesKey, {

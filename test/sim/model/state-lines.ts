@@ -42,10 +42,11 @@ export function linesOfModel(model: StateModel): string[] {
   for (const entity of model.entities.values()) {
     lines.push(factsLine(entity.entityId, factsOfModel(entity, model.timeMs)))
     for (const space of ['value', 'cache'] as const) {
-      for (const [key, { value, revision, expiresAtMs, evictable }] of entity.records[space]) {
+      for (const [key, { value, revision, expiresAtMs, evictable, firstFieldMs = Infinity }] of entity.records[space]) {
         const name = nameOf(space, entity.entityId, key)
         lines.push(recordLine(name, revision, expiresAtMs, value))
         if (expiresAtMs !== 0) lines.push(`${name} expires ${expiresAtMs}`)
+        if (firstFieldMs < (expiresAtMs || Infinity)) lines.push(`${name} loses a field ${firstFieldMs}`)
         if (evictable) lines.push(`${name} has been evictable since ${revision}`)
       }
     }
@@ -103,9 +104,10 @@ function lineOf({ key, value }: StoreEntry): string | null {
       const { revision, expiresAtMs, payload } = decodeRecord(key, value)
       return recordLine(nameOfStoreKey(key), revision, expiresAtMs, payload.toString('latin1'))
     }
+    case PREFIXES.fieldExpiry:
     case PREFIXES.expiry: {
       const { expiresAtMs, storeKey } = parseExpiryKey(key)
-      return `${nameOfStoreKey(storeKey)} expires ${expiresAtMs}`
+      return `${nameOfStoreKey(storeKey)} ${key[0] === PREFIXES.expiry ? 'expires' : 'loses a field'} ${expiresAtMs}`
     }
     case PREFIXES.eviction:
       return `${nameOfStoreKey(storeKeyOfEviction(key))} has been evictable since ${key.readUIntBE(5, 6)}`

@@ -161,6 +161,8 @@ export class StateModel {
         if (!this.keys.sealedSecret.equals(command.replaces)) return rejection('KEY_EXISTS')
         this.keys.sealedSecret = Buffer.from(command.sealed)
         return { ok: true, revision: step.index }
+      case 'field-ttls.allow':
+        return { ok: true, revision: step.index }
       case 'cache.trim':
       case 'hold.begin':
       case 'hold.end':
@@ -232,6 +234,7 @@ export class StateModel {
           | 'audit.note'
           | 'audit.sweep'
           | 'key-secret.set'
+          | 'field-ttls.allow'
           | 'cache.trim'
           | 'hold.begin'
           | 'hold.end'

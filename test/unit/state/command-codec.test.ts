@@ -219,6 +219,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     isProtected: fc.option(fc.boolean()),
     notifyBits: fc.option(fc.nat(0xffff_ffff)),
   }),
+  fc.record({ type: type('field-ttls.allow'), timeMs: uint48 }),
   fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
   fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
@@ -517,6 +518,7 @@ describe('the command codec', () => {
       ['kv.receipt', 5, 60],
       ['kv.put', 5, 61],
       ['kv.notice', 8, 62],
+      ['field-ttls.allow', 9, 63],
     ])
   })
 

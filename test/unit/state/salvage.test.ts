@@ -177,7 +177,14 @@ describe.each(['value', 'cache'] as const)('a collection with pages in the space
       keepsPages: false,
       isFree: false,
     } as const
-    const value = encodeHead({ type: 'list', memberCount: 3, id, pagesBytes: 72, content: Buffer.from('root') })
+    const value = encodeHead({
+      type: 'list',
+      memberCount: 3,
+      id,
+      pagesBytes: 72,
+      content: Buffer.from('root'),
+      fieldTimes: null,
+    })
     driver = await StateDriver.open(stores)
     await driver.applyAll(
       { ...put, key: head, value, isCollection: true },

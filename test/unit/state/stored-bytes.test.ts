@@ -88,6 +88,7 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     '00046e616d6500000000000475756964000573636f706500066469676573743f3f0100050101000000000009',
   ],
   'settings.change': [{ entityId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
+  'field-ttls.allow': [{}, ''],
   'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
   'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],
