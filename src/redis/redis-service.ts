@@ -5,6 +5,7 @@ import { ClusterQuestions } from './cluster/questions.ts'
 import { ABOUT_SENTINEL, SentinelRoles } from './cluster/sentinel-roles.ts'
 import { Stalls } from './cluster/stalls.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
+import { FieldSweeper } from './executor/field-sweeper.ts'
 import type { Engine } from './executor/formats.ts'
 import { JobSender } from './executor/job-sender.ts'
 import { THRESHOLDS } from './executor/ceiling.ts'
@@ -37,11 +38,16 @@ export function createRedisService(
 ): RedisService {
   const questions = new ClusterQuestions(deps)
   const stalls = new Stalls(deps.clock)
+  const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, stalls, parcels: new Parcels(deps) })
+  const sweeper = new FieldSweeper(deps, jobs)
   return {
     questions,
     stalls,
-    jobs: new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, stalls, parcels: new Parcels(deps) }),
-    close: () => engine.close(),
+    jobs,
+    close: () => {
+      sweeper.stop()
+      engine.close()
+    },
   }
 }
 

@@ -60,6 +60,10 @@ const LARGE_WRITES = [
   ['SET', 'long', Buffer.alloc(LONG_BYTES, 'a long value ')],
   ['APPEND', 'long', 'with an end'],
   ['RPUSH', 'wide', Buffer.alloc(100_000, 'a long member ')],
+  ['HSETEX', 'timed', 'PX', `${NINE_YEARS_MS}`, 'FIELDS', '2', 'z', '1', 'a', '2'],
+  ['PEXPIRE', 'timed', `${2 * NINE_YEARS_MS}`],
+  ['EVAL', `for i = 1, 200 do redis.call('HSETEX', 'mixed', 'PX', ${NINE_YEARS_MS} + i, 'FIELDS', 1, i, i) end`, '0'],
+  ['HPERSIST', 'mixed', 'FIELDS', '1', '100'],
 ]
 
 const LARGE_READS = [
@@ -72,6 +76,11 @@ const LARGE_READS = [
   `MGET 1 ${LARGE_COUNT / 2} ${LARGE_COUNT}`,
   'GET long',
   'LRANGE wide 0 -1',
+  'HGETALL timed',
+  'PEXPIRETIME timed',
+  'HPEXPIRETIME timed FIELDS 2 a z',
+  'HGETALL mixed',
+  'HPEXPIRETIME mixed FIELDS 3 1 100 200',
 ]
 
 /** A request and its response from the release that wrote the data. Later releases must give the same response. */
@@ -180,7 +189,7 @@ async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<v
   }
 }
 
-/** A declared tenant with all settings, large commits and long values, in a durable database and in the cache. */
+/** A declared tenant with all settings, large commits, long values and TTLs of hash fields, in a durable database and in the cache. */
 async function writeDeclared(cluster: ProcessCluster, root: Caller): Promise<void> {
   const settings = { key_name: 'declared', flush_protection: true, key_overlap_ms: OVERLAP_MS }
   for (const key of [REPLACED_KEY, CHOSEN_KEY])

@@ -90,6 +90,8 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     async () => {
       expect(await cluster.insid('restore', '--as', 'node0', path.join(home, 'backup.insi'))).toMatchObject({ code: 0 })
       await expectContent(cluster, home)
+      // A restored cluster has all features at once.
+      expect(await cluster.status('node0')).not.toMatchObject({ rollback: { state: 'kept' } })
     },
     TEST_TIMEOUT_MS,
   )

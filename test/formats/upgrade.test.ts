@@ -105,6 +105,12 @@ test.each(sampled([LATEST, FIRST_NUMBERED]))(
           await cluster.insic('--root', 'cluster', 'transfer', nodeId === 'node1' ? 'node1' : 'node0')
         await moreWrites()
         await expectJobsRun(cluster, `before ${nodeId}`)
+        if (nodeId !== 'node0') {
+          const replies = await (
+            await cluster.redis('node0')
+          ).sendAll([['MULTI'], ['HSET', 'hash', 'a', 1], setField, ['EXEC'], ['EXISTS', 'hash']])
+          expect(replies.slice(-2)).toMatchObject([{ message: expect.stringContaining('keepFormatsOf') }, 0])
+        }
         await cluster.end(nodeId, 'SIGTERM')
         cluster.start(nodeId)
         await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
@@ -164,6 +170,7 @@ if (HAS_ALL_CASES)
   )
 
 const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
+const setField = ['HSETEX', 'hash', 'EX', 100_000, 'FIELDS', 1, 'a', 1]
 const setLong = ['SET', 'long', 'x'.repeat(4e6)]
 
 test(
@@ -245,10 +252,18 @@ describe('keepFormatsOf', () => {
       const held = await restart(INSID)
       const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
       expect(await held.sendAll([countAll, setLong, notify])).toEqual(['2', 'OK', 'OK'])
+      expect(await held.send(...setField)).toHaveProperty('message', expect.stringContaining('keepFormatsOf'))
       expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
+      expect(await cluster.insic('--root', 'cluster', 'backup', 'held.insi')).toMatchObject({ code: 0 })
+      const restore = ['restore', 'held.insi', '--config', cluster.configPath, '--home', 'restored']
+      execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
       expect(await (await restart(INSID, version)).send(...setLong)).toBe('OK')
       expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
       expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
+
+      expect(await (await restart(INSID, 'none')).sendAll([['SELECT', 1], setField])).toEqual(['OK', 1])
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'impossible' } })
+      await expectNoWayBack(cluster, 'node0')
     },
     TEST_TIMEOUT_MS,
   )

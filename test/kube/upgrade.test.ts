@@ -75,8 +75,11 @@ test(
     expect(
       await redis('insi-1', 'EVAL', `return redis.call("SET", "long", string.rep("x", ${LONG_VALUE_BYTES}))`, 0),
     ).toEqual({ result: 'OK' })
+    expect(JSON.stringify(await redis('insi-2', 'HSETEX', 'hash', 'EX', 1000, 'FIELDS', 1, 'a', 1))).toContain(
+      'keepFormatsOf',
+    )
     expect(await release.insic('insi-0', '--root', 'cluster', 'status')).toMatch(
-      /Formats: a rollback to \S+ is possible/,
+      /Formats: a rollback to \S+ is possible until/,
     )
     await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
       await release.rollBack()

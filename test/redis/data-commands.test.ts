@@ -197,8 +197,8 @@ const CASES: Readonly<Record<string, readonly (readonly [string, Reply])[]>> = {
   ],
   'unknown commands': [
     [
-      'HEXPIRE a b c',
-      new Error("ERR unknown command 'HEXPIRE', with args beginning with: 'a' 'b' 'c' (see docs/REDIS.md)"),
+      'FCALL a b c',
+      new Error("ERR unknown command 'FCALL', with args beginning with: 'a' 'b' 'c' (see docs/REDIS.md)"),
     ],
     ['toString', new Error("ERR unknown command 'toString', with args beginning with:  (see docs/REDIS.md)")],
   ],
@@ -213,7 +213,7 @@ test.each(Object.entries(CASES))('%s', async (_name, lines) => {
 test('the same commands give the same replies when they are sent at once, and in a transaction', async () => {
   for (const [name, lines] of Object.entries(CASES)) {
     // MSETNX is not possible in a transaction, and these errors end it.
-    const possible = lines.filter(([line]) => !/^(MSETNX|HEXPIRE|toString|GET$)/.test(line))
+    const possible = lines.filter(([line]) => !/^(MSETNX|FCALL|toString|GET$)/.test(line))
     const words = possible.map(([line]) => line.split(' '))
     const replies = [name, ...possible.map(([, reply]) => reply)]
     expect([name, ...(await client.sendAll(words))]).toEqual(replies)

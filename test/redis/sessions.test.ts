@@ -204,7 +204,7 @@ describe('transactions', () => {
       'OK',
       new Error('ERR EXEC without MULTI'),
     ])
-    for (const command of ['HEXPIRE a b c', 'GET', 'SCAN', 'AUTH']) {
+    for (const command of ['FCALL a b c', 'GET', 'SCAN', 'AUTH']) {
       expect((await client.sendAll([['MULTI'], ['SET', 'a', 1], command.split(' '), ['EXEC']])).at(-1)).toEqual(ABORTED)
     }
     expect(await client.line('GET a')).toBe(null)

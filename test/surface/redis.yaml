@@ -45,6 +45,18 @@ commands:
   HGETALL: 2 words
   HRANDFIELD: 2 or more words
   HSCAN: 3 or more words
+  HEXPIRE: 6 or more words
+  HPEXPIRE: 6 or more words
+  HEXPIREAT: 6 or more words
+  HPEXPIREAT: 6 or more words
+  HPERSIST: 5 or more words
+  HTTL: 5 or more words
+  HPTTL: 5 or more words
+  HEXPIRETIME: 5 or more words
+  HPEXPIRETIME: 5 or more words
+  HSETEX: 6 or more words
+  HGETEX: 5 or more words
+  HGETDEL: 5 or more words
   LPUSH: 3 or more words
   RPUSH: 3 or more words
   LPUSHX: 3 or more words
@@ -402,3 +414,15 @@ in transactions and scripts:
   - CONFIG
   - SENTINEL
   - COMMAND
+  - HEXPIRE
+  - HPEXPIRE
+  - HEXPIREAT
+  - HPEXPIREAT
+  - HPERSIST
+  - HTTL
+  - HPTTL
+  - HEXPIRETIME
+  - HPEXPIRETIME
+  - HSETEX
+  - HGETEX
+  - HGETDEL

@@ -129,8 +129,41 @@ export class RandomCollectionCommands {
     const nearest = all(any('ASC', 'desc'), maybe('COUNT', count), 'ASC')
     const details = maybe(some(any('WITHDIST', 'WITHHASH', 'withcoord', 'DESC')))
     const sorted = all(maybe('DESC'), limit, maybe(some('GET', any('#', '*', 'hash*->a', 'none'))))
+    const fields = (...parts: readonly Part[]): Part =>
+      all(
+        rarely(any('x', all()), 'FIELDS'),
+        rarely(
+          all(any('0', '-1', '2', 'x'), ...parts),
+          any(all('1', ...parts), all('2', ...parts, ...parts), all('3', ...parts, ...parts, ...parts)),
+        ),
+      )
+    // No field expires while the test runs. Relative times differ between the servers, so they have their own key.
+    const wrongTime = any('0', '1', '-1', 'x', '9223372036854775807')
+    const seconds = rarely(wrongTime, any('4000000000', '4000000001', '4100000000'))
+    const millis = rarely(any('0', '1', '-1', 'x'), any('4000000000000', '4000000000499', '4000000000500'))
+    const newTime = any(all('EXAT', seconds), all('pxat', millis))
+    const condition = maybe(rarely(some(any('NX', 'XX', 'GT', 'LT', 'x')), any('NX', 'xx', 'GT', 'LT')))
 
     this.#templates = [
+      [any(all('HEXPIREAT', hash, seconds), all('HPEXPIREAT', hash, millis)), condition, fields(member)],
+      [any('HEXPIRETIME', 'HPEXPIRETIME', 'HPEXPIRETIME', 'HPERSIST', 'HGETDEL'), hash, fields(member)],
+      [
+        'HSETEX',
+        hash,
+        maybe(some(any(newTime, newTime, 'FNX', 'fxx', 'NX', 'XX', 'KEEPTTL', rarely('PERSIST', all())))),
+        fields(member, member),
+      ],
+      ['HGETEX', hash, maybe(any(newTime, 'persist'), rarely(any(newTime, 'KEEPTTL', 'NX'), all())), fields(member)],
+      [
+        any(
+          all('HSETEX', 'lease', any('EX', 'PX'), any('0', '-1', '200000000'), 'FIELDS', '1', member, member),
+          all(any('HEXPIRE', 'HPEXPIRE'), 'lease', any('0', '-1', '200000000'), maybe('NX'), fields(member)),
+          all('HGETEX', 'lease', any('EX', 'PX'), any('0', '-1', '200000000'), fields(member)),
+          all(any('HTTL', 'HPTTL'), 'small', fields(member)),
+          all('PEXPIREAT', hash, '4000000000700'),
+          all('PEXPIRETIME', hash),
+        ),
+      ],
       [any(all('PFADD', sketch, elements), all(any('PFCOUNT', 'PFCOUNT', 'PFMERGE'), some(sketch)))],
       ['GEOADD', 'places', maybe(some(any('NX', 'xx', 'CH', 'CH'))), some(point, member)],
       [
@@ -167,7 +200,12 @@ export class RandomCollectionCommands {
           all('HINCRBY', 'small', member, '0'),
         ),
       ],
-      [any(all(any('HGETALL', 'HKEYS', 'HVALS'), 'small'), all('HSCAN', 'small', '0', maybe('MATCH', '1*')))],
+      [
+        any(
+          all(any('HGETALL', 'HKEYS', 'HVALS'), 'small'),
+          all('HSCAN', 'small', '0', maybe(rarely('NOSCORES', 'novalues')), maybe('MATCH', '1*')),
+        ),
+      ],
       [any('LPUSH', 'RPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX'), list, some(member)],
       [any('LPOP', 'RPOP'), list, maybe(count)],
       [any('LRANGE', 'LRANGE', 'LTRIM'), list, index, index],
@@ -227,7 +265,7 @@ export class RandomCollectionCommands {
         any(
           all('ZADD', 'words', some('0', member)),
           all(any('ZLEXCOUNT', 'ZREMRANGEBYLEX'), 'words', lex, lex),
-          all('ZSCAN', 'words', '0'),
+          all('ZSCAN', 'words', '0', maybe(rarely('NOVALUES', 'NOSCORES'))),
         ),
       ],
       [

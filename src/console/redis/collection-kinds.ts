@@ -64,7 +64,11 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
     pageOf: (reply) => ({ members: pairsOf(reply[1]), next: cursorOf(reply) }),
     inputs: ['Field', 'Value'],
     add: (key, inputs) => ['HSETNX', key, ...inputs],
-    change: ifUnchanged('HGET', "redis.call('HSET', key, name, new)"),
+    // The field keeps its TTL. During an upgrade, the leader may not know HSETEX.
+    change: ifUnchanged(
+      'HGET',
+      "if redis.pcall('HSETEX', key, 'KEEPTTL', 'FIELDS', 1, name, new) ~= 1 then redis.call('HSET', key, name, new) end",
+    ),
     remove: ifUnchanged('HGET', "redis.call('HDEL', key, name)"),
   },
   list: {

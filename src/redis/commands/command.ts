@@ -34,6 +34,8 @@ type Flag =
   | 'for-workers'
   /** It reads keys that it does not name. */
   | 'finds-keys'
+  /** Releases before 0.3.0 do not know it. */
+  | 'sets-field-ttls'
 
 /** What a client waits for if the reply to its command is null. */
 export interface Wait {

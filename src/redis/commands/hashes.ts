@@ -2,7 +2,6 @@
 import { addDecimals } from '../../base/decimals.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { NOT_A_FLOAT } from '../protocol/errors.ts'
-import type { Tree } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
@@ -10,13 +9,14 @@ import { Hash } from './hash.ts'
 import { keysIn, replyRandom, scan } from './members.ts'
 import { bigIntegerOf, fail, floatOf, pairsOf } from './options.ts'
 
-const hashOf = (call: Call, key = ''): Tree => call.open(key, 'hash').members
+const hashOf = (call: Call, key = ''): Hash => new Hash(call, key)
 
 /** Returns the number of new fields. */
 function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): number {
   const pairs = pairsOf(name, texts)
+  const count = hashOf(call, key).set(pairs)
   call.notify('hset', key)
-  return new Hash(call, key).set(pairs)
+  return count
 }
 
 export const HASH_COMMANDS: Commands = {
@@ -28,18 +28,18 @@ export const HASH_COMMANDS: Commands = {
   HSETNX: command(4, 'set', (call, [key, field = '', value = '']) => {
     const hash = hashOf(call, key)
     const isNew = hash.get(field) === undefined
-    if (isNew) new Hash(call, key).set([[field, value]])
+    if (isNew) hash.set([[field, value]])
     call.out.integer(call.notify('hset', key, Number(isNew)))
   }),
   HDEL: command(-3, 'delete', (call, [key, ...fields]) =>
-    call.out.integer(call.notify('hdel', key, new Hash(call, key).delete(fields))),
+    call.out.integer(call.notify('hdel', key, hashOf(call, key).delete(fields))),
   ),
   HINCRBY: command(4, 'cas', (call, [key, field = '', by]) => {
     const delta = bigIntegerOf(by)
     const hash = hashOf(call, key)
     const sum = bigIntegerOf(hash.get(field) ?? '0', 'ERR hash value is not an integer') + delta
     if (!isInt64(sum)) fail('ERR increment or decrement would overflow')
-    new Hash(call, key).set([[field, String(sum)]])
+    hash.set([[field, String(sum)]], null)
     call.notify('hincrby', key)
     call.out.integer(sum)
   }),
@@ -48,7 +48,7 @@ export const HASH_COMMANDS: Commands = {
     const delta = addDecimals('0', by) === undefined ? fail(NOT_A_FLOAT) : by
     const hash = hashOf(call, key)
     const sum = addDecimals(hash.get(field) ?? '0', delta) ?? fail('ERR hash value is not a float')
-    new Hash(call, key).set([[field, sum]])
+    hash.set([[field, sum]], null)
     call.notify('hincrbyfloat', key)
     call.text(sum)
   }),
@@ -63,13 +63,11 @@ export const HASH_COMMANDS: Commands = {
   ),
   HSTRLEN: command(3, 'get', (call, [key, field = '']) => call.out.integer(hashOf(call, key).get(field)?.length ?? 0)),
   HLEN: command(2, 'get', (call, [key]) => call.out.integer(hashOf(call, key).count)),
-  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(new Hash(call, key).entries()))),
-  HVALS: command(2, 'get', (call, [key]) =>
-    call.texts(Array.from(new Hash(call, key).entries(), ([, value]) => value)),
-  ),
+  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(hashOf(call, key).entries()))),
+  HVALS: command(2, 'get', (call, [key]) => call.texts(Array.from(hashOf(call, key).entries(), ([, value]) => value))),
   HGETALL: command(2, 'get', (call, [key]) => {
-    const hash = new Hash(call, key)
-    call.out.map(hash.fields.count)
+    const hash = hashOf(call, key)
+    call.out.map(hash.count)
     for (const entry of hash.entries()) for (const text of entry) call.text(text)
   }),
   HRANDFIELD: command(-2, 'get', (call, [key, ...options]) =>
@@ -79,9 +77,9 @@ export const HASH_COMMANDS: Commands = {
     scan(
       call,
       options,
-      () => hashOf(call, key),
-      (entry) => entry,
-      (entries) => new Hash(call, key).inOrder(entries),
+      () => hashOf(call, key).fields,
+      { option: 'NOVALUES', textOf: (value) => value },
+      (entries) => hashOf(call, key).inOrder(entries),
     ),
   ),
 }

@@ -151,17 +151,22 @@ const EXPIRE_CONDITIONS: Readonly<Record<string, UpdateCondition>> = {
   LT: { type: 'earlier' },
 }
 
+/** Checks the options of EXPIRE or HEXPIRE, and returns their names. */
+export function expireConditionsOf(options: readonly Buffer[]): string[] {
+  const unknown = options.find((one) => !Object.hasOwn(EXPIRE_CONDITIONS, word(one)))
+  if (unknown !== undefined) throw new RedisError(`ERR Unsupported option ${unknown.toString('utf8', 0, 64)}`)
+  const names = new Set(options.map(word))
+  if (names.has('NX') && names.size > 1) {
+    throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible')
+  }
+  if (names.has('GT') && names.has('LT'))
+    throw new RedisError('ERR GT and LT options at the same time are not compatible')
+  return [...names]
+}
+
 function expireCommand(option: TimeOption): Command {
   return planned(-3, 'expire', ([name, key, time, ...options], context) => {
-    const unknown = options.find((one) => !Object.hasOwn(EXPIRE_CONDITIONS, word(one)))
-    if (unknown !== undefined) throw new RedisError(`ERR Unsupported option ${unknown.toString('utf8', 0, 64)}`)
-    const names = new Set(options.map(word))
-    if (names.has('NX') && names.size > 1) {
-      throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible')
-    }
-    if (names.has('GT') && names.has('LT'))
-      throw new RedisError('ERR GT and LT options at the same time are not compatible')
-    const conditions = [...names].flatMap((one) => EXPIRE_CONDITIONS[one] ?? [])
+    const conditions = expireConditionsOf(options).flatMap((one) => EXPIRE_CONDITIONS[one] ?? [])
     const expiry = requestedExpiry(option, time, { command: word(name), mayBeOver: true, nowMs: context.nowMs() })
     return {
       operations: [updateOf(keyOf(key, context), context, { conditions: [EXISTS, ...conditions], expiry })],

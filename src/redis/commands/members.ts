@@ -13,6 +13,9 @@ const SCAN_COUNT_MIN = 128
 /** Of a page with more than one member. */
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
 const RANDOM_COUNT_MAX = 1_000_000
+const ONLY_NAMES = { NOVALUES: 'HSCAN', NOSCORES: 'ZSCAN' }
+
+type Members = Pick<Tree, 'at' | 'count'> & { range(): Iterable<Entry> }
 
 export const keysIn = (entries: Iterable<Entry>): string[] => Array.from(entries, ([key]) => key)
 
@@ -20,20 +23,26 @@ export const keysIn = (entries: Iterable<Entry>): string[] => Array.from(entries
 export const deleteAll = (tree: Tree, members: readonly string[]): number =>
   members.filter((member) => tree.delete(member) !== undefined).length
 
-/** Replies with a page of HSCAN, SSCAN or ZSCAN. `textsOf` returns the strings to send for an entry. */
+/** Replies with a page of HSCAN, SSCAN or ZSCAN. `values`: the option that leaves them out, and how they are written. */
 export function scan(
   call: Call,
   [cursorText, ...options]: readonly string[],
   open: () => Tree,
-  textsOf: (entry: Entry) => readonly string[],
+  values?: { readonly option: keyof typeof ONLY_NAMES; readonly textOf: (value: string) => string },
   inOrder = (entries: Entry[]): Entry[] => entries,
 ): void {
   if (!/^\+?\d{1,20}$/.test(cursorText ?? '')) fail('ERR invalid cursor')
   const tree = open()
-  let [pattern, count] = ['*', SCAN_COUNT_MIN]
-  for (let at = 0; at < options.length && tree.count > 0; at += 2) {
-    const value = options[at + 1] ?? fail()
-    if (oneOf(options[at], 'MATCH', 'COUNT') === 'MATCH') pattern = value
+  let [pattern, count, textOf] = ['*', SCAN_COUNT_MIN, values?.textOf]
+  for (let at = 0; at < options.length && tree.count > 0; at += 1) {
+    const option = oneOf(options[at], 'MATCH', 'COUNT', 'NOVALUES', 'NOSCORES')
+    if (option === 'NOVALUES' || option === 'NOSCORES') {
+      textOf =
+        option === values?.option ? undefined : fail(`ERR ${option} option can only be used in ${ONLY_NAMES[option]}`)
+      continue
+    }
+    const value = options[(at += 1)] ?? fail()
+    if (option === 'MATCH') pattern = value
     else count = integerOf(value) < 1 ? fail() : Math.min(Math.max(integerOf(value), SCAN_COUNT_MIN), ITERATE_LIMIT_MAX)
   }
   const prefix = literalStart(pattern)
@@ -58,12 +67,12 @@ export function scan(
   call.texts(
     inOrder(entries)
       .filter(([member]) => matches(member, effort))
-      .flatMap(textsOf),
+      .flatMap(([member, value]) => (textOf === undefined ? member : [member, textOf(value)])),
   )
 }
 
 /** With a negative count, entries can be repeated. */
-export function randomEntries(call: Call, tree: Tree, count: number): Entry[] {
+export function randomEntries(call: Call, tree: Members, count: number): Entry[] {
   if (tree.count === 0) return []
   if (count >= tree.count) return [...tree.range()]
   if (-count > RANDOM_COUNT_MAX)
@@ -97,7 +106,7 @@ export function replyPairs<Value>(
 export function replyRandom(
   call: Call,
   [countText, option, ...more]: readonly string[],
-  open: () => Tree,
+  open: () => Members,
   values?: { readonly option: string; readonly write: (value: string) => void },
 ): void {
   if (countText === undefined) return call.text(randomEntries(call, open(), -1)[0]?.[0])

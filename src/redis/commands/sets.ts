@@ -101,14 +101,7 @@ export const SET_COMMANDS: Commands = {
   }),
   SMEMBERS: command(2, 'get', (call, [key]) => replySet(call, keysIn(setOf(call, key).range()))),
   SRANDMEMBER: command(-2, 'get', (call, [key, ...options]) => replyRandom(call, options, () => setOf(call, key))),
-  SSCAN: command(-3, 'get', (call, [key, ...options]) =>
-    scan(
-      call,
-      options,
-      () => setOf(call, key),
-      ([member]) => [member],
-    ),
-  ),
+  SSCAN: command(-3, 'get', (call, [key, ...options]) => scan(call, options, () => setOf(call, key))),
   SINTER: readCommand('inter'),
   SUNION: readCommand('union'),
   SDIFF: readCommand('diff'),

@@ -4,6 +4,7 @@ import type { Entry } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
+import { Hash } from './hash.ts'
 import { fail, floatOf, integerOf, oneOf, storeTargetIn } from './options.ts'
 import { SortedSet } from './sorted-set.ts'
 import type { Scored } from './sorted-set.ts'
@@ -33,7 +34,7 @@ function lookUpFor(call: Call, pattern: string, member: string): string | undefi
   const field = arrow === -1 ? '' : pattern.slice(arrow + 2)
   const key = pattern.slice(0, star) + member + pattern.slice(star + 1, field === '' ? undefined : arrow)
   if (key.length > KEY_BYTES_MAX || call.typeOf(key) !== (field === '' ? 'string' : 'hash')) return undefined
-  return field === '' ? call.string(key)?.toString('latin1') : call.open(key, 'hash').members.get(field)
+  return field === '' ? call.string(key)?.toString('latin1') : new Hash(call, key).get(field)
 }
 
 const compare = <Value>(one: Value, other: Value): number => Number(one > other) - Number(one < other)

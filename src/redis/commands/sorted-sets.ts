@@ -349,12 +349,10 @@ export const SORTED_SET_COMMANDS: Commands = {
     }),
   ),
   ZSCAN: command(-3, 'get', (call, [key, ...options]) =>
-    scan(
-      call,
-      options,
-      () => open(call, key).byMember,
-      ([member, score]) => [member, numberText(decodeScore(score))],
-    ),
+    scan(call, options, () => open(call, key).byMember, {
+      option: 'NOSCORES',
+      textOf: (score) => numberText(decodeScore(score)),
+    }),
   ),
   ...combineCommands('UNION'),
   ...combineCommands('INTER'),

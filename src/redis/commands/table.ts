@@ -6,6 +6,7 @@ import { planned } from './command.ts'
 import type { Command, Commands, TableEntry } from './command.ts'
 import { CONNECTION_COMMANDS } from './connections.ts'
 import { GEO_COMMANDS } from './geo/commands.ts'
+import { HASH_TTL_COMMANDS } from './hash-ttls.ts'
 import { HASH_COMMANDS } from './hashes.ts'
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog/commands.ts'
 import { KEY_LIST_COMMANDS } from './key-lists.ts'
@@ -35,7 +36,7 @@ export const COMMANDS: ReadonlyMap<string, TableEntry> = table
 const GROUPS: Readonly<Record<string, Commands>> = {
   string: STRING_COMMANDS,
   bitmap: BIT_COMMANDS,
-  hash: HASH_COMMANDS,
+  hash: { ...HASH_COMMANDS, ...HASH_TTL_COMMANDS },
   list: LIST_COMMANDS,
   set: SET_COMMANDS,
   'sorted-set': SORTED_SET_COMMANDS,

@@ -20,7 +20,7 @@ import type { ClusterQuestions } from '../cluster/questions.ts'
 import { keyAt, pageOf, permittedKeyCount, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { compareOf, updateOf } from '../commands/plan.ts'
 import { isWorkersWrite } from '../commands/queue-libraries.ts'
-import { OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
+import { NO_FIELD_TTLS, OLD_CURSOR, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
@@ -93,6 +93,7 @@ export class Attempt {
           reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
         if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
       }
+      if (effects.hasFieldTtls && !reader.hasFieldTtls) await this.#allowFieldTtls()
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
       const removals = ceiling.isLarge ? [] : await flush.removals(ceiling)
@@ -103,6 +104,16 @@ export class Attempt {
     } finally {
       for (const snapshot of this.#snapshots?.values() ?? []) snapshot.then((one) => one.close()).catch(() => {})
     }
+  }
+
+  async #allowFieldTtls(): Promise<void> {
+    const command = { type: 'field-ttls.allow', timeMs: this.#nowMs } as const
+    await this.#deps.services.proposer.submit(command, this.#leading?.isWanted).catch((error: unknown) => {
+      if (!(error instanceof InsiError)) throw error
+      // Whatever has become of this command, the jobs have changed nothing.
+      if (error.code === 'OUTCOME_UNKNOWN') throw insiError('NO_LEADER')
+      throw error.code === 'UPGRADE_PENDING' ? new Refusal(NO_FIELD_TTLS) : error
+    })
   }
 
   async #run(requests: readonly SeededWork[], { jobCountMax, pool, ceiling, time }: Allowance): Promise<Effects> {

@@ -90,10 +90,12 @@ export class CollectionCall implements Call {
       if (this.#opened.get(name)?.collection.state === null && this.typeOf(name) !== 'none')
         overlay.notify(placeOf(name), 'del')
     }
-    for (const { event, name } of this.#notices) {
+    const lastNotices = new Map(this.#notices.map((one) => [one.name, one]))
+    for (const notice of this.#notices) {
+      const { event, name } = notice
       if (unreported.delete(name)) overlay.notifyIfNew(placeOf(name))
       overlay.notify(placeOf(name), event)
-      reportIfGone(name)
+      if (lastNotices.get(name) === notice) reportIfGone(name)
     }
     unreported.forEach(reportIfGone)
   }

@@ -311,6 +311,8 @@ export const effectsFormat = payloadOf(
     changed: list(list(list(changed))),
     /** The first job has failed, because it needs more room. */
     hasNoRoom: boolean,
+    /** It stores a hash whose fields have TTLs. */
+    hasFieldTtls: boolean,
     reads: list(seen),
     /** For each space of a large job. `changes` then only names its first keys, and there are no `reads`, `events` or `notices`. */
     staged: list(

@@ -6,6 +6,7 @@ import { requireAccess, requireFlushable } from '../../services/authorization/gr
 import { authorize, needsDatabase, onlyReads, routeOf } from '../commands/access.ts'
 import { isForWorkers, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
+import { Hash } from '../commands/hash.ts'
 import { fail, upper } from '../commands/options.ts'
 import { isRead, planContextOf } from '../commands/plan.ts'
 import type { PlanContext } from '../commands/plan.ts'
@@ -79,7 +80,8 @@ export class JobRun {
     let sizeBytes = 0
     return commands.map(({ args, text }) => {
       try {
-        if (text === null) this.#command(out, lookUp(args), args, scope)
+        if (args[0]?.length === 0) this.#sweep(out, args, scope)
+        else if (text === null) this.#command(out, lookUp(args), args, scope)
         else writeValue(out, this.#script(args, text, scope))
       } catch (error) {
         out.take()
@@ -90,6 +92,16 @@ export class JobRun {
       if (sizeBytes <= replyBytesMax) return out.take()
       throw tooMuchToCopy(sizeBytes, replyBytesMax)
     })
+  }
+
+  /** For the command without a name, which only field-sweeper.ts can send. A key keeps its space if that of its database changes. */
+  #sweep(out: Replies, [, space, name]: JobCommand['args'], scope: Scope): void {
+    const { job, overlay } = this.#parts
+    const context: PlanContext = { ...this.#contextOf(job.number, scope), space: String(space) as Space }
+    const call = new CollectionCall({ overlay, context, grants: [], out, seed: 0, replyBytesMax: 0 })
+    // It frees room, so a quota must not stop its batch.
+    this.isWorker = true
+    call.run('delete', () => out.integer(new Hash(call, name?.toString('latin1')).removeExpired()), [])
   }
 
   #nextSeed(): number {

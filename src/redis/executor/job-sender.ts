@@ -11,10 +11,14 @@ import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { Turns } from '../../services/fairness/turns.ts'
-import { IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
+import { FIELD_TTLS_VERSION, IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import type { Stalls } from '../cluster/stalls.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
+import { hasFlag } from '../commands/command.ts'
+import { COMMANDS } from '../commands/table.ts'
+import { word } from '../protocol/arguments.ts'
+import { NO_FIELD_TTLS, Refusal } from '../protocol/errors.ts'
 import { Executor } from './executor.ts'
 import type { ExecutorDeps } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
@@ -75,11 +79,18 @@ export class JobSender {
 
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
+    if (this.#isTooNew(submitted)) return Promise.reject(new Refusal(NO_FIELD_TTLS))
     const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), isAlone: false }
     submitted.onSent?.(waiting.done.promise)
     if (submitted.auditOrigin === undefined) this.#join([waiting])
     else void this.#runAside(this.#spaceOf(submitted), [waiting])
     return waiting.done.promise
+  }
+
+  /** A leader that does not know a command would still run the rest of its transaction. */
+  #isTooNew({ job }: Submitted): boolean {
+    if ((this.#deps.replicator.channel.leaderCommandVersion ?? Infinity) >= FIELD_TTLS_VERSION) return false
+    return job.commands.some(({ args }) => hasFlag(COMMANDS.get(word(args[0])), 'sets-field-ttls'))
   }
 
   /** Adds jobs to the lanes of their callers. */

@@ -3,7 +3,7 @@ import { must } from '../../base/assert.ts'
 import { placeId } from '../../cache/claims.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/core/key-reads.ts'
-import { COLLECTION_ID_BYTES, isPageKey } from '../../state/collection-records.ts'
+import { COLLECTION_ID_BYTES, isPageKey, isTimed } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { hasStoredPrefix } from '../../state/database-keys.ts'
 import { isNotified } from '../../state/key-events.ts'
@@ -248,12 +248,14 @@ export class Overlay {
       return id
     }
     const changes: ChangedRecord[] = []
+    let hasFieldTtls = false
     const parts = ceiling.isLarge ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) } : null
     const addedBytes = recordsOf(
       [...this.#changes.values()],
       (space) => this.pagesOf(space),
       newId,
       (record, beforeBytes) => {
+        hasFieldTtls ||= record.isCollection && record.value !== null && isTimed(record.value)
         parts?.[record.space].add(record, beforeBytes)
         this.noteCopy(RECORD_BYTES + (record.value?.length ?? 0))
         if (parts === null) changes.push(record)
@@ -263,7 +265,7 @@ export class Overlay {
     const rewritten = [...(this.hasFlushed ? this.#changes.values() : [])].filter(({ key, space }) =>
       this.isFlushed(space, key),
     )
-    const effects = { addedBytes, changes, flushed: this.#flushed, rewritten, tally: this.tally }
+    const effects = { addedBytes, changes, hasFieldTtls, flushed: this.#flushed, rewritten, tally: this.tally }
     if (parts === null) {
       const reads = [...this.#reads.values()].flatMap(({ found }) => (found.isLost ? [] : found))
       return { ...effects, reads, events: this.#events, notices: this.#notices, staged: [] }

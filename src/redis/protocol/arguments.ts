@@ -1,5 +1,6 @@
 // Reads the arguments of commands: keys, numbers, times and options.
 import { must } from '../../base/assert.ts'
+import { EXPIRES_AT_MS_MAX } from '../../base/expiry.ts'
 import { isInt64, parseInt64 } from '../../base/int64.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { checkedKeySize } from '../../services/keys/names.ts'
@@ -8,9 +9,6 @@ import type { Update } from '../../state/commands/update-codec.ts'
 import { DATABASE_COUNT, storedKeyOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { NOT_AN_INTEGER, RedisError, SYNTAX_ERROR } from './errors.ts'
-
-/** Latest expiration: the end of the year 9999, which every date format can represent. */
-const EXPIRES_AT_MS_MAX = Date.UTC(10_000, 0) - 1
 
 const MS_PER_SECOND = 1_000
 const WORD_BYTES_MAX = 64

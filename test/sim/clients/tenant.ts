@@ -137,7 +137,7 @@ export class Tenant {
     const reply = replies.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, '')
     const name = commands.map(([first]) => first).join(' ')
     trace.line(`${name} in database ${database} at ${node.nodeId}: ${JSON.stringify(reply.slice(0, 100))}`)
-    if (/^-(LOADING|TRYAGAIN|OOM|NOGROUP|ERR CONFIG SET .* upgrade)/m.test(reply)) return null
+    if (/^-(LOADING|TRYAGAIN|OOM|NOGROUP|ERR (CONFIG SET|hash fields) .* upgrade)/m.test(reply)) return null
     // A node also reports an unknown outcome by closing the connection.
     if (reply === '' || reply.startsWith(`-${UNKNOWN_OUTCOME_REPLY}`)) {
       // Receipts are lost with the cache, and forgotten when the cluster's clock jumps. A lane keeps its ID for a second.

@@ -66,6 +66,7 @@ export class SingleNodeReplicator implements Replicator {
 
   propose(command: Uint8Array): Promise<unknown> {
     if (this.#refusal !== null) return Promise.reject(insiError(this.#refusal))
+    if ((command[0] ?? 0) > this.channel.commandVersion) return Promise.reject(insiError('UPGRADE_PENDING'))
     const refusal = this.#state.refuse(command)
     if (refusal !== undefined) return Promise.resolve(refusal)
     return new Promise((resolve, reject) => {

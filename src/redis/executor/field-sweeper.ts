@@ -1,0 +1,91 @@
+// Removes the expired fields of hashes. Only the executor can change trees, so the leader sends it a job for each hash that the state's index
+// names. Each entity has its own pace, so that one with a backlog or a lock delays no other.
+import type { Timer } from '../../base/clock.ts'
+import { EXPIRY_POLL_INTERVAL_MS } from '../../contract/limits.ts'
+import type { Caller } from '../../services/core/caller.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
+import type { DueHash, StateReader } from '../../state/state-reader.ts'
+import type { RedisDeps } from '../cluster/deps.ts'
+import type { JobSender } from './job-sender.ts'
+
+const HASHES_AT_ONCE_MAX = 128
+const NO_BYTES = Buffer.alloc(0)
+/** The reply to a job that has removed fields. */
+const SOME = /^:[1-9]/
+
+type SweeperDeps = Pick<RedisDeps, 'clock' | 'reader' | 'replicator' | 'services'>
+
+export class FieldSweeper {
+  readonly #deps: SweeperDeps
+  readonly #jobs: JobSender
+  readonly #timer: Timer
+  /** The entities that are being swept, in the replicated state and in the cache in memory. */
+  readonly #busy = { state: new Set<EntityId>(), cache: new Set<EntityId>() }
+  #isStopped = false
+
+  constructor(deps: SweeperDeps, jobs: JobSender) {
+    this.#deps = deps
+    this.#jobs = jobs
+    this.#timer = deps.clock.every(EXPIRY_POLL_INTERVAL_MS, () => this.#look(), { unref: true })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer.cancel()
+  }
+
+  readonly #isWanted = (): boolean => !this.#isStopped && this.#deps.replicator.channel.leadsSinceMs !== null
+
+  #look(): void {
+    const { reader, services } = this.#deps
+    if (!this.#isWanted()) return
+    this.#begin(reader, this.#busy.state)
+    if (reader.isCacheInMemory && services.cacheGroup.isLeading) this.#begin(reader.cache, this.#busy.cache)
+  }
+
+  #begin(source: StateReader, busy: Set<EntityId>): void {
+    const { reader, services } = this.#deps
+    for (const entityId of source.entitiesWithExpiredFields(services.clock.nowMs())) {
+      if (busy.has(entityId) || reader.entity(entityId)?.status !== 'active') continue
+      busy.add(entityId)
+      // A snapshot can close the store. What is left stays in the index.
+      void this.#sweep(source, entityId)
+        .catch(() => {})
+        .finally(() => busy.delete(entityId))
+    }
+  }
+
+  /** Goes through all due hashes before it returns to one, so that a large or damaged one delays no other. */
+  async #sweep(source: StateReader, entityId: EntityId): Promise<void> {
+    for (let hasRemoved = true; hasRemoved;) {
+      hasRemoved = false
+      const nowMs = this.#deps.services.clock.nowMs()
+      for (let after: Buffer | undefined; this.#isWanted();) {
+        const due = await source.dueHashes({ entityId, after: after ?? null, limit: HASHES_AT_ONCE_MAX }, nowMs)
+        if (due.length === 0) break
+        const results = await Promise.all(due.map((one) => this.#removeSome(entityId, one)))
+        hasRemoved ||= results.includes(true)
+        after = due.at(-1)?.marker
+      }
+    }
+  }
+
+  async #removeSome(entityId: EntityId, { key, space }: DueHash): Promise<boolean> {
+    const caller: Caller = {
+      kind: 'root',
+      entityId,
+      keyUuid: '',
+      presentedKeyUuid: '',
+      scope: '',
+      grants: [],
+      endsAtMs: null,
+    }
+    const commands = [{ args: [NO_BYTES, Buffer.from(space), Buffer.from(nameOf(key))], text: null }]
+    const job = { grants: [], version: 2, number: databaseOfKey(space, key).number, watched: [], commands }
+    const outcome = await this.#jobs
+      .run({ caller, job, hints: [{ space, key }], connectionId: 0, isWanted: this.#isWanted })
+      .catch(() => null)
+    return SOME.test(String(outcome?.replies?.[0]))
+  }
+}
