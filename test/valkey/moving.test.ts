@@ -59,7 +59,11 @@ async function contentOf(client: RedisClient): Promise<Record<string, unknown>> 
   const list = async (...words: Word[]): Promise<Reply[]> => (await client.send(...words)) as Reply[]
   const readers: Record<string, (key: Word) => Promise<unknown>> = {
     string: (key) => client.send('GET', key),
-    hash: async (key) => Object.fromEntries(pairs(await list('HGETALL', key)).map(([name, one]) => [hex(name), one])),
+    hash: async (key) => {
+      const all = pairs(await list('HGETALL', key))
+      const ends = await list('HPEXPIRETIME', key, 'FIELDS', all.length, ...all.map(([name]) => name as Word))
+      return Object.fromEntries(all.map(([name, one], at) => [hex(name), [one, ends[at]]]))
+    },
     list: (key) => list('LRANGE', key, 0, -1),
     set: async (key) => (await list('SMEMBERS', key)).map(hex).toSorted(),
     zset: (key) => list('ZRANGE', key, 0, -1, 'WITHSCORES'),
@@ -98,6 +102,8 @@ test('all types in three databases are the same after an import, an export and a
       ['SET', 'string', BINARY, 'PX', 2 * DAY_MS],
       ['SET', 'text', db],
       ['HSET', BINARY, ...members.flatMap((one) => [one, one])],
+      ['HPEXPIRE', BINARY, DAY_MS, 'FIELDS', 2, BINARY, `${db}:2`],
+      ['HSETEX', 'leases', 'PX', 3 * DAY_MS, 'FIELDS', members.length, ...members.flatMap((one) => [one, one])],
       ['RPUSH', 'list', ...members, ...members],
       ['SADD', '', ...members],
       ['ZADD', 'zset', ...members.flatMap((one, at) => [at / 8, one]), '-inf', 'lowest', 0.1, 'tenth'],
@@ -122,8 +128,8 @@ test('all types in three databases are the same after an import, an export and a
     ['SADD', '', 'old'],
   ])
   const imported = await insic(first, `import ${address}`)
-  expect(imported).toMatchObject({ code: 0, stdout: 'Imported 27 entries.\n' })
-  expect(imported.stderr).toMatch(/db=0 keys=9\n.*db=1 keys=9\n.*Database 1 is a cache.*\n.*db=5 keys=9\n/)
+  expect(imported).toMatchObject({ code: 0, stdout: 'Imported 30 entries.\n' })
+  expect(imported.stderr).toMatch(/db=0 keys=10\n.*db=1 keys=10\n.*Database 1 is a cache.*\n.*db=5 keys=10\n/)
   for (const store of ['', 'cache ']) {
     const { code, stderr, stdout } = await insic(first, `${store}export`)
     expect([code, stderr]).toEqual([0, store === '' ? expect.stringContaining('insic cache export') : ''])
@@ -134,7 +140,7 @@ test('all types in three databases are the same after an import, an export and a
   expect(await contentOf(copy)).toEqual(original)
   expect(await insic(second, `import ${address} --compare`)).toEqual({
     code: 0,
-    stdout: 'Compared 27 entries. No differences.\n',
+    stdout: 'Compared 30 entries. No differences.\n',
     stderr: '',
   })
 })
@@ -164,7 +170,6 @@ test('whatever cannot be copied is listed, and leaves nothing behind', async () 
     ['RPUSH', 'large', ...times(300, String), 'x'.repeat(5_300_000)],
     ['RPUSH', 'huge', ...times(600, String), 'x'.repeat(30_000_000)],
     ['HSET', 'hash', 'a', 'b'],
-    ['HEXPIRE', 'hash', 100_000, 'FIELDS', 1, 'a'],
     ['SELECT', 20],
     ['SET', 'a', 'b'],
   )
@@ -178,7 +183,6 @@ test('whatever cannot be copied is listed, and leaves nothing behind', async () 
       entries: 1,
       left_out: {
         value_too_large: { count: 2, examples: expect.arrayContaining(['large', 'huge']) },
-        ttls_of_hash_fields: { count: 1, examples: ['hash'] },
         database_above_15: { count: 1, examples: ['20'] },
       },
     },
@@ -201,6 +205,27 @@ test('pending IDs are copied even if their entries were deleted', async () => {
   for (const flag of ['', ' --compare']) expect(await insic(key, `import ${address}${flag}`)).toMatchObject({ code: 0 })
   expect(await copy.line('XPENDING s g')).toEqual([4, '1-0', '4-0', [['dead', '4']]])
   expect(await copy.line('XAUTOCLAIM s g new 0 0 JUSTID')).toEqual(['0-0', ['2-0', '4-0'], ['1-0', '3-0']])
+})
+
+test('a comparison finds a field with another TTL, and a file can have fields that have expired', async () => {
+  await fill(...commandsIn('HSET hash a 1 b 2; HEXPIRE hash 100000 FIELDS 1 a'))
+  const key = await node.http.createKey()
+  const client = await node.connect(key)
+  expect(await insic(key, `import ${address}`)).toMatchObject({ code: 0 })
+  expect(await insic(key, `import ${address} --compare`)).toMatchObject({ code: 0 })
+  await client.line('HPERSIST hash FIELDS 1 a')
+  expect(await insic(key, `-o json import ${address} --compare`)).toMatchObject(failure('different_ttl'))
+
+  const lines = [
+    { key: 'gone', type: 'hash', members: [['a', '1', 5]] },
+    { key: 'rest', type: 'hash', more: true, members: [['a', '1', '5']] },
+    { key: 'rest', type: 'hash', part: 1, members: [['b', '2']] },
+  ]
+  expect(await insic(key, 'import -', lines.map((one) => JSON.stringify(one)).join('\n'))).toMatchObject({ code: 0 })
+  expect(await client.sendAll(commandsIn('KEYS *; HGETALL rest'))).toEqual([
+    ['hash', 'rest'],
+    ['b', '2'],
+  ])
 })
 
 test('the commands of the guide make a copy without the jobs that were finished after the trial', async () => {

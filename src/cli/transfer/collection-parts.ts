@@ -21,6 +21,10 @@ export interface Part {
   readonly rows: readonly Row[]
 }
 
+/** When the member in a row expires. Only a field of a hash has that, as its third word, in milliseconds since 1970. */
+export const expiryOfRow = ({ type }: Pick<Part, 'type'>, row: Row): number =>
+  type === 'hash' && row.length > MEMBER_WIDTHS.hash ? Number(row[MEMBER_WIDTHS.hash]) : Infinity
+
 /** Matches the errors about commands or replies that exceed a limit. */
 export const TOO_LARGE = /too large|too much (data|memory)|fewer members|replies are larger/i
 
@@ -76,7 +80,9 @@ export function parsePart(fields: PartFields): Part {
     throw new Error(`a ${type} needs exactly one list: ${allowed.join(', ')}. "insic export" writes it`)
   const rows = fields[section]
   const width = section === 'members' ? (type === 'stream' ? undefined : MEMBER_WIDTHS[type]) : STREAM_WIDTHS[section]
-  const isRow = (row: unknown): row is unknown[] => Array.isArray(row) && row.length === (width ?? row.length)
+  const hasTime = (row: unknown[]): boolean => type === 'hash' && row.length === 3 && /^\d{1,19}$/.test(String(row[2]))
+  const isRow = (row: unknown): row is unknown[] =>
+    Array.isArray(row) && (row.length === (width ?? row.length) || hasTime(row))
   if (!Array.isArray(rows) || rows.length === 0 || !rows.every(isRow))
     throw new Error(`${section} must be a list of one or more lists${width === undefined ? '' : ` of length ${width}`}`)
   const parseRow = (row: unknown[]): Row => row.map((word, at) => parseWord(word, type === 'zset' && at === 1))

@@ -1,5 +1,6 @@
 // Reads collections page by page with Redis commands, from Insi for `export` or from another server for `import`.
 import { setImmediate } from 'node:timers/promises'
+import { EXPIRES_AT_MS_MAX } from '../../base/expiry.ts'
 import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
 import type { CollectionType, Part, Row, Section, Word } from './collection-parts.ts'
 import type { LeftOut } from './left-out.ts'
@@ -13,9 +14,10 @@ const PAGE_ROWS_FIRST = 128
 const PAGE_ROWS_MAX = 4096
 /** Hashes up to this size keep the order of their fields. */
 const ORDERED_FIELDS_MAX = 512
-/** What PTTL returns for a missing key. */
+/** What PTTL returns for a missing key, and HPEXPIRETIME for a missing field. */
 const MISSING = -2
 
+const NO_FIELD_TTLS = /^ERR.*(unknown|unsupported|not available|not supported)/i
 const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
 
 export type SourceReply = Word | number | null | Error | readonly SourceReply[]
@@ -24,8 +26,6 @@ export interface Source {
   /** Returns a reply or an error for each command. */
   readonly ask: (commands: readonly Row[]) => Promise<readonly SourceReply[]>
   readonly leftOut: LeftOut
-  /** Whether the fields of a hash can expire there. */
-  readonly hasFieldTtls?: boolean
 }
 
 export interface CollectionKey {
@@ -86,18 +86,12 @@ function pipelined(source: Source): Ask {
 
 async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey): AsyncGenerator<ReadPart, void> {
   const pages = type === 'stream' ? streamPages(ask, key) : type === 'list' ? listPages(ask, key) : scan(ask, key, type)
-  let needsTtlCheck = type === 'hash' && source.hasFieldTtls === true
   let part: Part | undefined
   try {
     for await (const [section, page] of pages) {
-      for (const rows of chunksOf(page)) {
+      for (const rows of chunksOf(type === 'hash' ? await withExpiries(source, ask, key, page) : page)) {
         if (part !== undefined) yield part
         part = { type, number: (part?.number ?? -1) + 1, isLast: false, section, rows }
-        if (!needsTtlCheck) continue
-        const fields = rows.map(([field = '']) => field)
-        const ttls = await ask<number[]>('HTTL', key, 'FIELDS', String(fields.length), ...fields)
-        needsTtlCheck = ttls.every((ttl) => ttl < 0)
-        if (!needsTtlCheck) source.leftOut.add('ttls_of_hash_fields', key)
       }
     }
     const readMs = Date.now()
@@ -108,6 +102,29 @@ async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey):
     if (!matches(error, TOO_LARGE) && !matches(error, CHANGED)) throw error
     source.leftOut.add(matches(error, CHANGED) ? 'changed_while_reading' : 'value_too_large', key)
   }
+}
+
+const withoutFieldTtls = new WeakSet<Source>()
+
+/** Adds its time to each field that has a TTL, and leaves out those that have just expired. */
+async function withExpiries(source: Source, ask: Ask, key: Buffer, page: readonly Row[]): Promise<readonly Row[]> {
+  if (withoutFieldTtls.has(source)) return page
+  const all: Row[] = []
+  for (const rows of runsOf(page, PAGE_BYTES / 4, (row) => sizeOf(row.slice(0, 1)))) {
+    const fields = rows.map(([field = '']) => field)
+    const times = await ask<number[]>('HPEXPIRETIME', key, 'FIELDS', String(fields.length), ...fields).catch(
+      (error: unknown) => {
+        if (!matches(error, NO_FIELD_TTLS)) throw error
+        withoutFieldTtls.add(source)
+        return []
+      },
+    )
+    for (const [at, row] of rows.entries()) {
+      const ms = times[at] ?? -1
+      if (ms !== MISSING) all.push(ms < 0 ? row : [...row, String(Math.min(ms, EXPIRES_AT_MS_MAX))])
+    }
+  }
+  return all
 }
 
 const matches = (error: unknown, pattern: RegExp): boolean => error instanceof Error && pattern.test(error.message)

@@ -5,7 +5,7 @@ import { ClientError } from '../../client/errors.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
-import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import { TOO_LARGE, chunksOf, expiryOfRow, runsOf, sizeOf } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
 import { hasExpired, ttlOf } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
@@ -16,6 +16,8 @@ import type { RedisDatabases } from '../actions/redis-databases.ts'
 const DRAFT_TTL_SECONDS = '3600'
 const CLEANUP_MS_MAX = 5_000
 const REQUEST_SIZE_MAX = 1024 * 1024
+/** Keeps a temporary hash alive if all fields so far expire. */
+const PLACEHOLDER = `insic-import-${systemRandom.uuid()}`
 
 /** A part, with the place where it is stored. */
 export type PlacedPart = ImportedEntry & { readonly part: Part; readonly space: Space; readonly db: number }
@@ -26,9 +28,15 @@ interface Draft {
   readonly key: Buffer
   readonly name: Buffer
   latest: PlacedPart
+  hasPlaceholder?: boolean
+  /** Whether a member has no TTL. */
+  isLasting?: boolean
   /** Why it is left out. Empty if that need not be reported. */
   problem: string | undefined
 }
+
+/** They reply with 0 if the draft is gone. */
+const NEED_DRAFT = new Set<Word | undefined>(['EXISTS', 'PEXPIRE', 'HDEL'])
 
 type Step = readonly [Draft, Row]
 
@@ -55,6 +63,9 @@ export class CollectionWriter {
     for (const entry of parts) {
       const draft = await this.#draftFor(entry, signal)
       for (const command of commandsOf(draft.name, entry.part)) steps.push([draft, command])
+      const expiries = entry.part.rows.map((row) => expiryOfRow(entry.part, row))
+      draft.hasPlaceholder ||= expiries.some((ms) => ms < Infinity)
+      draft.isLasting ||= expiries.includes(Infinity)
       this.#open = entry.part.isLast ? undefined : draft
     }
     if (isEnd) this.#giveUp()
@@ -116,7 +127,9 @@ export class CollectionWriter {
           const reply = replies[at]
           const message = reply instanceof Error ? reply.message : undefined
           if (draft.problem !== undefined) continue
-          if (message === 'ERR no such key' || (reply === 0 && (command === 'EXISTS' || command === 'PEXPIRE')))
+          // It still had its placeholder, so all of its fields have expired.
+          if (message === 'ERR no such key' && draft.isLasting !== true) draft.problem = ''
+          else if (message === 'ERR no such key' || (reply === 0 && NEED_DRAFT.has(command)))
             draft.problem =
               hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
           else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
@@ -172,6 +185,7 @@ function replacingSteps(draft: Draft): Step[] {
   const { key, latest, name } = draft
   return [
     [draft, latest.ttlMs === undefined ? ['PERSIST', name] : ['PEXPIRE', name, String(ttlOf(latest))]],
+    ...(draft.hasPlaceholder === true ? [[draft, ['HDEL', name, PLACEHOLDER]] as const] : []),
     [draft, ['RENAME', name, key]],
   ]
 }
@@ -189,9 +203,26 @@ function commandsOf(name: Word, part: Part): Row[] {
   return [...(part.section === 'members' ? [] : emptyStream), ...additionsOf(name, part), expire]
 }
 
+function fieldCommandsOf(name: Word, rows: readonly Row[]): Row[] {
+  const byTime = Map.groupBy(rows, (row) => expiryOfRow({ type: 'hash' }, row))
+  byTime.delete(Infinity)
+  return [
+    ['HSET', name, ...rows.flatMap((row) => row.slice(0, 2)), ...(byTime.size > 0 ? [PLACEHOLDER, ''] : [])],
+    ...Array.from(byTime, ([ms, some]) => [
+      'HPEXPIREAT',
+      name,
+      String(ms),
+      'FIELDS',
+      String(some.length),
+      ...some.map(([field = '']) => field),
+    ]),
+  ]
+}
+
 function additionsOf(name: Word, { rows, section, type }: Part): Row[] {
+  if (type === 'hash') return chunksOf(rows).flatMap((chunk) => fieldCommandsOf(name, chunk))
   if (type !== 'stream') {
-    const command = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' }[type]
+    const command = { list: 'RPUSH', set: 'SADD', zset: 'ZADD' }[type]
     return chunksOf(rows).map((chunk) => [
       command,
       name,

@@ -1,6 +1,7 @@
 // Compares a Redis server with its copy in Insi, and deletes the keys that only the copy has if the user asks for it.
 import { hash } from 'node:crypto'
 import type { CommandContext } from '../command.ts'
+import { expiryOfRow } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
 import type { Source } from './collection-reader.ts'
 import { askAbout, entriesOf } from './import-redis.ts'
@@ -90,7 +91,11 @@ export class Comparison {
 
   async #compare(source: RedisSource, pair: DatabasePair, target: Source): Promise<void> {
     for await (const keys of source.keysIn(pair)) {
-      const [originals, copies] = await Promise.all([summariesOf(source, keys), summariesOf(target, keys)])
+      const soonMs = Date.now() + TTL_TOLERANCE_MS
+      const [originals, copies] = await Promise.all([
+        summariesOf(source, keys, soonMs),
+        summariesOf(target, keys, soonMs),
+      ])
       for (const [id, original] of originals) {
         const difference = differenceOf(original, copies.get(id), pair.space === 'cache')
         if (difference !== undefined) this.differences.add(difference, original.key, pair.db)
@@ -121,33 +126,45 @@ interface Summary {
   readonly key: string
   readonly digest: string
   readonly expiresMs: number
+  /** Of the times at which its fields expire. */
+  readonly timesDigest: bigint
+  /** When the key or its last field expires. */
+  readonly endMs: number
 }
 
-function differenceOf({ digest, expiresMs }: Summary, copy: Summary | undefined, isCache: boolean): string | undefined {
-  if (copy === undefined) return expiresMs > Date.now() + TTL_TOLERANCE_MS ? 'missing_in_insi' : undefined
+function differenceOf(original: Summary, copy: Summary | undefined, isCache: boolean): string | undefined {
+  const { digest, endMs, expiresMs, timesDigest } = original
+  if (copy === undefined) return endMs > Date.now() + TTL_TOLERANCE_MS ? 'missing_in_insi' : undefined
   if (copy.digest !== digest) return 'different_value'
+  if (copy.timesDigest !== timesDigest) return 'different_ttl'
   // A cache can have a default TTL.
   if (expiresMs === Infinity && (isCache || copy.expiresMs === Infinity)) return undefined
   return Math.abs(copy.expiresMs - expiresMs) > TTL_TOLERANCE_MS ? 'different_ttl' : undefined
 }
 
-/** The digest of a collection is a sum, because servers return members in different orders. */
-async function summariesOf(source: Source, keys: readonly Buffer[]): Promise<Map<string, Summary>> {
+/** The digest of a collection is a sum, because servers return members in different orders. It leaves out fields that expire by `soonMs`. */
+async function summariesOf(source: Source, keys: readonly Buffer[], soonMs: number): Promise<Map<string, Summary>> {
   const summaries = new Map<string, Summary>()
-  let [sum, position, seen] = [0n, 0, new Set<string>()]
+  let [sum, timesSum, lastMs, position, seen] = [0n, 0n, 0, 0, new Set<string>()]
   for await (const { encoding, expiresMs = Infinity, key, keyEncoding, part, value } of entriesOf(source, keys)) {
     if (part !== undefined) {
-      if (part.number === 0) [sum, position, seen] = [0n, 0, new Set()]
+      if (part.number === 0) [sum, timesSum, lastMs, position, seen] = [0n, 0n, 0, 0, new Set()]
       for (const row of part.rows) {
+        const atMs = expiryOfRow(part, row)
+        lastMs = Math.max(lastMs, atMs)
+        if (atMs <= soonMs) continue
         const words = comparable(part, row, position++).map((word) => Buffer.from(word).toString('base64'))
         const digest = hash('sha256', [part.type, part.section, ...words].join())
-        if (!seen.has(digest)) sum += BigInt(`0x${digest}`)
+        if (seen.has(digest)) continue
+        sum += BigInt(`0x${digest}`)
+        if (atMs < Infinity) timesSum += BigInt(`0x${digest}`) * BigInt(atMs)
         if (seen.size < REMEMBERED_ROWS_MAX) seen.add(digest)
       }
       if (!part.isLast) continue
     }
     const digest = part === undefined ? hash('sha256', Buffer.from(value, encoding)) : String(sum)
-    summaries.set(`${keyEncoding}:${key}`, { key, digest, expiresMs })
+    const [timesDigest, endMs] = part === undefined ? [0n, expiresMs] : [timesSum, Math.min(expiresMs, lastMs)]
+    summaries.set(`${keyEncoding}:${key}`, { key, digest, expiresMs, timesDigest, endMs })
   }
   return summaries
 }
@@ -155,6 +172,7 @@ async function summariesOf(source: Source, keys: readonly Buffer[]): Promise<Map
 /** Without what depends on the server: how it writes scores, times of delivery, and the counters of streams. */
 function comparable({ section, type }: Part, row: Row, position: number): Row {
   if (type === 'list') return [String(position), ...row]
+  if (type === 'hash') return row.slice(0, 2)
   if (type === 'zset') return row.with(1, String(Number(String(row[1]).replace('inf', 'Infinity'))))
   if (section === 'pending') return row.toSpliced(3, 1)
   return section === 'ids' ? row.slice(0, 1) : section === 'groups' ? row.slice(0, 2) : row

@@ -68,7 +68,6 @@ async function sourceOf(
   const unmatched = new Set<Buffer>(starts)
   let hasKeys = false
   const first = await stateOf(ask)
-  const [fieldTtls] = await ask([['HTTL', 'key', 'FIELDS', '1', 'field']])
   const [setting] = await ask([['CONFIG', 'GET', NOTIFY]])
   const flags: unknown = Array.isArray(setting) && setting[1]
   if (typeof flags === 'string' && /^[a-z$]+$/i.test(flags))
@@ -108,7 +107,6 @@ async function sourceOf(
     isWanted,
     select,
     warn,
-    hasFieldTtls: !(fieldTtls instanceof Error) || /^WRONGTYPE|^MOVED|^NOPERM.* key/.test(fieldTtls.message),
 
     /** Pages of the keys that begin with one of the prefixes. */
     async *keysIn(pair: DatabasePair): AsyncGenerator<Buffer[], void> {
