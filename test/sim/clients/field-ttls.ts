@@ -35,7 +35,8 @@ export const fieldTtls: Application = (tenant) => {
     tenant.repeat(2, 200, add)
     tenant.repeat(1, 300, read)
     return async () => {
-      for (const last of [add, read]) await tenant.succeed(last)
+      // Nothing can be added if a node still has an earlier release.
+      await tenant.succeed(read)
       n.checkGaps()
     }
   })

@@ -125,8 +125,15 @@ export class StateModel {
       [...(key.startsWith(PAGE_MARK) ? entity.keys(space, key).slice(1) : []), key].map((one) => ({ space, key: one })),
     )
     const removed = all.slice(0, countMax)
-    for (const { space, key } of removed) entity.remove(step, space, key)
     if (expired.length > 0) step.situations.push('records expired')
+    for (const [at, { space, key }] of removed.entries()) {
+      const { pagesKey } = entity.records[space].get(key) ?? {}
+      entity.remove(step, space, key)
+      if (pagesKey === undefined) continue
+      entity.put(step, space, pagesKey, { value: '', revision: step.index, expiresAtMs: step.timeMs, evictable: false })
+      const [removedCount, expiredCount] = this.#sweep(step, entity, countMax - at - 1)
+      return [at + 1 + removedCount, at + 1 + expiredCount]
+    }
     return [removed.length, all.length]
   }
 
