@@ -145,10 +145,11 @@ export class SentinelRoles {
     const startMs = clock.monotonicMs()
     let reports = await this.#reports()
     const isSame = reports.length === this.nodes.length && without(reports, this.nodes).length === 0
+    const tookMs = clock.monotonicMs() - startMs
+    const isSilent = tookMs > REPORT_WAIT_MS / 2
     if (!isSame) {
       // A silent node may wake up. Its clients only leave when it would no longer retry their writes.
-      const tookMs = clock.monotonicMs() - startMs
-      if (tookMs > REPORT_WAIT_MS / 2) await delay(clock, Math.max(0, WAITING_MS_MAX - tookMs))
+      if (isSilent) await delay(clock, Math.max(0, WAITING_MS_MAX - tookMs))
       // To a node that is cut off or was frozen, all others seem to be gone. It must not call their clients to itself.
       try {
         await replicator.readBarrier()
@@ -169,7 +170,9 @@ export class SentinelRoles {
     const gone = without(before, reports)
     // This node has stood in for a partner that it did not have.
     const own = this.partner?.id === partnerBefore?.id ? [] : reports.filter(({ id }) => id === nodeId)
-    const formerPartners = [...gone, ...own].filter(({ id }) => this.#named.delete(id))
+    const named = [...gone, ...own].filter(({ id }) => this.#named.delete(id))
+    // A node that has ended has closed its connections. ioredis gives up for good if a message arrives while it reconnects.
+    const formerPartners = named.filter(({ id }) => isSilent || id === nodeId)
     return { gone, added: without(reports, before), formerPartners }
   }
 }

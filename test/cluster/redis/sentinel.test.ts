@@ -101,13 +101,13 @@ test('subscribers are told to switch when the master is frozen, and it drops the
   expect(await back.line('GET price')).toBe('new')
 })
 
-test('ioredis is sent to another node than the one that it asks, and told when that is killed', async () => {
+test('ioredis is sent to another node than the one that it asks, and told when that is frozen', async () => {
   const port = await agreedMaster()
   const client = await subscriber(port, 'SUBSCRIBE +switch-master', 'ioredis')
   const other = () =>
     eventually('another node is named', () => masterOf(client).then((one) => (one === port ? undefined : one)))
   const partner = await other()
-  await cluster.kill(cluster.nodeIds[ports.indexOf(partner)]!)
+  cluster.process(cluster.nodeIds[ports.indexOf(partner)]!)?.kill('SIGSTOP')
 
   await eventually('it is told', () => messagesOf(client).find((one) => one.includes(`insi 127.0.0.1 ${partner} `)))
   expect([await other()]).toEqual(except(port, partner))
