@@ -264,6 +264,11 @@ test('counters reject numbers that Redis would not write', async () => {
     ).toEqual(['OK', refused])
 })
 
+test('HINCRBYFLOAT returns to exactly 0', async () => {
+  await client.line('HINCRBYFLOAT h a 0.024390243902439025')
+  expect(await client.line('HINCRBYFLOAT h a -0.024390243902439025')).toBe('0')
+})
+
 test('LCS has a limit for the product of the lengths', async () => {
   await client.send('MSET', 'a', 'x'.repeat(4_097), 'b', 'x'.repeat(4_096), 'c', 'xy'.repeat(100))
 

@@ -45,7 +45,8 @@ export const HASH_COMMANDS: Commands = {
   }),
   HINCRBYFLOAT: command(4, 'cas', (call, [key, field = '', by = '']) => {
     if (!Number.isFinite(floatOf(by))) fail('ERR value is NaN or Infinity')
-    const delta = addDecimals('0', by) === undefined ? fail(NOT_A_FLOAT) : by
+    // It is rounded first, so that subtracting it again restores the number.
+    const delta = addDecimals('0', by) ?? fail(NOT_A_FLOAT)
     const hash = hashOf(call, key)
     const sum = addDecimals(hash.get(field) ?? '0', delta) ?? fail('ERR hash value is not a float')
     hash.set([[field, sum]], null)
