@@ -37,7 +37,7 @@ export function createRedisService(
   }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
-  const stalls = new Stalls(deps.clock)
+  const stalls = new Stalls(deps.clock, () => deps.replicator.channel.memberCount > 1)
   const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, stalls, parcels: new Parcels(deps) })
   const sweeper = new FieldSweeper(deps, jobs)
   return {

@@ -1,4 +1,5 @@
 // A job that has only read leaves no receipt, so a later attempt may write. The answer of the earlier one must not count then.
+import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
 import type { Stalls } from '../../src/redis/cluster/stalls.ts'
@@ -103,4 +104,21 @@ test('a leader repeats its answer only in the same term', async () => {
   leader.replicator.term = 3
   await expect(replyOf(executor, 1, true)).rejects.toMatchObject({ code: 'NO_LEADER' })
   expect(await replyOf(executor, 3, true)).toBe('+OK\r\n')
+})
+
+test('a node without peers runs the commands of a client that has left while it was frozen', async () => {
+  let frozenMs = 0
+  const alone = await RedisNode.start({
+    clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + frozenMs },
+  })
+  try {
+    const client = await alone.connect()
+    frozenMs = 4_000
+    const reply = client.line('RPUSH jobs last')
+    client.socket.end()
+
+    expect(await reply).toBe(1)
+  } finally {
+    await alone.stop()
+  }
 })

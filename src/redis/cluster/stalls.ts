@@ -8,12 +8,15 @@ export const AFTER_STALL_MS = 250
 
 export class Stalls {
   readonly #clock: Clock
+  readonly #hasPeers: () => boolean
   /** Infinity on a node without a listener. */
   #tickMs = Number.POSITIVE_INFINITY
   #endedMs = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Clock) {
+  /** Without peers, clients have nowhere else to write, so stalls do not count. */
+  constructor(clock: Clock, hasPeers: () => boolean) {
     this.#clock = clock
+    this.#hasPeers = hasPeers
   }
 
   /** Call this once a second. */
@@ -25,7 +28,7 @@ export class Stalls {
   /** After a stall, sockets can be read before timers fire, so this does not wait for a tick. */
   endedWithin(lastMs: number): boolean {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs - this.#tickMs > STALL_MS) this.#endedMs = this.#tickMs = nowMs
+    if (nowMs - this.#tickMs > STALL_MS && this.#hasPeers()) this.#endedMs = this.#tickMs = nowMs
     return nowMs - this.#endedMs <= lastMs
   }
 }
