@@ -47,7 +47,7 @@ export class SentinelRoles {
   nodes: readonly SentinelNode[] = []
   /** The same on all nodes. It only changes when it is gone, because a switch interrupts commands. */
   master: SentinelNode | undefined
-  /** Another node than this one, for clients that cannot do without the node that they ask. */
+  /** The master for clients that keep asking this node. It is a different node, so that both do not freeze together. */
   partner: SentinelNode | undefined
   readonly #deps: RedisDeps
   readonly #questions: ClusterQuestions
@@ -113,7 +113,7 @@ export class SentinelRoles {
     return nowMs - sinceMs < TRIAL_MS
   }
 
-  /** To the question of another node. */
+  /** Answers the question of another node. */
   answer(details: object): Report | boolean | null {
     if (!('clientAddress' in details)) return this.#report()
     return this.#visitors.get(String(details.clientAddress)) === true
@@ -130,7 +130,7 @@ export class SentinelRoles {
     return this.#questions.ask(address, { about: ABOUT_SENTINEL, entityId: 0, details }, shape, waitMs)
   }
 
-  /** Of the nodes that are ready, with the addresses on which peers reach them. */
+  /** The reports of the nodes that are ready, with the addresses on which peers reach them. */
   async #reports(): Promise<(Report & { readonly address: string })[]> {
     const addresses = this.#deps.replicator.channel.otherAddresses()
     const others = await Promise.all(addresses.map((one) => this.#ask(one, {}, REPORT, REPORT_WAIT_MS)))

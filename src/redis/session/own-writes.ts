@@ -1,5 +1,5 @@
-// For CLIENT TRACKING with NOLOOP: tells the changes of a connection's jobs from all others. A change can arrive before the outcome of its
-// job, so changes wait while a job runs. In doubt, a change is another client's.
+// For CLIENT TRACKING with NOLOOP: separates a connection's own changes from all others. A change can arrive before the outcome of its
+// job, so changes wait while a job runs. If in doubt, a change counts as another client's.
 import { latin1Of } from '../../base/latin1.ts'
 import type { KeyChange } from '../../services/changes/key-feed.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
