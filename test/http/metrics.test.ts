@@ -46,7 +46,7 @@ test('with many tenants and all routes in use, there are fewer than 1,600 insi_ 
 test('with every status of every route and every Redis command, a node has fewer than 2,200 series', async () => {
   const node = await HttpNode.start()
   node.metrics.readFrom(metricsSourcesOf(node))
-  for (const route of [...ROUTES.map(({ name }) => name), 'none']) {
+  for (const route of [...ROUTES.map((one) => ('countedAs' in one ? one.countedAs : one.name)), 'none']) {
     for (const status of [101, 200, 400, 500]) {
       node.metrics.onArrived()
       node.metrics.onRequest(route, status, 1)

@@ -4,7 +4,13 @@ import { latin1Of } from '../../base/latin1.ts'
 import type { KeyChange } from '../../services/changes/key-feed.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
-import type { Outcome } from '../executor/formats.ts'
+
+/** What the outcome of a job says about its changes. */
+interface Outcome {
+  readonly revision: number
+  readonly changed:
+    readonly (Pick<KeyChange, 'revision' | 'space'> & { readonly key: Uint8Array; readonly jobCount: number })[] | null
+}
 
 const CHANGE_BYTES = 192
 

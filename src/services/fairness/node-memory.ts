@@ -6,7 +6,7 @@ import { Fifo } from '../../base/fifo.ts'
 import type { ByteBudget } from './byte-budget.ts'
 
 /** Shares of the node's memory. The rest is for replication, the kernel, and what is added between two checks. */
-export const MEMORY_SHARES = {
+const MEMORY_SHARES = {
   /** A large job waits for others if they could need more together. */
   planned: 0.7,
   /** The budgets for clients shrink to what is left of this. */
