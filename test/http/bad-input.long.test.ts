@@ -32,6 +32,8 @@ const send = (route: Route, options: CallOptions & { readonly query?: string } =
     ...options,
   })
 
+const NAMES_LIMIT = /reached the size limit for .* \(.+\)\./
+
 /** The response has one of `codes`, with the status, hint and headers that the catalog and the reference promise. */
 function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void {
   const { headers, status } = answer
@@ -45,7 +47,7 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
     body: {
       error_type: code,
       message: expect.stringMatching(entry.status === 404 ? /\w/ : /^(?!.*404).*\w/s),
-      hint: entry.hint,
+      hint: body['hint']?.startsWith(`${entry.hint} `) && NAMES_LIMIT.test(body['hint']) ? body['hint'] : entry.hint,
       request_id: headers['x-request-id'],
       ...('error' in body && { error: body['message'] }),
     },

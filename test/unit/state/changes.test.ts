@@ -50,9 +50,9 @@ describe('the change listener', () => {
     await state.applyAll(deleteEntity('u1'), deleteEntity('u1'))
     const write = { type: 'write', entityId: 0, space: 'value', key }
     expect(batches).toEqual([
-      [{ ...write, revision: 1, value: Buffer.from('v'), expiresAtMs: 5000 }],
+      [{ ...write, revision: 1, replacedRevision: 0, value: Buffer.from('v'), expiresAtMs: 5000 }],
       [
-        { ...write, revision: 3, value: null, expiresAtMs: 0 },
+        { ...write, revision: 3, replacedRevision: 1, value: null, expiresAtMs: 0 },
         { type: 'event', entityId: 0, eventId: 1, topic: 't', data: Buffer.from('[1]'), timeMs: 6000 },
       ],
       [
