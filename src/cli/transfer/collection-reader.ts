@@ -17,7 +17,7 @@ const ORDERED_FIELDS_MAX = 512
 /** What PTTL returns for a missing key, and HPEXPIRETIME for a missing field. */
 const MISSING = -2
 
-const NO_FIELD_TTLS = /^ERR.*(unknown|unsupported|not available|not supported)/i
+const NO_FIELD_TTLS = /^ERR.*(unknown[\w ]* command|unsupported|not available|not supported)/i
 const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
 
 export type SourceReply = Word | number | null | Error | readonly SourceReply[]

@@ -2,6 +2,10 @@
 import { mkdtemp, readFile, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { readCollections } from '../../../src/cli/transfer/collection-reader.ts'
+import type { Source, SourceReply } from '../../../src/cli/transfer/collection-reader.ts'
+import { LeftOut } from '../../../src/cli/transfer/left-out.ts'
+import { UNKNOWN_OUTCOME_REPLY } from '../../../src/contract/redis-routes.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ScriptedServer } from '../client/scripted-server.ts'
 import { run } from './run.ts'
@@ -121,4 +125,19 @@ test('a download to a pipe or a device leaves Ctrl-C to the system, because it c
   const ran = await run(['blob', 'download', 'k', '/dev/null'], environment, { interruption })
   expect(ran).toEqual({ code: 0, stdout: '', stderr: '' })
   await server.stop()
+})
+
+test('a failed read of the TTLs of hash fields is not taken for a server without them', async () => {
+  const rowsAfter = async (message: string) => {
+    const replies: Record<string, SourceReply> = { HSCAN: ['0', ['a', '1']], HPEXPIRETIME: new Error(message) }
+    const source: Source = {
+      ask: async (commands) => commands.map(([name]) => replies[String(name)] ?? -1),
+      leftOut: new LeftOut(),
+    }
+    for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))
+      for await (const { rows } of parts) return rows
+    return []
+  }
+  expect(await rowsAfter("ERR unknown command 'HPEXPIRETIME'")).toEqual([['a', '1']])
+  await expect(rowsAfter(UNKNOWN_OUTCOME_REPLY)).rejects.toThrow(UNKNOWN_OUTCOME_REPLY)
 })
