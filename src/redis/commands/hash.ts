@@ -119,8 +119,8 @@ export class Hash {
     return count
   }
 
-  /** Removes some of the expired fields, and returns their number. */
-  removeExpired(countMax = REMOVED_COUNT_MAX): number {
+  /** Removes some of the expired fields, and returns their number. Stops once `isFull`, because a removal can read large neighbors. */
+  removeExpired(countMax = REMOVED_COUNT_MAX, isFull?: () => boolean): number {
     const names: string[] = []
     let sizeBytes = 0
     for (const [queued] of this.#collection.tree(QUEUE).range(0, Math.min(this.#expiredCount, countMax))) {
@@ -129,7 +129,7 @@ export class Hash {
       sizeBytes += field.length + (this.fields.get(field)?.length ?? 0)
       if (sizeBytes > REMOVED_BYTES_MAX) break
     }
-    return this.#removeReported(names)
+    return this.#removeReported(names, isFull)
   }
 
   get #hasExpired(): boolean {
@@ -144,15 +144,15 @@ export class Hash {
     return this.#hasExpired && isExpired(this.expiryOf(field), this.#call.nowMs)
   }
 
-  #removeReported(expired: readonly string[]): number {
-    return this.#call.notify('hexpired', this.#key, this.#remove(expired))
+  #removeReported(expired: readonly string[], isFull?: () => boolean): number {
+    return this.#call.notify('hexpired', this.#key, this.#remove(expired, isFull))
   }
 
-  #remove(names: readonly string[]): number {
+  #remove(names: readonly string[], isFull?: () => boolean): number {
     const { fields } = this
     let order = this.#collection.details.length === RANK_BYTES * fields.count ? this.#orderOf(fields.count) : []
-    const removed = names.filter((name) => {
-      if (fields.delete(name) === undefined) return false
+    const removed = names.filter((name, at) => {
+      if ((at > 0 && isFull?.() === true) || fields.delete(name) === undefined) return false
       const gone = order.length === 0 ? 0 : fields.rankOf(name)
       order = order.filter((rank) => rank !== gone).map((rank) => rank - Number(rank > gone))
       return true

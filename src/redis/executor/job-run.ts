@@ -101,7 +101,8 @@ export class JobRun {
     const call = new CollectionCall({ overlay, context, grants: [], out, seed: 0, replyBytesMax: 0 })
     // It frees room, so a quota must not stop its batch.
     this.isWorker = true
-    call.run('delete', () => out.integer(new Hash(call, name?.toString('latin1')).removeExpired()), [])
+    const remove = (): number => new Hash(call, name?.toString('latin1')).removeExpired(undefined, () => overlay.isFull)
+    call.run('delete', () => out.integer(remove()), [])
   }
 
   #nextSeed(): number {

@@ -11,7 +11,7 @@ import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { BACKUP_DURATION_MS_MAX, CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
-import { KeptPages } from '../../state/collection-records.ts'
+import { KeptPages, isTimed } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from '../../state/database-keys.ts'
@@ -253,12 +253,14 @@ class EntityCopy {
   }
 
   async #write(records: readonly RestoredRecord[]): Promise<void> {
-    const { clock, proposer } = this.#deps
+    const { clock, proposer, reader } = this.#deps
     if (this.#entityId === null) return
     const command = { type: 'restore.write', timeMs: clock.nowMs(), entityId: this.#entityId } as const
     // The cache may not be in the same state machine as the values. An empty list shows that the restore is still running.
     const cached = records.filter(({ space }) => space === 'cache')
     const others = records.filter(({ space }) => space === 'value')
+    if (!reader.hasFieldTtls && cached.some(({ isCollection, value }) => isCollection && isTimed(value)))
+      await untilKnown(() => proposer.apply({ type: 'field-ttls.allow', timeMs: clock.nowMs() }))
     if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))
     await untilKnown(() => proposer.apply({ ...command, records: others }))
   }

@@ -38,6 +38,15 @@ async function usedBytes(key = token): Promise<number> {
   return diskBytes + memoryBytes
 }
 
+/** Restores a copy of a tenant from a new backup. */
+async function restoredKey(name: string, to: RedisNode): Promise<string> {
+  const address = `http://127.0.0.1:${node.http.port('private')}${API}/cluster/backup`
+  const body = Buffer.from(await (await fetch(address, { headers: { authorization: ROOT_KEY } })).arrayBuffer())
+  const request = { token: ROOT_KEY, method: 'PUT', body }
+  const answer = await to.http.call('private', `${API}/admin/entity/restore?entity=${name}&as=copy`, request)
+  return (answer.json() as { key: string }).key
+}
+
 /** Lets an hour pass, but keeps the expired fields in their hashes. */
 function skipWithoutRemoval(): void {
   for (const one of readers()) one.entitiesWithExpiredFields = () => []
@@ -177,11 +186,7 @@ test('a restored tenant has the TTLs of its keys and fields, and its expired fie
       saved,
     )
   }
-  const address = `http://127.0.0.1:${node.http.port('private')}${API}/cluster/backup`
-  const body = Buffer.from(await (await fetch(address, { headers: { authorization: ROOT_KEY } })).arrayBuffer())
-  const request = { token: ROOT_KEY, method: 'PUT', body }
-  const answer = await node.http.call('private', `${API}/admin/entity/restore?entity=saved&as=copy`, request)
-  const { key } = answer.json() as { key: string }
+  const key = await restoredKey('saved', node)
   steering.clock.skip(HOUR_MS)
 
   await eventually('the space is free', async () => (await usedBytes(key)) < 600 || undefined)
@@ -211,4 +216,30 @@ test('the fields of many hashes are removed, also in a cache that has become a d
     'none is due',
     () => cache.entitiesWithExpiredFields(steering.clock.nowMs()).length === 0 || undefined,
   )
+})
+
+test('the restore of a tenant keeps earlier releases away, even if only its cache has such a hash', async () => {
+  await run('SELECT 1; HSETEX h EX 9000 FIELDS 1 a 1', await node.connect(await node.http.createKey('cached')))
+  const { node: other } = await startSteeredNode()
+  try {
+    await restoredKey('cached', other)
+    expect(other.http.state.reader.hasFieldTtls).toBe(true)
+  } finally {
+    await other.stop()
+  }
+})
+
+test('the removal of small fields between large ones does not become a large command', async () => {
+  for (let n = 0; n < 36; n += 1) {
+    await client.send('HSET', 'h', `${n}:data`, Buffer.alloc(2 ** 20), `${n}:name`, '')
+    await client.line(`HSETEX h EX 1000 FIELDS 1 ${n}:lock 1`)
+  }
+  let largeCount = 0
+  steering.afterBatch = ({ ceiling }) => void (largeCount += Number(ceiling.isLarge))
+  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  steering.clock.skip(HOUR_MS)
+
+  const dueIds = () => node.http.state.reader.entitiesWithExpiredFields(steering.clock.nowMs())
+  await eventually('none is due', () => !dueIds().includes(entityId) || undefined)
+  expect([largeCount, await client.line('HLEN h')]).toEqual([0, 72])
 })
