@@ -33,7 +33,7 @@ export function createRedisService(
   engine: Engine = new Threads(deps.clock, {
     reader: deps.reader,
     msMax: deps.config.limits.commandTimeMs,
-    isExhausted: deps.services.nodeMemory.isExhausted,
+    memory: deps.services.nodeMemory,
   }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)

@@ -2,6 +2,7 @@
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
+import type { NodeMemory } from '../../services/fairness/node-memory.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
@@ -24,6 +25,8 @@ const TIMES_MAX = 24
 const BRIEF_MS_MAX = 500
 const CHECK_MS = 250
 const LARGE_IDLE_MS_MAX = 60_000
+/** A thread keeps much of the memory that it has needed. While the node is short of it, those that have handled this much end soon. */
+const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 
 const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
   new RedisError(
@@ -36,6 +39,7 @@ const outOfMemory = (cause?: unknown): RedisError =>
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
   usedMs: number
+  hasGrown: boolean
   readonly store: SharedStore | undefined
 }
 
@@ -43,14 +47,13 @@ interface ThreadsOptions {
   /** Without it, threads ask for all records. */
   readonly reader?: Pick<StateReader, 'hasCollections' | 'sharedStore'>
   readonly msMax?: number
-  /** Whether the node is about to run out of memory. */
-  readonly isExhausted?: () => boolean
+  readonly memory?: Pick<NodeMemory, 'isExhausted' | 'isShort'>
 }
 
 export class Threads implements Engine {
   readonly #clock: Clock
   readonly #msMax: number
-  readonly #isExhausted: () => boolean
+  readonly #memory: ThreadsOptions['memory']
   readonly #reader: ThreadsOptions['reader']
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
@@ -59,19 +62,21 @@ export class Threads implements Engine {
   #threadCount = 0
   #isClosed = false
 
-  constructor(clock: Clock, { isExhausted = () => false, msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
+  constructor(clock: Clock, { memory, msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
     this.#clock = clock
     this.#msMax = msMax
-    this.#isExhausted = isExhausted
+    this.#memory = memory
     this.#reader = reader
     this.#preparing = clock.every(CHECK_MS, () => void this.#prepare().catch(() => {}), { unref: true })
   }
 
   /** Starting a thread takes longer than an election, so each node has one before it becomes the leader. */
   async #prepare(): Promise<void> {
-    const at = this.#idle.findIndex(
-      ({ kind, usedMs }) => kind === 'large' && usedMs < this.#clock.monotonicMs() - LARGE_IDLE_MS_MAX,
-    )
+    const at = this.#idle.findIndex(({ hasGrown, kind, usedMs }) => {
+      const idleMs = this.#clock.monotonicMs() - usedMs
+      if (kind === 'large' && idleMs > LARGE_IDLE_MS_MAX) return true
+      return hasGrown && idleMs > SHORT_IDLE_MS_MAX && this.#memory?.isShort() === true
+    })
     if (at !== -1) void this.#idle.splice(at, 1)[0]?.worker.terminate()
     if (this.#threadCount === 0 && this.#reader?.hasCollections === true)
       this.#keep(await this.#start(this.#reader.sharedStore))
@@ -124,7 +129,7 @@ export class Threads implements Engine {
       const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
       const msMax = time === undefined ? Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs) : this.#msMax
       const usedMs = nowMs - startMs - longestWaitMs
-      if (kind === 'large' && this.#isExhausted()) reject(outOfMemory())
+      if (kind === 'large' && this.#memory?.isExhausted() === true) reject(outOfMemory())
       else if (time?.isBrief === true) {
         if (usedMs >= BRIEF_MS_MAX) reject(new NoRoom())
       } else if (usedMs + (time?.usedMs ?? 0) >= msMax) reject(takesTooLong(msMax, time !== undefined))
@@ -149,6 +154,7 @@ export class Threads implements Engine {
       const { data, processorMs } = await promise
       if (time?.isBrief === true) briefMs = processorMs
       worker.off('error', reject)
+      thread.hasGrown ||= sentKib + Atomics.load(signal, 1) + data.length / 1024 >= GROWN_KIB
       this.#keep(thread)
       return bufferOf(data)
     } catch (error) {
@@ -176,7 +182,7 @@ export class Threads implements Engine {
     worker.unref()
     this.#threadCount += Number(kind === 'writer')
     const started = new Promise((resolve, reject) => worker.once('message', resolve).on('error', reject))
-    const thread = { answers, kind, signal, store, worker, usedMs: 0 }
+    const thread = { answers, kind, signal, store, worker, usedMs: 0, hasGrown: kind === 'large' }
     const end = async (): Promise<void> => {
       worker.ref()
       // It may be opening the store.

@@ -7,7 +7,7 @@ import type { ByteBudget } from './byte-budget.ts'
 
 /** Shares of the node's memory. The rest is for replication, the kernel, and what is added between two checks. */
 const MEMORY_SHARES = {
-  /** A large job waits for others if they could need more together. */
+  /** A large job waits for others if they could need more together. Idle threads give their memory back. */
   planned: 0.7,
   /** The budgets for clients shrink to what is left of this. */
   clients: 0.85,
@@ -51,6 +51,7 @@ export class NodeMemory {
     this.#checks?.cancel()
   }
 
+  readonly isShort = (): boolean => this.#measure() > MEMORY_SHARES.planned * this.bytesMax
   readonly isExhausted = (): boolean => this.#measure() > MEMORY_SHARES.exhausted * this.bytesMax
 
   /** Whether run() would begin at once. */
