@@ -1,5 +1,6 @@
 // A refusal names the tenant, the limit, its size and how to raise it: to the client, in the log, and among the problems of the node.
 import net from 'node:net'
+import { SignJWT } from 'jose'
 import { connect } from '../../src/client/node-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { RecordingLog } from '../support/memory/recording-log.ts'
@@ -47,6 +48,43 @@ test.each([
   ])
   expect(node.http.services.refusals.problems()).toMatchObject([
     { text: 'requests of wiki were refused, because it has reached the disk quota (1 KiB)', cure: advice },
+  ])
+})
+
+test('a quota is not shown to those who cannot ask for it', async () => {
+  const key = await start()
+  const token = await new SignJWT({})
+    .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
+    .setExpirationTime('1h')
+    .sign(new TextEncoder().encode(key))
+  const writer = (await post(key, 'keys/create', { name: 'app', permissions: ['write'] })) as { key: string }
+  for (const one of [token, writer.key]) {
+    const end = /\. The disk quota has been reached\.$/
+    expect(await redisError(one, 'SET', 'a', LARGE)).toMatch(end)
+    expect(await post(one, 'set', { key: 'a', value: LARGE })).toMatchObject({
+      hint: expect.stringMatching(end) as string,
+    })
+  }
+  expect(await redisError(writer.key, 'SET', 'k'.repeat(40_000), 'v')).toContain('(32 KiB). It cannot be raised.')
+})
+
+test('a client that has not logged in learns nothing about the node', async () => {
+  await start({ services: { isInKubernetes: true } })
+  const { refusals } = node.http.services
+  expect(refusals.explained('Refused', null, 'nodeMemory')).toBe('Refused. The memory of the node has been reached.')
+})
+
+test('a limit that has shrunk is blamed on the memory of the node', async () => {
+  const key = await start({ services: { processMemory: { bytesMax: 2 ** 29, usedBytes: () => 2 ** 29 } } }, {})
+  const { memory, nodeMemory, refusals } = node.http.services
+  nodeMemory.start()
+  await eventually('the limit has shrunk', () => memory.unread.allowedBytes < memory.unread.totalBytesMax || undefined)
+  const client = await node.connect(key)
+  await client.send('SETRANGE', 'a', 20_000_000, 'x')
+  client.socket.pause().write('GET a\r\n')
+  await eventually('the client is disconnected', () => refusals.recent[0])
+  expect(refusals.problems()).toMatchObject([
+    { text: containing('the memory of the node (512 MiB)'), cure: containing('more memory') },
   ])
 })
 

@@ -44,6 +44,15 @@ export function requireAccess(
   return { ...accessOf({ grants }), isPublishing: needs.includes('publish') }
 }
 
+export function mayUse(caller: Granted, route: Parameters<typeof requireAccess>[1]): boolean {
+  try {
+    requireAccess(caller, route)
+    return true
+  } catch {
+    return false
+  }
+}
+
 function withPermission(rules: readonly Rule[], permission: Permission): readonly Rule[] {
   const found = rules.filter(({ permissions }) => permissions.includes(permission))
   if (found.length > 0) return found

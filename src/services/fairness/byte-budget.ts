@@ -36,6 +36,11 @@ export class ByteBudget {
     this.allowedBytes = Math.min(this.totalBytesMax, this.totalBytes + moreBytes)
   }
 
+  /** Whether an entity gets less than usual, because the node is short of memory. */
+  get hasShrunk(): boolean {
+    return this.allowedBytes < Math.min(this.totalBytesMax, 2 * this.accountBytesMax)
+  }
+
   /** Whether this much would fit if nothing else were held. */
   canEverHold(sizeBytes: number): boolean {
     return sizeBytes <= this.accountBytesMax

@@ -54,6 +54,8 @@ export interface Limit {
   readonly remedy: Remedy
   /** What a client sees past the limit, for the page. */
   readonly effect: string
+  /** If this has shrunk, the cause is the memory of the node. */
+  readonly budget?: keyof ClientMemory
   readonly isCauseOf?: (failure: Failure, quotas: EntityLimits) => boolean
 }
 
@@ -306,6 +308,7 @@ export const LIMITS = {
   },
   messageMemory: {
     reason: 'capacity',
+    budget: 'messages',
     name: 'memory limit for the unread messages of all Redis clients',
     size: ({ memory }) => bytes(memory.messages.totalBytesMax),
     remedy: 'more nodes',
@@ -334,6 +337,7 @@ export const LIMITS = {
   },
   streamMemory: {
     reason: 'capacity',
+    budget: 'streams',
     name: 'memory limit for keeping track of unsent events',
     size: ({ memory }) => bytes(memory.streams.accountBytesMax),
     remedy: 'more memory',
@@ -348,6 +352,7 @@ export const LIMITS = {
   },
   transfers: {
     reason: 'capacity',
+    budget: 'transfers',
     name: 'limit on uploads, and on downloads',
     size: ({ memory }) =>
       count(Math.floor(memory.transfers.accountBytesMax / FIXED.BLOB_TRANSFER_BYTES), ' on each node'),
@@ -395,6 +400,7 @@ export const LIMITS = {
   },
   requestMemory: {
     reason: 'capacity',
+    budget: 'requests',
     name: 'memory limit for requests and connections',
     size: ({ memory }) => bytes(memory.requests.accountBytesMax),
     remedy: 'more memory',
@@ -410,6 +416,7 @@ export const LIMITS = {
   },
   arrivingMemory: {
     reason: 'capacity',
+    budget: 'arriving',
     name: 'memory limit for requests that are arriving',
     size: ({ memory }) => bytes(memory.arriving.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },
@@ -418,6 +425,7 @@ export const LIMITS = {
   },
   unreadMemory: {
     reason: 'capacity',
+    budget: 'unread',
     name: 'memory limit for unread responses',
     size: ({ memory }) => bytes(memory.unread.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },

@@ -1,10 +1,13 @@
 // Says which limit has refused or disconnected a tenant, and how to raise it: to the client, and in the metrics, the log and the problems of
 // the node.
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { LIMIT_ROUTES } from '../../contract/entity-routes.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { EntityRecord } from '../../state/tables/entity-table.ts'
+import { mayUse } from '../authorization/grants.ts'
+import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { Owner } from '../fairness/byte-budget.ts'
 import { CURES } from './health.ts'
@@ -75,19 +78,21 @@ export class Refusals {
   }
 
   /** `text`, followed by the tenant, the limit, its size and how to raise it. Only `text` if no limit is the cause. */
-  explained(text: string, owner: Owner, cause: Cause): string {
-    const entity = this.#entityOf(owner)
-    const limit = limitFor(cause, entity)
+  explained(text: string, caller: Caller | null, cause: Cause): string {
+    const entity = this.#entityOf(caller)
+    const limit = this.#limitFor(cause, entity)
     if (limit === undefined) return text
+    const start = text.replace(/\.$/, '')
+    if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} has been reached.`
     const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
     const size = this.#sizeOf(limit, cause, entity)
-    return `${text.replace(/\.$/, '')}. ${who} has reached the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
+    return `${start}. ${who} has reached the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
   note(owner: Owner, cause: Cause, route: string, requestId?: string): boolean {
     const entity = this.#entityOf(owner)
-    const limit = limitFor(cause, entity)
+    const limit = this.#limitFor(cause, entity)
     const reason = limit?.reason ?? (typeof cause === 'string' ? undefined : otherReasonOf(cause))
     if (reason === undefined) return false
     const { clock, log } = this.#deps
@@ -133,6 +138,12 @@ export class Refusals {
 
   #entityOf(owner: Owner): EntityRecord | undefined {
     return owner === null ? undefined : this.#deps.reader.entity(owner.entityId)
+  }
+
+  #limitFor(cause: Cause, entity: EntityRecord | undefined): Limit | undefined {
+    const limit: Limit | undefined =
+      typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, entity?.limits ?? UNLIMITED)
+    return limit?.budget !== undefined && this.#deps.memory[limit.budget].hasShrunk ? LIMITS.nodeMemory : limit
   }
 
   #sizeOf(limit: Limit, cause: Cause, entity: EntityRecord | undefined): string {
@@ -193,5 +204,8 @@ export class Refusals {
   }
 }
 
-const limitFor = (cause: Cause, entity: EntityRecord | undefined): Limit | undefined =>
-  typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, entity?.limits ?? UNLIMITED)
+/** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
+function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
+  if (caller === null || caller.tokenId !== undefined) return false
+  return typeof remedy === 'string' || !('quota' in remedy) || mayUse(caller, LIMIT_ROUTES.own)
+}

@@ -1,8 +1,7 @@
 // INFO. To a client, the server is its own tenant on all nodes. Any API key can send it, and sees only what its permissions allow.
 import { machine, totalmem } from 'node:os'
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
-import type { Route } from '../../../contract/route.ts'
-import { patternsOf, requireAccess } from '../../../services/authorization/grants.ts'
+import { mayUse, patternsOf, requireAccess } from '../../../services/authorization/grants.ts'
 import type { Caller } from '../../../services/core/caller.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../../cluster/stored-keys.ts'
 import { word } from '../../protocol/arguments.ts'
@@ -23,15 +22,6 @@ const SYSTEM_MEMORY_BYTES = Math.min(totalmem(), process.constrainedMemory() || 
 
 /** Those that are undefined are left out. */
 type Facts = Readonly<Record<string, number | string | undefined>>
-
-function mayUse(caller: Caller, route: Route): boolean {
-  try {
-    requireAccess(caller, route)
-    return true
-  } catch {
-    return false
-  }
-}
 
 /** Only for callers that can ask for the usage of their tenant over HTTP. */
 const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
