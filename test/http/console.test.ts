@@ -128,7 +128,7 @@ test('the cookie alone, a request from another site and a changed cookie are all
   expect((await node.call('private', '/db/api/v1/get?key=k', { headers: { cookie: pair } })).status).toBe(404)
   expect((await ask(cookie, undefined, { 'sec-fetch-site': 'same-site' })).status).toBe(401)
   expect((await ask(cookie, undefined, { 'sec-fetch-site': 'cross-site' })).status).toBe(401)
-  expect((await ask(`${pair.slice(0, -2)}AA`)).status).toBe(401)
+  expect((await ask(`${pair.slice(0, -2)}${pair.endsWith('AA') ? 'BA' : 'AA'}`)).status).toBe(401)
   expect((await ask('')).status).toBe(401)
 })
 
