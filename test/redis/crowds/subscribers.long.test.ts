@@ -102,7 +102,8 @@ test('when memory is short, the subscriber that is furthest behind goes first', 
   const [near, far, other] = [await stalled('near'), await stalled('far'), await stalled('c', otherToken)]
   await publish('far', 24, MEGABYTE)
   await publish('near', 8, MEGABYTE)
-  Object.assign(messages, { totalBytesMax: heldBytes() + MEGABYTE.length })
+  const totalBytesMax = heldBytes() + MEGABYTE.length
+  Object.assign(messages, { totalBytesMax, allowedBytes: totalBytesMax })
   await publish('c', 10, MEGABYTE, await node.connect(otherToken))
   await readAll(near, 8)
   await readAll(other, 10)
