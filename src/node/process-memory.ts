@@ -1,6 +1,7 @@
-// Finds out how much memory the process of a node may use, and how much it uses.
+// Finds out how much memory the process of a node may use, and how much it uses. It can also give some back.
 import { openSync, readSync } from 'node:fs'
 import { totalmem } from 'node:os'
+import { measureMemory } from 'node:vm'
 import type { ProcessMemory } from '../services/fairness/node-memory.ts'
 
 /** As in the image. */
@@ -19,7 +20,7 @@ export function processMemory(heapBytes: number, commandBytes: number | null): P
   const limitBytes = process.constrainedMemory() || Infinity
   const outsideBytes = Math.max(OUTSIDE_BYTES_MIN, COMMANDS_MIN * (commandBytes ?? 0))
   const assumedBytes = Math.min(totalmem(), Math.max(heapBytes / HEAP_SHARE, heapBytes + outsideBytes))
-  return { bytesMax: limitBytes < totalmem() ? limitBytes : assumedBytes, usedBytes }
+  return { bytesMax: limitBytes < totalmem() ? limitBytes : assumedBytes, usedBytes, collectGarbage }
 }
 
 /** The resident size also counts the mapped files of LevelDB, which the kernel drops when it needs the memory. */
@@ -28,6 +29,26 @@ function usedBytes(): number {
   const length = statusFile === null ? 0 : readSync(statusFile, status, 0, status.length, 0)
   const kib = ANONYMOUS.exec(status.toString('latin1', 0, length))?.[1]
   return kib === undefined ? process.memoryUsage.rss() : 1024 * Number(kib)
+}
+
+let isCollecting = false
+
+/**
+ * V8 does not know that memory is short, and a node that refuses requests gives it no reason to collect. A measurement makes it do so
+ * within 20 s, in small steps. `gc()` could stop the node for longer than an election timeout.
+ */
+function collectGarbage(): void {
+  if (isCollecting) return
+  isCollecting = true
+  // Operators cannot do anything about the warning that this is experimental.
+  const { emitWarning } = process
+  process.emitWarning = () => {}
+  try {
+    const end = (): void => void (isCollecting = false)
+    measureMemory().then(end, end)
+  } finally {
+    process.emitWarning = emitWarning
+  }
 }
 
 function openStatus(): number | null {

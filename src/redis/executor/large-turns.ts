@@ -1,6 +1,6 @@
 // Limits how many large and huge jobs a node runs at a time. Entities take turns, and writers only wait for readers if memory is short.
 import { Turns } from '../../services/fairness/turns.ts'
-import type { NodeMemory } from '../../services/fairness/node-memory.ts'
+import type { LargeJob, NodeMemory } from '../../services/fairness/node-memory.ts'
 import { ENTRY_CEILING } from './ceiling.ts'
 import type { Pending } from './pending-request.ts'
 
@@ -29,19 +29,20 @@ export class LargeTurns {
 
   isFree(one: Pending): boolean {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
-    return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#bytesOf(one))
+    return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#jobOf(one))
   }
 
   /** `untilReady` waits for anything else that the job needs, so that it does not leave its turn unused. */
   run(one: Pending, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
     const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
     // Memory comes last, so that a job that has it waits for no turn. It takes its locks only then, so no job waits for one without memory.
-    const withMemory = (): Promise<void> => this.#deps.nodeMemory.run(this.#bytesOf(one), work)
+    const withMemory = (): Promise<void> => this.#deps.nodeMemory.run(this.#jobOf(one), work)
     return ofEntity.run(entityLine, () => untilReady().then(() => ofNode.run(nodeLine, withMemory)))
   }
 
-  #bytesOf({ state }: Pending): number {
-    return COPY_COUNT * (state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_CEILING.memoryBytesMax)
+  #jobOf({ request: { entityId }, state }: Pending): LargeJob {
+    const bytesMax = state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_CEILING.memoryBytesMax
+    return { entityId, sizeBytes: COPY_COUNT * bytesMax }
   }
 
   #linesOf({ isReader, request, state }: Pending) {
