@@ -18,6 +18,8 @@ const [SLAB_BYTES_MIN, SLAB_BYTES_MAX] = [1024, 64 * 1024]
 const CHUNK_BYTES = 200
 /** When memory is short, clients are disconnected until only this much of it is used. */
 const RELIEVED_SHARE = 7 / 8
+/** While the limit has only shrunk, a client has this many checks of the node's memory to catch up. They take a second. */
+const CATCH_UP_CHECKS = 10
 
 interface Chunk {
   readonly bytes: Buffer
@@ -32,7 +34,8 @@ interface Chunk {
 interface Backlog {
   readonly entityId: EntityId
   readonly held: HeldBytes
-  readonly outboxes: Set<Outbox>
+  /** With the check at which each fell behind. */
+  readonly outboxes: Map<Outbox, number>
   /** How many chunks refer to each large message. It counts only once. */
   readonly holders: Map<Buffer, number>
 }
@@ -41,6 +44,8 @@ interface Backlog {
 export class Backlogs {
   readonly #memory: ClientMemory['messages']
   readonly #all = new Map<EntityId, Backlog>()
+  /** The last check at which the client that is furthest behind still had time. */
+  #sparedAt = -1
 
   constructor(memory: ClientMemory) {
     this.#memory = memory.messages
@@ -50,11 +55,11 @@ export class Backlogs {
     const backlog = this.#all.get(entityId) ?? {
       entityId,
       held: this.#memory.begin({ entityId }),
-      outboxes: new Set(),
+      outboxes: new Map(),
       holders: new Map(),
     }
     this.#all.set(entityId, backlog)
-    backlog.outboxes.add(outbox)
+    backlog.outboxes.set(outbox, this.#memory.checkCount)
     return backlog
   }
 
@@ -66,16 +71,24 @@ export class Backlogs {
   relieve(): void {
     const memory = this.#memory
     if (memory.totalBytes <= memory.allowedBytes) return
+    const isFull = memory.totalBytes > memory.totalBytesMax
+    if (!isFull && this.#sparedAt === memory.checkCount) return
     const lines = [...this.#all.values()].map(({ held, outboxes }) => ({
       held,
-      waiting: [...outboxes].toSorted((one, other) => one.behindBytes - other.behindBytes),
+      waiting: [...outboxes].toSorted(([one], [other]) => one.behindBytes - other.behindBytes),
     }))
     while (memory.totalBytes > RELIEVED_SHARE * memory.allowedBytes) {
       const furthest = lines
         .reduce((most, one) => (one.held.sizeBytes > most.held.sizeBytes ? one : most))
         .waiting.pop()
       if (furthest === undefined) return
-      furthest.drop('messageMemory')
+      const [outbox, sinceCheck] = furthest
+      const canWait = !isFull || memory.totalBytes <= RELIEVED_SHARE * memory.totalBytesMax
+      if (canWait && memory.checkCount - sinceCheck < CATCH_UP_CHECKS) {
+        this.#sparedAt = memory.checkCount
+        return
+      }
+      outbox.drop('messageMemory')
     }
   }
 }

@@ -20,6 +20,8 @@ export class ByteBudget {
   /** Less than `totalBytesMax` while the node is short of memory. */
   allowedBytes: number
   totalBytes = 0
+  /** How often the node has measured its memory. Unlike a clock, this stands still while the node does. */
+  checkCount = 0
 
   constructor(totalBytesMax: number, accountBytesMax = totalBytesMax / 2) {
     this.totalBytesMax = this.allowedBytes = totalBytesMax
@@ -32,6 +34,7 @@ export class ByteBudget {
 
   /** Lets it grow only by what the node has left. Entities that hold very little always get more. */
   allowOnly(freeBytes: number): void {
+    this.checkCount += 1
     const moreBytes = Math.max(freeBytes, this.totalBytesMax * SMALL_SHARE)
     this.allowedBytes = Math.min(this.totalBytesMax, this.totalBytes + moreBytes)
   }

@@ -112,6 +112,25 @@ test('when memory is short, the subscriber that is furthest behind goes first', 
   expect(refusalLines()).toMatchObject([{ fields: { entity: 'shop' } }])
 })
 
+test('on a node that is short of memory, only a subscriber that stays behind is disconnected', async () => {
+  const { messages } = node.http.services.memory
+  const [slow, fast] = [await stalled('slow'), await stalled('fast')]
+  const large = MEGABYTE.repeat(3)
+  fast.socket.resume()
+  messages.allowOnly(0)
+  await publish('fast', 1, large)
+  await readAll(fast, 1)
+  await publish('slow', 20, MEGABYTE)
+  expect(refusalLines()).toEqual([])
+  for (let count = 0; count < 10; count += 1) messages.allowOnly(0)
+  fast.others.length = 0
+  await publish('fast', 1, large)
+  await readAll(fast, 1)
+  slow.socket.resume()
+  await slow.ended()
+  expect(node.http.services.refusals.recent).toMatchObject([{ tenant: 'shop', count: 1 }])
+})
+
 test('a connection can have 100,000 patterns, and each message is compared with only a few', async () => {
   const shapes = ['user:#:*', '*:room:#', 'app:*:#', 'app:*:#:*', '[ab]x#y?']
   const count = IS_ALL ? 100_000 : 30_000
