@@ -75,7 +75,7 @@ test('a client that has not logged in learns nothing about the node', async () =
 })
 
 test('a limit that has shrunk is blamed on the memory of the node', async () => {
-  const key = await start({ services: { processMemory: { bytesMax: 2 ** 29, usedBytes: () => 2 ** 29 } } }, {})
+  const key = await start({ services: { processMemory: { bytesMax: 2 ** 31, usedBytes: () => 0.85 * 2 ** 31 } } }, {})
   const { memory, nodeMemory, refusals } = node.http.services
   nodeMemory.start()
   await eventually('the limit has shrunk', () => memory.unread.allowedBytes < memory.unread.totalBytesMax || undefined)
@@ -84,7 +84,7 @@ test('a limit that has shrunk is blamed on the memory of the node', async () => 
   client.socket.pause().write('GET a\r\n')
   await eventually('the client is disconnected', () => refusals.recent[0])
   expect(refusals.problems()).toMatchObject([
-    { text: containing('the memory of the node (512 MiB)'), cure: containing('more memory') },
+    { text: containing('the memory of the node (2 GiB)'), cure: containing('more memory') },
   ])
 })
 

@@ -4,6 +4,7 @@ import { must } from '../../base/assert.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { Lua } from '../lua/lua.ts'
+import { NoRoom, outOfMemory } from '../protocol/errors.ts'
 import { ENTRY_CEILING } from './ceiling.ts'
 import { Garbage } from './garbage.ts'
 import { runBatch } from './run-batch.ts'
@@ -28,17 +29,25 @@ function send(bytes: Buffer, about: Omit<ThreadMessage, 'data'>): void {
   parentPort?.postMessage({ ...about, data } satisfies ThreadMessage, moved)
 }
 
-function ask(question: Buffer): Buffer {
+function ask(question: Buffer, about?: Pick<ThreadMessage, 'wantedBytes'>): Buffer {
   Atomics.store(signal, 0, 0)
-  send(question, { isDone: false })
+  send(question, { ...about, isDone: false })
   while (Atomics.load(signal, 0) === 0) Atomics.wait(signal, 0, 0)
   return bufferOf(must(receiveMessageOnPort(answers), 'the answer comes before the signal').message as Uint8Array)
+}
+
+/** An ordinary job runs again as a large one, which waits for its turn. */
+function requireMemory(wantedBytes: number): void {
+  const isGranted = (): boolean => ask(Buffer.alloc(0), { wantedBytes })[0] === 1
+  if (isGranted()) return
+  garbage.collect()
+  if (!isGranted()) throw kind === 'large' ? outOfMemory() : new NoRoom()
 }
 
 function serve(readValue?: ReadValue): void {
   parentPort?.on('message', (batch: Uint8Array) => {
     const before = process.threadCpuUsage()
-    const effects = runBatch(lua, bufferOf(batch), ask, readValue, onProgress)
+    const effects = runBatch(lua, bufferOf(batch), ask, readValue, onProgress, requireMemory)
     const { system, user } = process.threadCpuUsage(before)
     const hasGarbage = kind === 'large' || Atomics.load(signal, 1) >= MUCH_KIB
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })

@@ -20,7 +20,10 @@ export class Garbage {
   onProgress(sizeBytes: number): void {
     if (Math.abs(sizeBytes - this.#checkedBytes) < CHECK_BYTES) return
     this.#checkedBytes = sizeBytes
-    if (usedBytes() < this.#bytesMax) return
+    if (usedBytes() >= this.#bytesMax) this.collect()
+  }
+
+  collect(): void {
     this.#gc()
     this.#bytesMax = usedBytes() + Math.max(GARBAGE_BYTES_MIN, GARBAGE_SHARE * getHeapStatistics().used_heap_size)
   }

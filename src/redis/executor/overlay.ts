@@ -30,6 +30,10 @@ const NOTICE_BYTES = 160
 /** The share of its memory in which a large job keeps what it has read. */
 const CACHED_SHARE = 1 / 6
 const NAMED_KEYS_MAX = 64
+/** How often a reply is copied before it has left its thread, and a value before it is part of a reply. */
+const [REPLY_COPY_COUNT, VALUE_COPY_COUNT] = [3, 2]
+/** More than this is not a single value, and is copied piece by piece. */
+const VALUE_BYTES_MAX = 32 * MIB
 
 /** The batch is no longer needed. Scripts cannot catch this. */
 export class Ended extends Error {}
@@ -75,6 +79,8 @@ export class Overlay {
   onCommand: (() => void) | undefined
   /** Called with the size of all that has been read and changed so far. */
   onProgress: ((sizeBytes: number) => void) | undefined
+  /** The same, with the memory that the job may need before the next call. It can throw a Refusal. */
+  onNeed: ((sizeBytes: number, wantedBytes: number) => void) | undefined
 
   constructor(batch: Surroundings, ask: (question: Question) => Answer, finder?: RecordFinder) {
     this.#finder = finder
@@ -321,7 +327,12 @@ export class Overlay {
   /** Reports work that no limit counts, but that leaves garbage. */
   noteCopy(sizeBytes: number): void {
     this.#copiedBytes += sizeBytes
-    this.onProgress?.(this.#copiedBytes + this.#workBytes + this.#changedBytes)
+    const doneBytes = this.#copiedBytes + this.#workBytes + this.#changedBytes
+    this.onProgress?.(doneBytes)
+    this.onNeed?.(
+      doneBytes,
+      Math.max(REPLY_COPY_COUNT * sizeBytes, VALUE_COPY_COUNT * Math.min(this.#readBytes, VALUE_BYTES_MAX)),
+    )
   }
 
   countRead(sizeBytes: number): void {

@@ -28,6 +28,8 @@ const FULL_REPLY_BYTES = 256 * 1024
 const BRIEF_STEPS = 600_000
 const [VISIT_STEPS, COMMAND_STEPS] = [10, 600]
 const EFFECTS_BYTES = 1024
+/** A batch asks for memory each time it has read, changed or copied this much. */
+const UNASKED_BYTES_MAX = 1024 * 1024
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
 export function runBatch(...args: Parameters<typeof effectsOf>): Buffer {
@@ -45,6 +47,8 @@ function effectsOf(
   readValue?: ReadValue,
   /** Gets null when the overlay is no longer needed. */
   onProgress?: (sizeBytes: number | null) => void,
+  /** Throws a Refusal unless the node has this much memory left. */
+  requireMemory?: (sizeBytes: number) => void,
 ): Effects {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.entityId)
@@ -56,6 +60,12 @@ function effectsOf(
     new RecordFinder(batch, (space, key) => overlay.ask({ type: 'around', space, key }).range, readValue),
   )
   overlay.onProgress = onProgress
+  let askedAtBytes = 0
+  overlay.onNeed = (sizeBytes, wantedBytes) => {
+    if (sizeBytes - askedAtBytes < UNASKED_BYTES_MAX) return
+    askedAtBytes = sizeBytes
+    requireMemory?.(wantedBytes)
+  }
   const brief = { stepCount: 0, countMax: 0 }
   const spend = (stepCount: number): void => {
     if ((brief.stepCount += stepCount) > brief.countMax) throw new NoRoom()
@@ -127,7 +137,7 @@ function effectsOf(
     }
   }
   brief.countMax = Infinity
-  lua.onSteps = undefined
+  lua.onSteps = overlay.onNeed = undefined
   const counted = (one: Seen) => ({ ...one, jobCount: jobCounts?.get(placeId(one.space, one.key)) ?? 0 })
   const changed = changedKeys.map((jobs) => jobs.map((keys) => keys.map(counted)))
   return { outcomes, changed, hasNoRoom, ...counts, ...overlay.effects(batch.events) }

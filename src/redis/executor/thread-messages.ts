@@ -17,6 +17,8 @@ export interface ThreadMessage {
   readonly isDone: boolean
   /** The processor time that the batch has taken, once it is done. */
   readonly processorMs?: number
+  /** Asks whether the node has this much memory left. The answer is one byte, which is 1 if so. */
+  readonly wantedBytes?: number
   readonly data: Uint8Array
 }
 

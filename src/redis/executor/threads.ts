@@ -6,7 +6,7 @@ import type { NodeMemory } from '../../services/fairness/node-memory.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
-import { NoRoom, RedisError } from '../protocol/errors.ts'
+import { NoRoom, RedisError, outOfMemory } from '../protocol/errors.ts'
 import { POOLS } from './formats.ts'
 import type { Engine } from './formats.ts'
 import { bufferOf, movable } from './thread-messages.ts'
@@ -33,9 +33,6 @@ const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
     `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
   )
 
-const outOfMemory = (cause?: unknown): RedisError =>
-  new RedisError('ERR the command needs more memory than the node has. Nothing was changed', { cause })
-
 interface Thread extends Omit<ThreadData, 'store'> {
   readonly worker: Worker
   usedMs: number
@@ -60,6 +57,8 @@ export class Threads implements Engine {
   readonly #preparing: Timer
   /** For writers, including those that are starting. */
   #threadCount = 0
+  /** The memory that ordinary batches are about to use. Large jobs have reserved theirs. */
+  #promisedBytes = 0
   #isClosed = false
 
   constructor(clock: Clock, { memory, msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
@@ -141,9 +140,19 @@ export class Threads implements Engine {
       Atomics.store(signal, 0, 1)
       Atomics.notify(signal, 0)
     }
+    let promisedBytes = 0
+    const grant = (wantedBytes: number): boolean => {
+      if (kind === 'large') return this.#memory?.isExhausted(wantedBytes) !== true
+      const moreBytes = wantedBytes - promisedBytes
+      if (this.#memory?.isExhausted(this.#promisedBytes + moreBytes) === true) return false
+      this.#promisedBytes += moreBytes
+      promisedBytes = wantedBytes
+      return true
+    }
     const onMessage = (message: ThreadMessage): void => {
       askedMs = this.#clock.monotonicMs()
       if (message.isDone) resolve(message)
+      else if (message.wantedBytes !== undefined) reply(Buffer.of(Number(grant(message.wantedBytes))))
       else void answer(bufferOf(message.data)).then(reply)
     }
     const onExit = (): void => reject(insiError('OVERLOADED', 'The data of this node is being replaced'))
@@ -164,6 +173,7 @@ export class Threads implements Engine {
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
+      this.#promisedBytes -= promisedBytes
       if (time !== undefined) time.usedMs += briefMs ?? Math.max(0, this.#clock.monotonicMs() - startMs - longestWaitMs)
     }
   }

@@ -23,6 +23,9 @@ export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
       'Nothing was changed. Split it',
   )
 
+export const outOfMemory = (cause?: unknown): Refusal =>
+  new Refusal('ERR the command needs more memory than the node has. Nothing was changed', { cause })
+
 /** Arguments and replies can take half of the memory of a command, because they are copied. */
 export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => tooMuchMemory(2 * sizeBytes, 2 * bytesMax)
 
