@@ -3,11 +3,10 @@ import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { parseConfig } from '../src/config/load.ts'
 import * as FIXED from '../src/contract/limits.ts'
-import { JSON_VALUES_MAX } from '../src/http/request-fields.ts'
+import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../src/http/request-fields.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from '../src/services/fairness/client-memory.ts'
 import { LIMITS, bytes, count } from '../src/services/observe/limit-list.ts'
 import type { Limit, Remedy } from '../src/services/observe/limit-list.ts'
-import { ALIASES_PER_ENTITY_MAX } from '../src/state/apply/api-keys.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
@@ -18,16 +17,14 @@ nodes: { node0: { publicBinding: 'localhost:1', privateBinding: 'localhost:2', r
 
 /** Limits that an error reports as invalid input, or that refuse nothing. */
 const OTHERS = [
-  ['The request line and headers', bytes(FIXED.HEADER_BYTES_MAX)],
-  ['Values in a JSON body', count(JSON_VALUES_MAX)],
+  ['Values in a JSON body', `${count(JSON_VALUES_MAX)}, or ${count(PIPELINE_VALUES_MAX)} for Redis commands`],
   ['Operations of a batch', count(FIXED.BATCH_COMMANDS_MAX)],
   ['Comparisons of a txn, and operations of each branch', count(FIXED.TXN_OPERATIONS_MAX)],
   ['A page of keys', `${count(FIXED.ITERATE_LIMIT_MAX)} keys, or ${bytes(FIXED.ITERATE_PAGE_BYTES_MAX)}`],
-  ['A topic or channel', bytes(FIXED.TOPIC_BYTES_MAX)],
   ['Topics of a subscription over HTTP', count(FIXED.STREAM_FILTERS_MAX.topic)],
   ['Prefixes of a watch', count(FIXED.STREAM_FILTERS_MAX.prefix)],
   ['Levels of arrays and objects in an event', count(FIXED.EVENT_LEVELS_MAX)],
-  ['API keys of a tenant', `${count(FIXED.KEYS_PER_ENTITY_MAX)}, of which ${ALIASES_PER_ENTITY_MAX} can be aliases`],
+  ['Rules of an API key or signed token', count(FIXED.GRANT_RULES_MAX)],
   ['Prefixes, topics and types in the rules of an API key', `${FIXED.GRANT_PATTERNS_MAX} of each`],
   ['Redis databases', count(FIXED.DATABASE_COUNT)],
 ]

@@ -259,6 +259,40 @@ export const REDIS_EVENT_EFFORT_MAX = 200_000
 /** Characters that are compared again while a Redis pattern is matched with a page of keys. */
 export const REDIS_PATTERN_EFFORT_MAX = 5_000_000
 
+/** Prefixes that a Redis connection tracks, and their total size. */
+export const TRACKED_PREFIXES_MAX = 256
+export const TRACKED_PREFIXES_BYTES_MAX = 4 * 1024
+
+/** Vertices of a polygon in GEOSEARCH. */
+export const POLYGON_CORNERS_MAX = 100_000
+
+/** Random members that a command returns if they can be repeated. */
+export const RANDOM_COUNT_MAX = 1_000_000
+
+/** The product of the two lengths in LCS. Time and memory grow with it. */
+export const LCS_PAIRS_MAX = 4_096 ** 2
+
+/** Replies to the commands of a transaction that the connection runs itself. */
+export const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
+
+/** Waiting jobs of an API key. Each connection can add a whole pipeline, whose memory it counts itself. */
+export const JOBS_PER_LANE_MAX = 250_000
+
+/** Size of a Redis command before the login. */
+export const REDIS_LOGIN_BYTES_MAX = 16 * 1024
+
+/** Length of a Redis command that is sent as a line of text. */
+export const REDIS_LINE_BYTES_MAX = 64 * 1024
+
+/** Writes to the cache that wait on its primary. */
+export const CACHE_OPEN_BYTES_MAX = 64 * 1024 * 1024
+
+/** How long a write waits for keys that scripts have claimed. */
+export const CLAIM_WAIT_MS_MAX = 10_000
+
+/** How long a subscription waits for its turn. */
+export const SLOT_WAIT_MS_MAX = 15_000
+
 /** The memory that is counted for an upload or download. */
 export const BLOB_TRANSFER_BYTES = 96 * 1024
 

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ERRORS } from '../contract/errors.ts'
+import type { ErrorCode } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX, PIPELINED_REQUESTS_MAX } from '../contract/limits.ts'
 import type { Owner } from '../services/fairness/byte-budget.ts'
 import type { LimitKey } from '../services/observe/limit-list.ts'
@@ -49,7 +50,7 @@ export interface GuardOptions {
 export class ConnectionGuard {
   readonly #clock: Clock
   readonly #answerTimeoutMs: number
-  readonly #note: (socket: Socket, limit: LimitKey) => void
+  readonly #onLimit: GuardOptions['onLimit']
   readonly #sockets = new Map<Socket, Held>()
   readonly #unfinishedBytesMax: number
   readonly #waitingBytesMax: number
@@ -60,7 +61,7 @@ export class ConnectionGuard {
   constructor(clock: Clock, options: GuardOptions) {
     const { answerTimeoutMs, heapBytes = Number.POSITIVE_INFINITY } = options
     this.#clock = clock
-    this.#note = (socket, limit) => options.onLimit?.(ownersOfSockets.get(socket) ?? null, limit)
+    this.#onLimit = options.onLimit
     this.#answerTimeoutMs = answerTimeoutMs
     this.#unfinishedBytesMax = Math.min(UNFINISHED_HEADERS_BYTES_MAX, heapBytes * HEAP_SHARES.unfinishedHeaders)
     this.#waitingBytesMax = Math.min(WAITING_REQUESTS_BYTES_MAX, heapBytes * HEAP_SHARES.pipelined)
@@ -134,6 +135,19 @@ export class ConnectionGuard {
       held.sinceMs = this.#clock.monotonicMs()
     })
     return true
+  }
+
+  /** Call this if Node.js has rejected a request. */
+  noteClientError(socket: Socket, code: ErrorCode): void {
+    // Browsers and load balancers open connections that they never use.
+    if (code === 'BAD_REQUEST' || socket.bytesRead === 0) return
+    if (code === 'REQUEST_TIMEOUT' && this.isBusy(socket)) this.#note(socket, 'requestTime')
+    // Behind a proxy, the previous request can be from another tenant.
+    else this.#onLimit?.(null, code === 'REQUEST_TIMEOUT' ? 'headersTime' : 'headers')
+  }
+
+  #note(socket: Socket, limit: LimitKey): void {
+    this.#onLimit?.(ownersOfSockets.get(socket) ?? null, limit)
   }
 
   /** Whether a response to an earlier request is still in progress. */

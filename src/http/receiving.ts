@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Clock, Timer } from '../base/clock.ts'
 import { BODY_DISCARD_BYTES_MAX, BLOB_SILENCE_MS_MAX } from '../contract/limits.ts'
-import { RequestAborted } from './middleware/body.ts'
+import { RequestAborted, RequestStalled } from './middleware/body.ts'
 import { allowLongBody } from './server.ts'
 
 /** Runs `work`, which reads the body. Ends the request if nothing arrives for too long. */
@@ -11,12 +11,13 @@ export async function whileReceiving<Result>(
   clock: Clock,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const progress = requireProgress(req, clock)
+  let hasStalled = false
+  const progress = requireProgress(req, clock, () => (hasStalled = true))
   try {
     return await work()
   } catch (error) {
     // What has arrived but was not read yet is lost with the connection, even if the request was complete.
-    if (req.destroyed && !req.readableEnded) throw new RequestAborted()
+    if (req.destroyed && !req.readableEnded) throw hasStalled ? new RequestStalled() : new RequestAborted()
     throw error
   } finally {
     progress.cancel()
@@ -25,13 +26,16 @@ export async function whileReceiving<Result>(
 }
 
 /** Ends the request if nothing arrives for too long. */
-function requireProgress(req: IncomingMessage, clock: Clock): Timer {
+function requireProgress(req: IncomingMessage, clock: Clock, onStall: () => void): Timer {
   allowLongBody(req)
   let seenBytes = -1
   return clock.every(
     BLOB_SILENCE_MS_MAX,
     () => {
-      if (!req.complete && req.socket.bytesRead === seenBytes) req.destroy()
+      if (!req.complete && req.socket.bytesRead === seenBytes) {
+        onStall()
+        req.destroy()
+      }
       seenBytes = req.socket.bytesRead
     },
     { unref: true },

@@ -220,6 +220,7 @@ function answerClientError(error: NodeJS.ErrnoException, socket: Duplex, clock: 
     return
   }
   const code = CLIENT_ERROR_CODES[error.code ?? ''] ?? 'BAD_REQUEST'
+  guard.noteClientError(socket as Socket, code)
   const { status, meaning } = ERRORS[code]
   const body = errorBody(code, meaning)
   const answer =

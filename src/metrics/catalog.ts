@@ -301,7 +301,7 @@ export const TENANT_SERIES = seriesTable({
   insi_refusals_total: {
     unit: 'requests',
     labels: ['tenant', 'reason'],
-    help: 'HTTP requests and Redis commands that were refused, and connections that a limit has closed, by the name of the tenant, or `(unknown)` before a login. The reason is a quota (`disk`, `memory`, `events`, `subscribers`), `size`, `time`, `flush`, `permission`, `rate` or `capacity`. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
+    help: 'HTTP requests and Redis commands that were refused, and connections that a limit has closed, by the name of the tenant, or `(unknown)` before a login. The reason is a quota (`disk`, `memory`, `events`, `subscribers`), `size`, `time`, `flush`, `permission`, `rate`, `capacity`, or `protocol` for requests that do not arrive properly. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
   },
   insi_near_quota_usage_ratio: {
     labels: ['tenant', 'resource'],

@@ -2,6 +2,9 @@
 import type { AppliedMembers, ReplicaStatus, Voters } from '../contract/replica-status.ts'
 import type { ServiceRequest, ServiceRequestType, ServiceResponder, ServiceResponseTo } from './service-messages.ts'
 
+/** Read barriers that can wait on a node. */
+export const READ_WAITERS_MAX = 65_536
+
 export interface Replicator {
   /** Exchanges messages with the services of other nodes. */
   readonly channel: PeerChannel

@@ -13,7 +13,7 @@ import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
 import { OverlayPages } from './executor/overlay-pages.ts'
 import { word } from './protocol/arguments.ts'
-import { RedisError, WRONG_PASS } from './protocol/errors.ts'
+import { RedisError } from './protocol/errors.ts'
 import { ReplyWriter } from './protocol/reply-writer.ts'
 import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
@@ -49,10 +49,7 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
     if (socket.destroyed) connection.memory.release()
   } catch (error) {
     socket.destroy()
-    if (!(error instanceof RedisError)) throw error
-    throw error.message.startsWith(WRONG_PASS)
-      ? insiError('AUTHENTICATION_FAILED')
-      : insiError('OVERLOADED', error.message)
+    throw error instanceof RedisError ? insiError('AUTHENTICATION_FAILED') : error
   }
   socket.push(bytes)
   socket.push(null)

@@ -99,7 +99,6 @@ export class RedisServer {
     if (!isPermitted || this.#connections.size >= this.#deps.services.rooms.redis.countMax) {
       if (isPermitted) this.#noteFull()
       socket.on('error', () => socket.destroy())
-      // Clients only recognize this error if nothing is added to it.
       socket.write(isPermitted ? `-${TOO_MANY_CLIENTS}\r\n` : '')
       // The client may never close its side.
       socket.resume().destroySoon()
@@ -115,7 +114,7 @@ export class RedisServer {
     const { services, tenants } = this.#deps
     tenants.rejectedCount += 1
     const room = services.rooms.redis
-    services.refusals.note(null, { code: '', text: room.describe(room.countMax) }, 'connection')
+    services.refusals.note(null, { code: 'TOO_MANY_CONNECTIONS', text: room.describe(room.countMax) }, 'connection')
   }
 
   #check(): void {

@@ -182,6 +182,8 @@ describe('a listener', () => {
     const received = await raw(`GET /db/api/v1/ping HTTP/1.1\r\nHost: x\r\nX-Long: ${'x'.repeat(300 * 1024)}\r\n\r\n`)
     expect(received).toContain('HTTP/1.1 431 ')
     expect(received).toContain('HEADERS_TOO_LARGE')
+    expect(node.services.refusals.recent).toMatchObject([{ tenant: '(unknown)', reason: 'protocol' }])
+    expect(node.services.refusals.problems()).toEqual([])
     expect((await get('ping')).status).toBe(200)
   })
 
@@ -192,6 +194,7 @@ describe('a listener', () => {
     )
     expect(received).toContain('HTTP/1.1 408 ')
     expect(received).toContain('REQUEST_TIMEOUT')
+    expect(node.services.refusals.recent).toMatchObject([{ reason: 'protocol', count: 1 }])
   })
 
   test('refuses a body that is declared or turns out to be too large, and keeps working', async () => {

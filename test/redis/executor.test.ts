@@ -259,6 +259,7 @@ test('the replies about the connection have a limit in a transaction', async () 
   const replies = (await exec(...Array.from({ length: 8_000 }, () => 'CLIENT LIST'), 'INCR n')) as unknown[]
   const tooLarge = new Error('ERR the replies of the transaction are too large. The limit is 4194304 bytes')
   expect([replies[0], ...replies.slice(-2)]).toEqual([expect.any(String), tooLarge, 1])
+  expect(replies.find((one) => one instanceof Error)?.message).toContain('(4 MiB). It cannot be raised.')
 })
 
 test('HELLO in a transaction changes the protocol of the replies after it', async () => {

@@ -129,3 +129,48 @@ test('clients that are disconnected because they do not read', async () => {
     { text: containing('wiki were refused, because it has reached the time limit for reading a response (0.1 s)') },
   ])
 })
+
+test.each([
+  ['tracks (256, with 4 KiB in total)', ['CLIENT', 'TRACKING', 'ON', 'BCAST', 'PREFIX', 'x'.repeat(5_000)]],
+  [
+    'in LCS (16777216)',
+    ['EVAL', 'redis.call("SET", "a", ARGV[1]) redis.call("LCS", "a", "a")', '0', 'x'.repeat(5_000)],
+  ],
+])('a fixed limit: %s', async (end, args) => {
+  const key = await start({}, {})
+  expect(await redisError(key, ...args)).toContain(`${end}. It cannot be raised.`)
+  expect(node.http.services.refusals.recent).toMatchObject([{ tenant: 'wiki', reason: 'size', count: 1 }])
+})
+
+test('the keys that a connection watches', async () => {
+  const key = await start()
+  const client = await node.connect(key)
+  await client.send('WATCH', 'first')
+  const refusal = await client.send('WATCH', ...Array.from({ length: 32_768 }, (_, at) => `k${at}`))
+  expect(refusal).toMatchObject({ message: containing('watches (32,768). It cannot be raised.') })
+})
+
+test('a client cannot fake a refusal', async () => {
+  const key = await start({}, {})
+  for (const text of ['ERR the command needs too much memory', 'ERR this node has no room for more']) {
+    const script = ['EVAL', 'return redis.error_reply(ARGV[1])', '0', text]
+    expect(await redisError(key, ...script)).toBe(text)
+    expect((await node.http.call('public', '/', { token: key, body: script })).json()).toMatchObject({ error: text })
+    expect(await redisError(key, text)).not.toContain('has reached')
+  }
+  expect(node.http.services.refusals.recent).toEqual([])
+})
+
+test('strangers, and limits from which clients recover, are not problems at once', async () => {
+  await start()
+  const { clock, refusals } = node.http.services
+  expect(await (await node.connect(null)).send('AUTH', 'x'.repeat(20_000))).toBeInstanceOf(Error)
+  refusals.note(null, 'body', 'ping')
+  refusals.note({ entityId: 1 }, 'unsentEvents', 'stream')
+  expect(refusals.recent.map(({ reason }) => reason)).toEqual(['protocol', 'size', 'capacity'])
+  expect(refusals.problems()).toEqual([])
+  const laterMs = clock.nowMs() + 60_000
+  clock.nowMs = () => laterMs
+  refusals.note({ entityId: 1 }, 'unsentEvents', 'stream')
+  expect(refusals.problems()).toMatchObject([{ text: containing('the events that wait for a subscriber') }])
+})

@@ -4,6 +4,7 @@ import type { Timer } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
+import { CACHE_OPEN_BYTES_MAX } from '../../contract/limits.ts'
 import type { CacheBatch } from '../../peers/service-messages.ts'
 import type { TriedTxn } from '../../state/apply/transactions.ts'
 import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
@@ -56,7 +57,6 @@ interface ProposeOptions {
 
 const REPEATED_COUNT_MAX = 100_000
 const ENTRIES_PER_BATCH_MAX = 1024
-const OPEN_BYTES_MAX = 64 * 1024 * 1024
 const BATCH_BYTES_MAX = 1024 * 1024
 /** How much of its memory the cache frees at once when it is full. */
 const ROOM_SHARE = 0.01
@@ -155,7 +155,8 @@ export class CachePrimary {
   ): Promise<CommandResult> {
     if (this.isEnded) throw noPrimary()
     // The commands that fill the queue may be waiting for this holder.
-    if (this.#openBytes > OPEN_BYTES_MAX && !isHolder) throw insiError('OVERLOADED')
+    if (this.#openBytes > CACHE_OPEN_BYTES_MAX && !isHolder)
+      throw insiError('OVERLOADED', 'Too many writes are waiting for the cache')
     this.#openBytes += command.length
     try {
       return await new Promise((resolve, reject) => {

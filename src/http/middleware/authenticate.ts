@@ -29,7 +29,7 @@ export function authenticate({ services }: HttpDeps): Middleware {
       const held = services.memory.requests.begin(null)
       if (!services.authenticator.hasLease && !held.add(memoryOfRequest(ctx.req))) {
         caller.catch(() => {})
-        throw insiError('OVERLOADED')
+        throw insiError('OVERLOADED', 'Too many requests are waiting for their API keys to be checked')
       }
       return caller
         .finally(() => held.release())

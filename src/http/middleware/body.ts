@@ -31,6 +31,9 @@ export class RequestAborted extends Error {
   override readonly name = 'RequestAborted'
 }
 
+/** The node has ended the request, because nothing has arrived for too long. */
+export class RequestStalled extends RequestAborted {}
+
 /** JSON is accepted with these content types, because curl, fetch and forms send them by default. All others are rejected. */
 const JSON_TYPES =
   /^(application\/(json|octet-stream|x-www-form-urlencoded|[\w.+-]+\+json)|text\/(plain|json))\s*(;|$)/i

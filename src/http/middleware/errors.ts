@@ -9,7 +9,7 @@ import { sendError } from '../answers.ts'
 import type { HttpDeps, Middleware } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
 import { refuseStream } from '../event-stream.ts'
-import { RequestAborted } from './body.ts'
+import { RequestAborted, RequestStalled } from './body.ts'
 
 const INTERNAL_ERROR = 500
 const CLIENT_CLOSED_REQUEST = 499
@@ -36,6 +36,7 @@ export function errors({ clock, log, services }: HttpDeps): Middleware {
     try {
       await next()
     } catch (error) {
+      if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
       if (error instanceof RequestAborted) {
         // The client does not receive this status. It keeps the metrics from counting the request as successful.
         ctx.res.statusCode = CLIENT_CLOSED_REQUEST

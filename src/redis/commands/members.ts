@@ -1,6 +1,6 @@
 // What hashes, sets and sorted sets do in the same way with a tree that has their members as keys.
 import { must } from '../../base/assert.ts'
-import { ITERATE_LIMIT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
+import { ITERATE_LIMIT_MAX, RANDOM_COUNT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { Refusal } from '../protocol/errors.ts'
 import { globOf, literalStart } from '../protocol/glob.ts'
 import type { Call } from './call.ts'
@@ -12,7 +12,6 @@ import type { Entry, Tree } from '../trees/tree.ts'
 const SCAN_COUNT_MIN = 128
 /** Of a page with more than one member. */
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
-const RANDOM_COUNT_MAX = 1_000_000
 const ONLY_NAMES = { NOVALUES: 'HSCAN', NOSCORES: 'ZSCAN' }
 
 type Members = Pick<Tree, 'at' | 'count'> & { range(): Iterable<Entry> }

@@ -1,11 +1,10 @@
 // LCS, which finds the longest sequence of bytes that two strings have in the same order.
+import { LCS_PAIRS_MAX } from '../../contract/limits.ts'
 import { Refusal } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import { fail, integerOf, oneOf } from './options.ts'
 
-/** The product of the two lengths. Time and memory grow with it. */
-const PAIRS_MAX = 4_096 ** 2
 /** Comparing this many pairs of bytes takes about as long as looking at a member of a collection. */
 const PAIRS_PER_MEMBER = 16
 const NO_BYTES = Buffer.alloc(0)
@@ -51,9 +50,9 @@ function run(call: Call, args: readonly string[]): void {
   }
   if (flags.has('LEN') && flags.has('IDX')) fail('ERR If you want both the length and indexes, please just use IDX.')
   const [one = NO_BYTES, other = NO_BYTES] = keys.map((key) => call.string(key))
-  if (one.length * other.length > PAIRS_MAX)
+  if (one.length * other.length > LCS_PAIRS_MAX)
     throw new Refusal(
-      `ERR the strings are too long for LCS. The limit for the product of their lengths is ${PAIRS_MAX}`,
+      `ERR the strings are too long for LCS. The limit for the product of their lengths is ${LCS_PAIRS_MAX}`,
     )
   call.spend((one.length * other.length) / PAIRS_PER_MEMBER)
   const matches = matchesOf(one, other)

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
-import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
+import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../../contract/limits.ts'
 import { authorize } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
@@ -22,13 +22,12 @@ import { admit } from './rate-limits.ts'
 import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
-/** For the commands that the connection runs. */
-const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
 /** Others get a turn after this many replies. */
 const STEPS_PER_TURN = 16
 const ARGUMENTS_PER_TURN = 4 * BRIEF_KEYS_MAX
 /** Checking a key takes about as long as handling this much. */
 const LOGIN_BYTES = 1024
+const REPLIES_TOO_LARGE = `ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`
 const NONE = [] as const
 
 /** What a command adds to the job. Null if it only concerns the connection. */
@@ -179,6 +178,7 @@ async function writeReplies(
   const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
   if (subscribes) await deps.replicator.readBarrier().catch(() => {})
   const [messages, left] = [new ReplyWriter(), replies.values()]
+  let refusedCount = 0
   await connection.inOneReply(async () => {
     out.array(requests.length)
     const endBytes = replies.reduce((sum, { length }) => sum + length, out.sizeBytes + OWN_REPLY_BYTES_MAX)
@@ -192,7 +192,9 @@ async function writeReplies(
         if (subscribes && request.command.name === 'PUBLISH' && !isError(reply))
           addOwnMessage(connection, messages, request.args)
       } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)
-      else out.error(`ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`)
+      // Only the first error is explained and counted, because there can be millions.
+      else if ((refusedCount += 1) === 1) answer(request, new RedisError(REPLIES_TOO_LARGE))
+      else out.error(REPLIES_TOO_LARGE)
     }
     out.raw(messages.take())
   })
@@ -206,9 +208,12 @@ function addOwnMessage(
   const topic = channelOf(must(channel, 'it has run'))
   messages.version = connection.out.version
   for (const head of connection.subscriptions.mayGet(topic) ? connection.subscriptions.headsOf(topic) : []) {
-    // Like any subscriber that would miss messages, it is disconnected.
-    if (messages.sizeBytes > OWN_REPLY_BYTES_MAX) connection.finish()
-    else writeMessage(messages, head, must(message, 'it has run'))
+    if (messages.sizeBytes <= OWN_REPLY_BYTES_MAX) writeMessage(messages, head, must(message, 'it has run'))
+    else if (!connection.isLeaving) {
+      // Like any subscriber that would miss messages, it is disconnected.
+      connection.noteLimit('transactionReplies')
+      connection.finish()
+    }
   }
 }
 

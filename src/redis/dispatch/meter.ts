@@ -95,7 +95,10 @@ export class Meter {
     const requestId = this.#requestIdOf(name)
     const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
     const code = error instanceof InsiError ? error.code : ''
-    const isRefused = services.refusals.note(connection.owner, { code, text }, fullName.toUpperCase(), requestId)
+    // A script can return any text. A limit ends the whole job instead, so it never arrives as an encoded reply.
+    const mayBeRefusal = !Buffer.isBuffer(error) || text.startsWith('NOPERM ')
+    const isRefused =
+      mayBeRefusal && services.refusals.note(connection.owner, { code, text }, fullName.toUpperCase(), requestId)
     const isLoading = isTemporary(error) && !connection.memory.isForRequest
     const word = isLoading ? 'LOADING' : (/^[A-Z]{1,32}(?=\s|$)/.exec(text)?.[0] ?? 'ERR')
     if (connection.isLoggedIn) {

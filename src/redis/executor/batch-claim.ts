@@ -107,7 +107,7 @@ export class BatchClaim {
     const waitMs = (freeUntilMs.get(this.#id) ?? 0) - clock.monotonicMs()
     if (waitMs > 0) await delay(clock, waitMs)
     // The script may have run out of time.
-    if (this.#isEnded) throw insiError('OVERLOADED')
+    if (this.#isEnded) throw insiError('OVERLOADED', 'The script has already ended')
     this.#sinceMs ??= clock.monotonicMs()
     for (const space of this.spaces) services.claims.begin(this.#entityId, space, placeIds)
   }

@@ -6,7 +6,7 @@ import { asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
-import { LARGE_COMMAND_WAIT_MS_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
@@ -27,8 +27,6 @@ import type { JobsAnswer, JobsRequest } from './pending-request.ts'
 import { LANE_TIME_BYTES } from './receipts.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
-/** Each connection can add a whole pipeline, whose memory it counts itself. */
-const JOBS_PER_LANE_MAX = 250_000
 /** Larger requests would delay everything else that the nodes send to each other. */
 const FULL_BYTES = 1024 * 1024
 const ARGUMENT_OVERHEAD_BYTES = 16
@@ -103,7 +101,7 @@ export class JobSender {
       const queue = this.#lanes.get(name)
       if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
       else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
-      else one.done.reject(insiError('OVERLOADED'))
+      else one.done.reject(insiError('OVERLOADED', 'Too many commands of this API key are waiting'))
     }
   }
 

@@ -1,10 +1,9 @@
 // Splits what a client sends into commands: arrays of byte strings, or lines of text as people type them.
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { addChunk } from '../../base/chunks.ts'
+import { REDIS_LINE_BYTES_MAX } from '../../contract/limits.ts'
 
-/** Arguments per command, and length of a command that is sent as a line of text. */
 const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1
-const REDIS_LINE_BYTES_MAX = 64 * 1024
 
 /** The client does not follow the protocol, so nothing after this can be understood. */
 export class ProtocolError extends Error {

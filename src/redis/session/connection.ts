@@ -5,7 +5,12 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
-import { REDIS_COMMANDS_AT_ONCE_MAX, SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import {
+  REDIS_COMMANDS_AT_ONCE_MAX,
+  REDIS_LOGIN_BYTES_MAX,
+  SMALL_RESPONSE_BYTES_MAX,
+  WAITING_MS_MAX,
+} from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
@@ -34,8 +39,6 @@ import type { Tenants } from './tenants.ts'
 import type { Tracker } from './tracker.ts'
 import { Transaction } from './transaction.ts'
 
-/** Size of a command before the login. */
-const REDIS_LOGIN_BYTES_MAX = 16 * 1024
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
 
@@ -109,8 +112,6 @@ export class RedisConnection {
   #number = 0
   #token: string | null = null
   #caller: Caller | null = null
-  /** Its login was refused because of a limit. */
-  #refusedCaller: Caller | null = null
   /** Received after a command that had to run first. */
   #next: ReceivedCommand | undefined
   /** What the client sent after the last complete command cannot be understood. */
@@ -136,7 +137,7 @@ export class RedisConnection {
     this.id = id
     this.#socket = socket
     this.memory = new ConnectionMemory(deps.services.memory)
-    this.#sender = new ReplySender(socket, this.memory, deps, (limit) => this.#noteLimit(limit))
+    this.#sender = new ReplySender(socket, this.memory, deps, (limit) => this.noteLimit(limit))
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = plainAddress(socket.remoteAddress ?? '')
     this.transaction = new Transaction(deps.services, this.memory.transaction)
@@ -149,7 +150,7 @@ export class RedisConnection {
       pace: this.pace,
       send: (write) => this.sendMessage(write),
       onEnd: () => this.finish(),
-      onLimit: (limit) => this.#noteLimit(limit),
+      onLimit: (limit) => this.noteLimit(limit),
     })
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
@@ -184,9 +185,9 @@ export class RedisConnection {
     return must(this.#caller ?? undefined, 'the client has logged in')
   }
 
-  /** Whom a refusal is about. Null before the client has sent a valid key. */
+  /** Whom a refusal is about. Null before the login. */
   get owner(): Caller | null {
-    return this.#refusedCaller ?? this.#caller
+    return this.#caller
   }
 
   /** The reply to an error. It names the limit that has caused it, if any. */
@@ -292,6 +293,7 @@ export class RedisConnection {
     const caller = this.#caller
     const nowMs = clock.monotonicMs()
     const isOver = caller === null ? nowMs - this.startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
+    if (isOver && caller === null && !this.isLeaving) this.noteLimit('headersTime')
     this.tracker?.check()
     this.invalidations.check()
     const { space } = this.database
@@ -342,9 +344,10 @@ export class RedisConnection {
     if (hasRoom && this.memory.logIn(caller)) return
     this.quit()
     tenants.countRejected(caller.entityId)
-    this.#refusedCaller = caller
-    const cause = hasRoom ? 'your connections use too much memory on this node' : room.describe(clientsMaxIn(room))
-    throw new RedisError(`${TOO_MANY_CLIENTS}: ${cause}`)
+    if (this.memory.isForRequest) throw outOfClientMemory()
+    const cause = hasRoom ? 'requestMemory' : { code: 'TOO_MANY_CONNECTIONS', text: room.describe(clientsMaxIn(room)) }
+    services.refusals.note(caller, cause, 'connection', `redis-${this.id}`)
+    throw new RedisError(TOO_MANY_CLIENTS)
   }
 
   #setCaller(caller: Caller): Caller {
@@ -526,7 +529,7 @@ export class RedisConnection {
     const { commandBytesMax, lastCommandBytes } = this.#parser
     const tooLarge = this.isLoggedIn
       ? tooMuchToCopy(lastCommandBytes, commandBytesMax)
-      : new RedisError(`ERR the command is too large. The limit is ${commandBytesMax} bytes`)
+      : new RedisError(`ERR the command is too large before the login. The limit is ${commandBytesMax} bytes`)
     return this.dispatcher.answer(refusal ?? tooLarge)
   }
 
@@ -587,11 +590,11 @@ export class RedisConnection {
     return (this.#outbox ??= new Outbox(this.#socket, this.deps.backlogs, (limit) => {
       this.deps.services.events.hub.counters.slowSubscriberCount += 1
       this.tenant.droppedCount += 1
-      this.#noteLimit(limit)
+      this.noteLimit(limit)
     }))
   }
 
-  #noteLimit(limit: LimitKey): void {
+  noteLimit(limit: LimitKey): void {
     this.deps.services.refusals.note(this.#caller, limit, 'connection', `redis-${this.id}`)
   }
 }

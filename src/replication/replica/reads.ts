@@ -5,6 +5,7 @@
 //                   ^                             |
 //                   +-----no leader confirmed it--+
 import { InsiError } from '../../base/errors.ts'
+import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
 import type { LogIndex, ReadState } from '../../raft/types.ts'
 import type { ReplicaObserver } from '../replica-observer.ts'
 import type { ReplicaOptions } from '../replica-options.ts'
@@ -27,7 +28,6 @@ interface Applying {
   readonly waiters: readonly Waiter[]
 }
 
-const WAITERS_MAX = 65_536
 /** How long barriers wait on a node that cannot keep up with its leader, so that clients soon try another node. */
 const BEHIND_TIMEOUT_MS = 500
 
@@ -63,8 +63,8 @@ export class ReadBarriers {
   /** Resolves when the barrier has been passed. Rejects with READ_TIMEOUT, NO_LEADER or OVERLOADED. */
   barrier(nowMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#waiterCount >= WAITERS_MAX) {
-        reject(new InsiError('OVERLOADED', `${WAITERS_MAX} reads are already waiting`))
+      if (this.#waiterCount >= READ_WAITERS_MAX) {
+        reject(new InsiError('OVERLOADED', `${READ_WAITERS_MAX} reads are already waiting`))
         return
       }
       const waiter: Waiter = { startedMs: nowMs, resolve, reject, isSettled: false }

@@ -3,7 +3,7 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { currentTrace } from '../../base/request-trace.ts'
 import { insiError } from '../../contract/errors.ts'
-import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
+import { CLAIM_WAIT_MS_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
 import { machinesUsedBy } from '../../state/commands/command-needs.ts'
@@ -27,7 +27,6 @@ export type AppliedResult = Extract<CommandResult, { readonly ok: true }>
 const ATTEMPTS_MAX = 100
 /** A write whose keys are claimed is sent again after a pause, which grows up to this. See cache/claims.ts. */
 export const CLAIM_PAUSE_MS_MAX = 32
-const CLAIM_WAIT_MS_MAX = 10_000
 /** The pause after a write has met a lock that this node may not have applied yet. */
 export const LOCKED_PAUSE_MS = 10
 

@@ -7,7 +7,7 @@
 import type { Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import { SLOT_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
+import { SLOT_CHECK_INTERVAL_MS, SLOT_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
 import type { CommonParts } from '../core/parts.ts'
@@ -18,8 +18,6 @@ import { Turns } from '../fairness/turns.ts'
 
 /** Slots that an entity proposes at a time, so that the writes of others do not wait behind thousands of them. */
 const PROPOSED_SLOTS_MAX = 256
-/** How long a subscription waits for its turn. */
-const SLOT_WAIT_MS_MAX = 15_000
 
 /** If the leader has not heard from a member for this long, the member's slots are freed. */
 const SLOT_SILENCE_MAX_MS = 3_000
@@ -85,7 +83,7 @@ export class SubscriptionSlots {
       if (clock.monotonicMs() > endMs) {
         // Otherwise, all that are late would be refused in one turn of the event loop.
         await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
-        throw insiError('OVERLOADED')
+        throw insiError('OVERLOADED', 'Too many subscriptions are starting at the same time')
       }
       await this.#refuseWhenFull(caller.entityId)
       for (let attempt = 1; attempt <= ACQUIRE_ATTEMPTS_MAX; attempt += 1) {

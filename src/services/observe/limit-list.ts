@@ -2,19 +2,32 @@
 // into errors, the log and the problems of the node, and `node scripts/generate.ts` into docs/LIMITS.md.
 //
 // To add a limit, add an entry. If it throws an error, `isCauseOf` is enough. If it closes a connection, call Refusals.note() with its key.
+// test/tidy/limit-errors.test.ts finds the errors that no entry recognizes.
 import type { ErrorDetails } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Config } from '../../config/config.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import * as FIXED from '../../contract/limits.ts'
+import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
+import { ALIASES_PER_ENTITY_MAX } from '../../state/apply/api-keys.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
 import { WATCH_RING_BYTES_MAX, WATCH_RING_REVISIONS_MAX } from '../changes/change-window.ts'
 import { HEAP_BYTES_PER_CONNECTION, HEAP_SHARES } from '../fairness/client-memory.ts'
 import type { ClientMemory } from '../fairness/client-memory.ts'
 
-/** The label in `insi_refusals_total`. */
+/** The label in `insi_refusals_total`. `protocol` is for requests that do not arrive properly, which is normal on a public port. */
 export type RefusalReason =
-  'disk' | 'memory' | 'events' | 'subscribers' | 'size' | 'time' | 'flush' | 'permission' | 'rate' | 'capacity'
+  | 'disk'
+  | 'memory'
+  | 'events'
+  | 'subscribers'
+  | 'size'
+  | 'time'
+  | 'flush'
+  | 'permission'
+  | 'rate'
+  | 'protocol'
+  | 'capacity'
 
 /** An error. Only its code and its text arrive from other nodes. `code` is empty for errors that only Redis clients get. */
 export interface Failure {
@@ -56,6 +69,9 @@ export interface Limit {
   readonly effect: string
   /** If this has shrunk, the cause is the memory of the node. */
   readonly budget?: keyof ClientMemory
+  /** Clients retry or resume by themselves, so it is only a problem if it is reached again after a minute. */
+  readonly isPassing?: boolean
+  /** Errors can quote a client, so this must check the code, and how the text begins unless only the node writes it. */
   readonly isCauseOf?: (failure: Failure, quotas: EntityLimits) => boolean
 }
 
@@ -77,10 +93,20 @@ const error =
   (failure: Failure): boolean =>
     failure.code === code && (pattern?.test(failure.text) ?? true)
 
+const either =
+  (...all: readonly ((failure: Failure) => boolean)[]) =>
+  (failure: Failure): boolean =>
+    all.some((one) => one(failure))
+
+const UNREAD = /^Too many responses are waiting/
+const isZeroRate = error('', /^ERR the rate limit/)
+
 const rateOf =
   (rateClass: string, quota: 'dataRequestsPerSecond' | 'eventRequestsPerSecond') =>
-  ({ code, details }: Failure, quotas: EntityLimits): boolean =>
-    code === 'RATE_LIMITED' && details?.['rateClass'] === rateClass && details['limit'] === quotas[quota]
+  ({ code, details, text }: Failure, quotas: EntityLimits): boolean =>
+    code === 'RATE_LIMITED'
+      ? details?.['rateClass'] === rateClass && details['limit'] === quotas[quota]
+      : quotas[quota] === 0 && isZeroRate({ code, text })
 
 /** The first entry that recognizes an error is its cause. */
 export const LIMITS = {
@@ -118,6 +144,7 @@ export const LIMITS = {
   },
   dataRate: {
     reason: 'rate',
+    isPassing: true,
     name: 'rate limit for values and the cache',
     size: ({ quotas }) => count(quotas.dataRequestsPerSecond, ' a second'),
     remedy: { flag: '--rps-data COUNT', quota: 'dataRequestsPerSecond' },
@@ -126,6 +153,7 @@ export const LIMITS = {
   },
   eventRate: {
     reason: 'rate',
+    isPassing: true,
     name: 'rate limit for events',
     size: ({ quotas }) => count(quotas.eventRequestsPerSecond, ' a second'),
     remedy: { flag: '--rps-event COUNT', quota: 'eventRequestsPerSecond' },
@@ -134,6 +162,7 @@ export const LIMITS = {
   },
   keyRate: {
     reason: 'rate',
+    isPassing: true,
     name: 'rate limit of an API key',
     size: () => 'unlimited',
     remedy: 'another key',
@@ -142,6 +171,7 @@ export const LIMITS = {
   },
   addressRate: {
     reason: 'rate',
+    isPassing: true,
     name: 'rate limit of a client address',
     size: () => 'unlimited',
     remedy: { option: 'rateLimiters' },
@@ -265,6 +295,141 @@ export const LIMITS = {
     remedy: 'none',
     effect: 'The connection is closed. This takes long patterns that almost match, or 25,000 with the same text',
   },
+  watchedKeys: {
+    reason: 'size',
+    name: 'limit on the keys that a Redis connection watches',
+    size: () => count(FIXED.GUARDED_COMMANDS_MAX),
+    remedy: 'none',
+    effect: 'An error',
+    isCauseOf: error('', /^ERR a connection can watch at most/),
+  },
+  trackedPrefixes: {
+    reason: 'size',
+    name: 'limit on the prefixes that a Redis connection tracks',
+    size: () => `${FIXED.TRACKED_PREFIXES_MAX}, with ${bytes(FIXED.TRACKED_PREFIXES_BYTES_MAX)} in total`,
+    remedy: 'none',
+    effect: 'An error. Use shorter prefixes',
+    isCauseOf: error('', /^ERR a connection can track at most/),
+  },
+  transactionReplies: {
+    reason: 'size',
+    name: 'size limit for the replies about the server or the connection in a transaction',
+    size: () => bytes(FIXED.OWN_REPLY_BYTES_MAX),
+    remedy: 'none',
+    effect: 'The remaining commands of that kind fail. The others run',
+    isCauseOf: error('', /^ERR the replies of the transaction are too large/),
+  },
+  repliesOverHttp: {
+    reason: 'size',
+    name: 'size limit for the Redis replies to an HTTP request',
+    size: ({ config }) =>
+      `${bytes(FIXED.redisRepliesBytesMax(config.limits.redisValueSizeBytesMax))}, or ${bytes(FIXED.redisRepliesBytesMax(0))} of short strings`,
+    remedy: { option: 'limits.valueSizeMax' },
+    effect: '`OUTCOME_UNKNOWN`',
+    isCauseOf: error('OUTCOME_UNKNOWN', /^The replies are larger than/),
+  },
+  randomMembers: {
+    reason: 'size',
+    name: 'limit on repeated random members',
+    size: () => count(FIXED.RANDOM_COUNT_MAX),
+    remedy: 'none',
+    effect: '`ERR value is out of range`',
+    isCauseOf: error('', /^ERR value is out of range\. The limit/),
+  },
+  subsequence: {
+    reason: 'size',
+    name: 'limit on the product of the lengths in LCS',
+    size: () => count(FIXED.LCS_PAIRS_MAX),
+    remedy: 'none',
+    effect: 'An error',
+    isCauseOf: error('', /^ERR the strings are too long for LCS/),
+  },
+  polygon: {
+    reason: 'size',
+    name: 'limit on the vertices of a polygon',
+    size: () => count(FIXED.POLYGON_CORNERS_MAX),
+    remedy: 'none',
+    effect: 'An error',
+    isCauseOf: error('', /^ERR the polygon has too many/),
+  },
+  keyPatternEffort: {
+    reason: 'time',
+    name: 'limit on comparing a pattern with a page of keys or members',
+    size: () => count(FIXED.REDIS_PATTERN_EFFORT_MAX, ' steps'),
+    remedy: 'none',
+    effect: 'An error. Use a simpler pattern',
+    isCauseOf: error('', /^ERR comparing this pattern takes too long/),
+  },
+  topic: {
+    reason: 'size',
+    name: 'size limit for a topic or channel',
+    size: () => bytes(FIXED.TOPIC_BYTES_MAX),
+    remedy: 'none',
+    effect: '`INVALID_TOPIC`',
+    isCauseOf: error('INVALID_TOPIC', /^(ERR )?The topic is too long/),
+  },
+  apiKeys: {
+    reason: 'size',
+    name: 'limit on the API keys of a tenant',
+    size: () => count(FIXED.KEYS_PER_ENTITY_MAX),
+    remedy: 'none',
+    effect: '`KEY_LIMIT_REACHED`. Use signed tokens',
+    isCauseOf: error('KEY_LIMIT_REACHED'),
+  },
+  aliases: {
+    reason: 'size',
+    name: 'limit on the aliases of a tenant',
+    size: () => count(ALIASES_PER_ENTITY_MAX),
+    remedy: 'none',
+    effect: '`ALIAS_LIMIT_REACHED`. Use API keys',
+    isCauseOf: error('ALIAS_LIMIT_REACHED'),
+  },
+
+  headers: {
+    reason: 'protocol',
+    name: 'size limit for the request line and headers',
+    size: () => bytes(FIXED.HEADER_BYTES_MAX),
+    remedy: 'none',
+    effect: '`HEADERS_TOO_LARGE`',
+    isCauseOf: error('HEADERS_TOO_LARGE'),
+  },
+  loginCommand: {
+    reason: 'protocol',
+    name: 'size limit for a Redis command before the login',
+    size: () => bytes(FIXED.REDIS_LOGIN_BYTES_MAX),
+    remedy: 'none',
+    effect: 'An error',
+    isCauseOf: error('', /^ERR the command is too large before the login/),
+  },
+  inlineCommand: {
+    reason: 'protocol',
+    name: 'size limit for a Redis command that is sent as a line of text',
+    size: () => bytes(FIXED.REDIS_LINE_BYTES_MAX),
+    remedy: 'none',
+    effect: 'An error, and the connection is closed',
+    isCauseOf: error('', /^ERR Protocol error: too big inline/),
+  },
+  headersTime: {
+    reason: 'protocol',
+    name: 'time limit for sending the headers, or for the Redis login',
+    size: ({ config }) => seconds(config.limits.headersTimeoutMs),
+    remedy: { option: 'limits.headersTimeout' },
+    effect: '`REQUEST_TIMEOUT`, or the connection is closed',
+  },
+  requestTime: {
+    reason: 'protocol',
+    name: 'time limit for sending a request',
+    size: ({ config }) => seconds(config.limits.requestTimeoutMs),
+    remedy: { option: 'limits.requestTimeout' },
+    effect: '`REQUEST_TIMEOUT`. It does not apply to uploads',
+  },
+  uploadSilence: {
+    reason: 'protocol',
+    name: 'time limit for a pause in an upload',
+    size: () => seconds(FIXED.BLOB_SILENCE_MS_MAX),
+    remedy: 'none',
+    effect: 'The connection is closed',
+  },
 
   connections: {
     reason: 'capacity',
@@ -273,7 +438,7 @@ export const LIMITS = {
     remedy: { option: 'limits.connectionsMax' },
     effect:
       '`ERR max number of clients reached`, `TOO_MANY_CONNECTIONS`, or the connection is closed. See [Clients](#clients)',
-    isCauseOf: ({ text }) => text.includes('this node has no room for more'),
+    isCauseOf: error('TOO_MANY_CONNECTIONS', /no room for more/),
   },
   openFiles: {
     reason: 'capacity',
@@ -281,7 +446,7 @@ export const LIMITS = {
     size: () => 'about seven eighths of `ulimit -n`, for all listeners',
     remedy: 'more files',
     effect: 'The same',
-    isCauseOf: ({ text }) => text.includes('this node has no files for more'),
+    isCauseOf: error('TOO_MANY_CONNECTIONS', /no files for more/),
   },
   connectionHeap: {
     reason: 'capacity',
@@ -289,7 +454,7 @@ export const LIMITS = {
     size: () => `one for each ${bytes(HEAP_BYTES_PER_CONNECTION)}, on each listener`,
     remedy: 'more memory',
     effect: 'The same',
-    isCauseOf: ({ text }) => text.includes('this node has no heap for more'),
+    isCauseOf: error('TOO_MANY_CONNECTIONS', /no heap for more/),
   },
   streams: {
     reason: 'capacity',
@@ -316,6 +481,7 @@ export const LIMITS = {
   },
   unsentEvents: {
     reason: 'capacity',
+    isPassing: true,
     name: 'limit on the events that wait for a subscriber over HTTP',
     size: ({ config }) => count(config.sessions.eventChannelSize),
     remedy: { option: 'sessions.eventChannelSize' },
@@ -323,6 +489,7 @@ export const LIMITS = {
   },
   unsentEventBytes: {
     reason: 'capacity',
+    isPassing: true,
     name: 'size limit for the events that wait for a subscriber over HTTP',
     size: () => bytes(FIXED.SUBSCRIBER_QUEUE_BYTES_MAX),
     remedy: 'none',
@@ -330,6 +497,7 @@ export const LIMITS = {
   },
   allUnsentEvents: {
     reason: 'capacity',
+    isPassing: true,
     name: 'size limit for the events that wait for all its subscribers over HTTP',
     size: () => bytes(FIXED.SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX),
     remedy: 'more nodes',
@@ -337,6 +505,7 @@ export const LIMITS = {
   },
   streamMemory: {
     reason: 'capacity',
+    isPassing: true,
     budget: 'streams',
     name: 'memory limit for keeping track of unsent events',
     size: ({ memory }) => bytes(memory.streams.accountBytesMax),
@@ -345,6 +514,7 @@ export const LIMITS = {
   },
   recentChanges: {
     reason: 'capacity',
+    isPassing: true,
     name: 'limit on the changes that a watch can be behind',
     size: () => `${count(WATCH_RING_REVISIONS_MAX)} writes or ${bytes(WATCH_RING_BYTES_MAX)}`,
     remedy: 'none',
@@ -382,6 +552,46 @@ export const LIMITS = {
     effect: '`OVERLOADED`',
     isCauseOf: error('OVERLOADED', /too many writes/),
   },
+  pendingCacheWrites: {
+    reason: 'capacity',
+    name: 'size limit for the writes that wait for the cache',
+    size: () => bytes(FIXED.CACHE_OPEN_BYTES_MAX),
+    remedy: 'none',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /waiting for the cache/),
+  },
+  pendingReads: {
+    reason: 'capacity',
+    name: 'limit on the reads that wait for the leader',
+    size: () => count(READ_WAITERS_MAX),
+    remedy: 'more nodes',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /reads are already waiting/),
+  },
+  pendingCommands: {
+    reason: 'capacity',
+    name: 'limit on the Redis commands of an API key that wait on a node',
+    size: () => count(FIXED.JOBS_PER_LANE_MAX),
+    remedy: 'more nodes',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /commands of this API key are waiting/),
+  },
+  subscriptionWait: {
+    reason: 'capacity',
+    name: 'time limit for starting a subscription',
+    size: () => seconds(FIXED.SLOT_WAIT_MS_MAX),
+    remedy: 'more nodes',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /subscriptions are starting/),
+  },
+  claimWait: {
+    reason: 'capacity',
+    name: 'time limit for a write that waits for scripts',
+    size: () => seconds(FIXED.CLAIM_WAIT_MS_MAX),
+    remedy: 'none',
+    effect: '`OVERLOADED`',
+    isCauseOf: error('OVERLOADED', /Scripts have kept these keys/),
+  },
   waitingRequests: {
     reason: 'capacity',
     name: 'limit on the large requests and lists that wait for their turn',
@@ -405,7 +615,11 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.requests.accountBytesMax),
     remedy: 'more memory',
     effect: `\`OVERLOADED\`. A Redis command first waits for ${seconds(FIXED.WAITING_MS_MAX)}`,
-    isCauseOf: ({ text }) => /connections use too much memory on this node|for the memory of this node/.test(text),
+    isCauseOf: either(
+      error('OVERLOADED', /connections use too much memory|API keys to be checked/),
+      error('OUTCOME_UNKNOWN', /^The replies are too large for the free memory/),
+      error('', /^ERR the command has too many arguments for the memory/),
+    ),
   },
   waitingMemory: {
     reason: 'capacity',
@@ -421,7 +635,7 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.arriving.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },
     effect: `\`OVERLOADED\`. A Redis connection waits for ${seconds(FIXED.WAITING_MS_MAX)}, and is then closed`,
-    isCauseOf: ({ text }) => /(bodies|commands) are arriving at the same time/.test(text),
+    isCauseOf: either(error('OVERLOADED', /bodies are arriving/), error('', /^ERR too many commands are arriving/)),
   },
   unreadMemory: {
     reason: 'capacity',
@@ -430,7 +644,7 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.unread.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },
     effect: '`OVERLOADED` for a read, and `OUTCOME_UNKNOWN` for a write. A Redis connection is closed',
-    isCauseOf: ({ text }) => text.startsWith('Too many responses are waiting'),
+    isCauseOf: either(error('OVERLOADED', UNREAD), error('OUTCOME_UNKNOWN', UNREAD)),
   },
   cache: {
     reason: 'capacity',
@@ -459,8 +673,7 @@ const OTHER_REASONS: readonly (readonly [(failure: Failure) => boolean, RefusalR
   [error('VALUE_TOO_LARGE'), 'size'],
   [error('OVERLOADED'), 'capacity'],
   [error('', /^NOPERM /), 'permission'],
-  [error('', /^ERR [a-z ]+ takes too long/), 'time'],
-  [error('', /^ERR the rate limit/), 'rate'],
+  [isZeroRate, 'rate'],
 ]
 
 const ALL: readonly Limit[] = Object.values(LIMITS)

@@ -15,7 +15,7 @@ import { LIMITS, bytes, limitOf, otherReasonOf } from './limit-list.ts'
 import type { Failure, Limit, LimitFacts, LimitKey, RefusalReason } from './limit-list.ts'
 import type { LoadHistory } from './request-history.ts'
 
-/** `text` is for refusals without a limit. Those are only problems if `isProblem`, because the others are normal or have their own alerts. */
+/** `text` is for refusals without a limit. Unless `isProblem` says otherwise, only those with a limit are problems. */
 const REASONS = {
   disk: { runbook: 'InsiQuotaReached' },
   memory: { runbook: 'InsiQuotaReached' },
@@ -26,6 +26,7 @@ const REASONS = {
   flush: { text: 'it is protected against flushing', isProblem: true },
   permission: { text: 'the API key lacks a permission' },
   rate: { text: 'they exceed a rate limit' },
+  protocol: { isProblem: false },
   capacity: { text: 'the node is full or overloaded' },
 } as const
 type About = { readonly runbook?: keyof typeof CURES; readonly text?: string; readonly isProblem?: boolean }
@@ -108,8 +109,12 @@ export class Refusals {
     const because = limit === undefined ? text : `it has reached the ${limit.name}`
     const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
-    shown.problem = isProblem ? { text: problem, runbook, cure: hint } : null
-    const fields = { entity: name, reason, limit: size, route, requestId, count: one.count, ...(isProblem && { hint }) }
+    // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
+    const isHarmless =
+      (owner === null && reason !== 'capacity') || (limit?.isPassing === true && nowMs === shown.sinceMs)
+    shown.problem = isProblem && !isHarmless ? { text: problem, runbook, cure: hint } : null
+    const advice = isProblem || limit !== undefined ? { hint } : {}
+    const fields = { entity: name, reason, limit: size, route, requestId, count: one.count, ...advice }
     log[isProblem && reason !== 'rate' ? 'warn' : 'info'](
       fields,
       `requests of a tenant are refused, because ${because}`,

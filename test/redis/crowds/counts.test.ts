@@ -32,9 +32,12 @@ test('a tenant can have maxclients connections, and refusals are counted', async
   const stranger = await small.connect(null)
   await stranger.ended()
   expect(stranger.others).toEqual([new Error('ERR max number of clients reached')])
-  expect(((await late.send('AUTH', key)) as Error).message).toMatch(
-    /max number of clients reached.*"shop".*\(9\).*limits\.connectionsMax/,
-  )
+  // redis-py compares the whole text.
+  expect(await late.send('AUTH', key)).toEqual(new Error('ERR max number of clients reached'))
+  expect(small.http.services.refusals.problems().at(-1)).toMatchObject({
+    text: expect.stringMatching(/of shop .*connections of a listener \(9\)/) as string,
+    cure: expect.stringContaining('limits.connectionsMax') as string,
+  })
   expect(await first.line('INFO')).toMatch(/maxclients:9\r[^]*rejected_connections:2\r/)
   expect(small.http.services.refusals.recent.map(({ tenant }) => tenant)).toEqual(['(unknown)', 'shop'])
 })

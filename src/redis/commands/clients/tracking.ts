@@ -1,4 +1,5 @@
 // The subcommands of CLIENT for caches in clients.
+import { TRACKED_PREFIXES_BYTES_MAX, TRACKED_PREFIXES_MAX } from '../../../contract/limits.ts'
 import { textsOf, word } from '../../protocol/arguments.ts'
 import { clientsOf } from '../../session/all-clients.ts'
 import type { RedisConnection } from '../../session/connection.ts'
@@ -9,8 +10,6 @@ import { acting, served } from '../command.ts'
 import type { Commands } from '../command.ts'
 import { fail, integerOf, lower, oneOf, upper } from '../options.ts'
 
-const PREFIXES_MAX = 256
-const PREFIXES_BYTES_MAX = 4 * 1024
 const OFF_FIRST = 'before disabling tracking for this client, and then re-enabling it with a different mode.'
 
 export const TRACKING_SUBCOMMANDS: Commands = {
@@ -61,8 +60,10 @@ function optionsOf(args: readonly string[], before: TrackingOptions | undefined)
   const prefixes = [
     ...new Set([...(before?.prefixes ?? []), ...(flags.has('bcast') && added.length === 0 ? [''] : added)]),
   ]
-  if (prefixes.length > PREFIXES_MAX || prefixes.join('').length > PREFIXES_BYTES_MAX)
-    fail(`ERR a connection can track at most ${PREFIXES_MAX} prefixes, of ${PREFIXES_BYTES_MAX} bytes together`)
+  if (prefixes.length > TRACKED_PREFIXES_MAX || prefixes.join('').length > TRACKED_PREFIXES_BYTES_MAX)
+    fail(
+      `ERR a connection can track at most ${TRACKED_PREFIXES_MAX} prefixes, of ${TRACKED_PREFIXES_BYTES_MAX} bytes together`,
+    )
   return { flags, prefixes, redirectId }
 }
 

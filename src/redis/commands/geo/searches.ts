@@ -1,4 +1,5 @@
 // The commands that find the members in a circle, a box or a polygon.
+import { POLYGON_CORNERS_MAX } from '../../../contract/limits.ts'
 import { Refusal } from '../../protocol/errors.ts'
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
@@ -19,7 +20,6 @@ import {
 import type { Point } from './grid.ts'
 
 const UNIT_METERS = new Map(Object.entries({ M: 1, KM: 1_000, FT: 0.3048, MI: 1_609.34 }))
-const CORNERS_MAX = 100_000
 /** Checking this many sides of a polygon takes about as long as looking at a member. */
 const SIDES_PER_MEMBER = 16
 const DETAILS = ['WITHDIST', 'WITHHASH', 'WITHCOORD']
@@ -81,9 +81,10 @@ function boxOf(widthText?: string, heightText?: string, unit?: string): Area {
 
 function polygonOf(countText: string, rest: ArrayIterator<string>): Area {
   const count = integerOf(countText, 'ERR invalid number of vertices')
-  const texts = Array.from({ length: Math.min(2 * count, CORNERS_MAX * 2) }, () => rest.next().value)
+  const texts = Array.from({ length: Math.min(2 * count, POLYGON_CORNERS_MAX * 2) }, () => rest.next().value)
   if (count < 3 || texts.includes(undefined)) fail('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices')
-  if (count > CORNERS_MAX) throw new Refusal(`ERR the polygon has too many vertices. The limit is ${CORNERS_MAX}`)
+  if (count > POLYGON_CORNERS_MAX)
+    throw new Refusal(`ERR the polygon has too many vertices. The limit is ${POLYGON_CORNERS_MAX}`)
   const corners = Array.from({ length: count }, (_, at) => pointOf(texts[2 * at], texts[2 * at + 1]))
   return { isBox: false, corners, eastMeters: 0, northMeters: 0, unitMeters: 1 }
 }
