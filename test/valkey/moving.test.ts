@@ -4,6 +4,9 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { readCollections } from '../../src/cli/transfer/collection-reader.ts'
+import type { Source, SourceReply } from '../../src/cli/transfer/collection-reader.ts'
+import { LeftOut } from '../../src/cli/transfer/left-out.ts'
 import { connect } from '../../src/client/client.ts'
 import { freePorts } from '../support/connections/ports.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
@@ -226,6 +229,63 @@ test('a comparison finds a field with another TTL, and a file can have fields th
     ['hash', 'rest'],
     ['b', '2'],
   ])
+})
+
+test.each(['Insi', 'Valkey'])('a small hash in %s is read at one time, with the TTLs of its fields', async (name) => {
+  const client = name === 'Insi' ? await node.connect() : valkey
+  let number = 0
+  const change = () =>
+    client.sendAll(commandsIn(`DEL h; HSETEX h PXAT ${4e12 + (number += 1)} FIELDS 2 same ${number} ${number} x`))
+  const source: Source = {
+    ask: (commands) => change().then(() => client.sendAll(commands as Word[][]) as Promise<SourceReply[]>),
+    leftOut: new LeftOut(),
+  }
+  const found: unknown[][] = []
+  for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))
+    for await (const { rows } of parts) found.push(...rows.map((row) => [...row]))
+
+  const seen = found.find(([field]) => field === 'same')?.[1]
+  const time = String(4e12 + Number(seen))
+  expect(new Set(found)).toEqual(
+    new Set([
+      ['same', seen, time],
+      [seen, 'x', time],
+    ]),
+  )
+})
+
+test.each([
+  ['', 1],
+  ['-hpexpiretime', 1],
+  ['-hpexpiretime +eval_ro', 1],
+  ['-hpexpiretime -httl', 0],
+])('a user with +@read %s can import hashes', async (rules, days) => {
+  await fill(
+    ...commandsIn(
+      `HSETEX h PX ${DAY_MS} FIELDS 1 a 1; ${`ACL SETUSER some reset on >secret ~* +@read +@connection +info ${rules}`.trim()}`,
+    ),
+  )
+  const key = await node.http.createKey()
+  const { code, stderr } = await insic(key, `import ${address.replace('//', '//some:secret@')}`)
+  const [value, [ttlMs]] = (await (await node.connect(key)).sendAll(commandsIn('HGET h a; HPTTL h FIELDS 1 a'))) as [
+    string,
+    number[],
+  ]
+
+  expect([code, value, Math.round(Math.max(0, ttlMs!) / DAY_MS)]).toEqual([0, '1', days])
+  expect(stderr.includes('without their TTLs')).toBe(days === 0)
+})
+
+test('an API key that can only read some keys exports their hashes with the TTLs of fields', async () => {
+  const token = await node.http.createKey()
+  await (await node.connect(token)).line('HSETEX own:h PXAT 4000000000000 FIELDS 1 a 1')
+  const body = { name: 'reader', permissions: ['read'], key_prefixes: ['own:'] }
+  const { key } = (await node.http.call('public', '/db/api/v1/keys/create', { token, body })).json() as { key: string }
+
+  expect(await insic(key, 'export')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('[["a","1","4000000000000"]]'),
+  })
 })
 
 test('the commands of the guide make a copy without the jobs that were finished after the trial', async () => {

@@ -17,7 +17,21 @@ const ORDERED_FIELDS_MAX = 512
 /** What PTTL returns for a missing key, and HPEXPIRETIME for a missing field. */
 const MISSING = -2
 
-const NO_FIELD_TTLS = /^ERR.*(unknown[\w ]* command|unsupported|not available|not supported)/i
+/** How often a small hash is read without a script, if it loses fields before their TTLs are read. */
+const HASH_READS_MAX = 3
+
+/** Returns the fields and values of a small hash, and the times of the fields. Nothing for a larger one. */
+const WHOLE_HASH = `local key = KEYS[1]
+if redis.call('HLEN', key) > ${ORDERED_FIELDS_MAX} then return {} end
+local words, fields = redis.call('HGETALL', key), {}
+for at = 1, #words, 2 do fields[#fields + 1] = words[at] end
+if #fields == 0 then return {} end
+local times = redis.call('HPEXPIRETIME', key, 'FIELDS', #fields, unpack(fields))
+for at, ms in ipairs(times) do times[at] = math.min(ms, ${EXPIRES_AT_MS_MAX}) end
+return {words, times}`
+
+const UNKNOWN = /^ERR.*(unknown[\w ]* command|unsupported|not available|not supported)/i
+const FORBIDDEN = /^NOPERM|^ERR.*(ACL|can't run this command)/
 const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
 
 export type SourceReply = Word | number | null | Error | readonly SourceReply[]
@@ -26,6 +40,7 @@ export interface Source {
   /** Returns a reply or an error for each command. */
   readonly ask: (commands: readonly Row[]) => Promise<readonly SourceReply[]>
   readonly leftOut: LeftOut
+  readonly warn?: (text: string) => void
 }
 
 export interface CollectionKey {
@@ -35,7 +50,7 @@ export interface CollectionKey {
 
 /** The last part has the reply to PTTL, and the time of that request. */
 type ReadPart = Part & { readonly ttlMs?: number; readonly readMs?: number }
-type Page = readonly [Section, readonly Row[]]
+type Page = readonly [section: Section, rows: readonly Row[], hasMore?: boolean]
 type Ask = <Reply extends SourceReply>(...command: Row) => Promise<Reply>
 
 /** Yields the parts of each key, in order. If a key cannot be read to its end, its last part is missing. */
@@ -50,8 +65,8 @@ export async function* readCollections(
     const sized = some.map((one, at) => ({ one, size: typeof sizes[at] === 'number' ? sizes[at] : Infinity }))
     for (const run of runsOf(sized, TOGETHER_BYTES_MAX, ({ one, size }) => Math.max(size, one.key.length, weightMin))) {
       yield* await Promise.all(
-        run.map(async ({ one }) => {
-          const parts = partsOf(source, ask, one)
+        run.map(async ({ one, size }) => {
+          const parts = partsOf(source, ask, one, size)
           return [one, run.length === 1 ? parts : await collected(parts)] as const
         }),
       )
@@ -84,12 +99,17 @@ function pipelined(source: Source): Ask {
   }
 }
 
-async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey): AsyncGenerator<ReadPart, void> {
-  const pages = type === 'stream' ? streamPages(ask, key) : type === 'list' ? listPages(ask, key) : scan(ask, key, type)
+async function* partsOf(
+  source: Source,
+  ask: Ask,
+  { key, type }: CollectionKey,
+  size: number,
+): AsyncGenerator<ReadPart, void> {
+  const pages = pagesOf(source, ask, { key, type }, size)
   let part: Part | undefined
   try {
     for await (const [section, page] of pages) {
-      for (const rows of chunksOf(type === 'hash' ? await withExpiries(source, ask, key, page) : page)) {
+      for (const rows of chunksOf(page)) {
         if (part !== undefined) yield part
         part = { type, number: (part?.number ?? -1) + 1, isLast: false, section, rows }
       }
@@ -104,25 +124,82 @@ async function* partsOf(source: Source, ask: Ask, { key, type }: CollectionKey):
   }
 }
 
-const withoutFieldTtls = new WeakSet<Source>()
+function pagesOf(source: Source, ask: Ask, { key, type }: CollectionKey, size: number): AsyncGenerator<Page, void> {
+  if (type === 'hash') return hashPages(source, ask, key, size)
+  return type === 'stream' ? streamPages(ask, key) : type === 'list' ? listPages(ask, key) : scan(ask, key, type)
+}
 
-/** Adds its time to each field that has a TTL, and leaves out those that have just expired. */
-async function withExpiries(source: Source, ask: Ask, key: Buffer, page: readonly Row[]): Promise<readonly Row[]> {
-  if (withoutFieldTtls.has(source)) return page
-  const all: Row[] = []
-  for (const rows of runsOf(page, PAGE_BYTES / 4, (row) => sizeOf(row.slice(0, 1)))) {
-    const fields = rows.map(([field = '']) => field)
-    const times = await ask<number[]>('HPEXPIRETIME', key, 'FIELDS', String(fields.length), ...fields).catch(
-      (error: unknown) => {
-        if (!matches(error, NO_FIELD_TTLS)) throw error
-        withoutFieldTtls.add(source)
-        return []
-      },
-    )
-    for (const [at, row] of rows.entries()) {
-      const ms = times[at] ?? -1
-      if (ms !== MISSING) all.push(ms < 0 ? row : [...row, String(Math.min(ms, EXPIRES_AT_MS_MAX))])
+/** The commands that each source does not know, or does not allow. */
+const refusals = new WeakMap<Source, Map<Word, 'unknown' | 'forbidden'>>()
+
+/** Undefined if the source refuses the command. */
+async function askIfPossible<Reply extends SourceReply>(
+  source: Source,
+  ask: Ask,
+  name: string,
+  ...args: Row
+): Promise<Reply | undefined> {
+  const refused = refusals.get(source) ?? new Map<Word, 'unknown' | 'forbidden'>()
+  refusals.set(source, refused)
+  if (refused.has(name)) return undefined
+  return ask<Reply>(name, ...args).catch((error: unknown) => {
+    if (!matches(error, UNKNOWN) && !matches(error, FORBIDDEN)) throw error
+    if (name === 'HTTL' && !refused.has(name))
+      source.warn?.('This user may not run HPEXPIRETIME, so fields of hashes are copied without their TTLs.')
+    refused.set(name, matches(error, UNKNOWN) ? 'unknown' : 'forbidden')
+    return undefined
+  })
+}
+
+/** A small hash is read at one point in time. Only a script can include the TTLs of its fields in that. */
+async function* hashPages(source: Source, ask: Ask, key: Buffer, size: number): AsyncGenerator<Page, void> {
+  const reading =
+    size > TOGETHER_BYTES_MAX
+      ? undefined
+      : askIfPossible<[Word[], number[]] | []>(source, ask, 'EVAL_RO', WHOLE_HASH, '1', key)
+  // If an error is not only about scripts, the other commands get it too.
+  const [words, wholeTimes = []] = (await reading?.catch(() => undefined)) ?? []
+  if (words !== undefined)
+    return yield [
+      'members',
+      withTimes(
+        runsOf(words, 2, () => 1),
+        wholeTimes,
+      ),
+    ]
+  let [isFirstPage, hasTtls] = [true, false]
+  reads: for (let count = 1; ; count += 1) {
+    for await (const [section, rows, hasMore] of scan(ask, key, 'hash')) {
+      const times = await timesOf(source, ask, key, rows)
+      hasTtls ||= times.some((ms) => ms >= 0)
+      const isWhole = isFirstPage && hasMore === false
+      // A field that is gone may have expired, or may belong to this state of the hash.
+      if (isWhole && times.includes(MISSING) && count < HASH_READS_MAX) continue reads
+      isFirstPage &&= rows.length === 0
+      yield [section, isWhole && !hasTtls ? rows : withTimes(rows, times)]
     }
+    return
+  }
+}
+
+/** Adds its time to each field that has a TTL, and leaves out those that are gone. */
+const withTimes = (rows: readonly Row[], times: readonly number[]): Row[] =>
+  rows.flatMap((row, at) => {
+    const ms = times[at] ?? -1
+    return ms === MISSING ? [] : [ms < 0 ? row : [...row, String(Math.min(ms, EXPIRES_AT_MS_MAX))]]
+  })
+
+/** When the fields expire. A user who may only run HTTL gets times that can be off by a second. */
+async function timesOf(source: Source, ask: Ask, key: Buffer, page: readonly Row[]): Promise<number[]> {
+  const all: number[] = []
+  for (const rows of runsOf(page, PAGE_BYTES / 4, (row) => sizeOf(row.slice(0, 1)))) {
+    const args = [key, 'FIELDS', String(rows.length), ...rows.map(([field = '']) => field)]
+    let times = await askIfPossible<number[]>(source, ask, 'HPEXPIRETIME', ...args)
+    if (refusals.get(source)?.get('HPEXPIRETIME') === 'forbidden') {
+      const seconds = await askIfPossible<number[]>(source, ask, 'HTTL', ...args)
+      times = seconds?.map((one) => (one < 0 ? one : Date.now() + 1_000 * one))
+    }
+    for (const ms of times ?? []) all.push(ms)
   }
   return all
 }
@@ -140,7 +217,7 @@ async function* paged(
     })
     if (page === undefined) count = Math.ceil(count / 16)
     else {
-      yield [section, page.rows]
+      yield [section, page.rows, page.hasMore]
       if (!page.hasMore) return
       const size = page.rows.reduce((sum, row) => sum + sizeOf(row), 1)
       count = Math.max(1, Math.min(4 * count, PAGE_ROWS_MAX, Math.floor((PAGE_BYTES * page.rows.length) / size)))

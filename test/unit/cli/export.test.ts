@@ -129,7 +129,11 @@ test('a download to a pipe or a device leaves Ctrl-C to the system, because it c
 
 test('a failed read of the TTLs of hash fields is not taken for a server without them', async () => {
   const rowsAfter = async (message: string) => {
-    const replies: Record<string, SourceReply> = { HSCAN: ['0', ['a', '1']], HPEXPIRETIME: new Error(message) }
+    const replies: Record<string, SourceReply> = {
+      HSCAN: ['0', ['a', '1']],
+      HPEXPIRETIME: new Error(message),
+      EVAL_RO: new Error(message),
+    }
     const source: Source = {
       ask: async (commands) => commands.map(([name]) => replies[String(name)] ?? -1),
       leftOut: new LeftOut(),
@@ -140,4 +144,17 @@ test('a failed read of the TTLs of hash fields is not taken for a server without
   }
   expect(await rowsAfter("ERR unknown command 'HPEXPIRETIME'")).toEqual([['a', '1']])
   await expect(rowsAfter(UNKNOWN_OUTCOME_REPLY)).rejects.toThrow(UNKNOWN_OUTCOME_REPLY)
+})
+
+test('without scripts, a small hash that keeps losing fields is still copied as it was at one time', async () => {
+  const replies: Record<string, SourceReply> = { HSCAN: ['0', ['a', '1', 'b', '2']], HPEXPIRETIME: [-2, -1], PTTL: -1 }
+  const source: Source = {
+    ask: async (commands) => commands.map(([name]) => replies[String(name)] ?? new Error('NOPERM')),
+    leftOut: new LeftOut(),
+  }
+  const found: unknown[] = []
+  for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))
+    for await (const { rows } of parts) found.push(...rows.flat())
+
+  expect(found).toEqual(['a', '1', 'b', '2'])
 })
