@@ -25,6 +25,8 @@ import type { LoadedState } from './loaded-state.ts'
 /** Number of records read at a time. Other requests are processed between steps. */
 const STEP_COUNT_MAX = 1000
 const STEP_SIZE_BYTES_MAX = 1024 * 1024
+/** For records whose size is not known before. */
+const LOOKUPS_PER_STEP = 32
 /** More records than this are read in another thread. For fewer, switching threads would take longer than reading them. */
 const BRIEF_COUNT_MAX = 200
 
@@ -124,16 +126,27 @@ export function countLiveKeys(state: LoadedState, keySet: KeySet, nowMs: number)
   return eachLiveKey(state, { ...keySet, offset: Number.POSITIVE_INFINITY, limit: 0 }, nowMs, () => false)
 }
 
-/** How many keys of a database have a TTL, and their sum. */
-export async function readTtls({ store }: LoadedState, { number, space }: Database, entityId: EntityId, nowMs: number) {
+/** How many keys of a database have a TTL of their own, and their sum. */
+export async function readTtls(
+  { store }: LoadedState,
+  { number, space }: Database,
+  entityId: EntityId,
+  nowMs: number,
+  hasFieldTtls: boolean,
+) {
   const ttls = { count: 0, sumMs: 0 }
-  for await (const entries of batchesFrom(store.scan({ ...entityRange(PREFIXES.expiry, entityId), keysOnly: true }))) {
+  const markers = store.scan({ ...entityRange(PREFIXES.expiry, entityId), keysOnly: true })
+  for await (const entries of batchesFrom(markers, hasFieldTtls ? LOOKUPS_PER_STEP : STEP_COUNT_MAX)) {
     for (const { expiresAtMs, storeKey } of entries.map(({ key }) => parseExpiryKey(key))) {
       const isInside =
         storeKey[0] === prefixOf(space) && databaseOfKey(space, storeKey.subarray(DATA_KEY_OFFSET)).number === number
       if (!isInside || isPage(storeKey) || isExpired(expiresAtMs, nowMs)) continue
+      // The index also has the hashes that end with their last field.
+      const bytes = hasFieldTtls ? store.get(storeKey) : undefined
+      const ownMs = bytes === undefined ? expiresAtMs : ownExpiryOf(decodeRecord(storeKey, bytes))
+      if (ownMs === 0) continue
       ttls.count += 1
-      ttls.sumMs += expiresAtMs - nowMs
+      ttls.sumMs += ownMs - nowMs
     }
   }
   return ttls

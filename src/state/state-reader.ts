@@ -332,7 +332,9 @@ export class StateReader {
 
   ttls(database: Database, entityId: EntityId, nowMs: number): ReturnType<typeof readTtls> {
     const { space } = database
-    return this.#readerOf(space).#readWhole({ space, entityId }, (state) => readTtls(state, database, entityId, nowMs))
+    return this.#readerOf(space).#readWhole({ space, entityId }, (state) =>
+      readTtls(state, database, entityId, nowMs, this.hasFieldTtls),
+    )
   }
 
   /** See readSizes(). Only valid while nothing changes these keys. */

@@ -1,15 +1,24 @@
 // Removes the expired fields of hashes. Only the executor can change trees, so the leader sends it a job for each hash that the state's index
 // names. Each entity has its own pace, so that one with a backlog or a lock delays no other.
 import type { Timer } from '../../base/clock.ts'
+import { asError } from '../../base/errors.ts'
+import { latin1Of } from '../../base/latin1.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { EXPIRY_POLL_INTERVAL_MS } from '../../contract/limits.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { DueHash, StateReader } from '../../state/state-reader.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
+import { isUnavailable } from '../protocol/errors.ts'
+import { UNWANTED } from './formats.ts'
 import type { JobSender } from './job-sender.ts'
 
 const HASHES_AT_ONCE_MAX = 128
+/** A hash whose job has failed, for example because it has lost a page, waits twice as long each time. */
+const [PAUSE_MS_FIRST, PAUSE_MS_MAX] = [1_000, 600_000]
+const PAUSED_BYTES_MAX = 4 * 1024 * 1024
+const PAUSE_BYTES = 128
 const NO_BYTES = Buffer.alloc(0)
 /** The reply to a job that has removed fields. */
 const SOME = /^:[1-9]/
@@ -22,6 +31,11 @@ export class FieldSweeper {
   readonly #timer: Timer
   /** The entities that are being swept, in the replicated state and in the cache in memory. */
   readonly #busy = { state: new Set<EntityId>(), cache: new Set<EntityId>() }
+  /** By the marker of the hash. */
+  readonly #pauses = new RecentMap<string, { readonly ms: number; readonly untilMs: number }>(
+    PAUSED_BYTES_MAX,
+    ({ length }) => PAUSE_BYTES + length,
+  )
   #isStopped = false
 
   constructor(deps: SweeperDeps, jobs: JobSender) {
@@ -71,7 +85,11 @@ export class FieldSweeper {
     }
   }
 
-  async #removeSome(entityId: EntityId, { key, space }: DueHash): Promise<boolean> {
+  async #removeSome(entityId: EntityId, { key, marker, space }: DueHash): Promise<boolean> {
+    const { clock } = this.#deps
+    const id = latin1Of(marker)
+    const pause = this.#pauses.get(id)
+    if (pause !== undefined && clock.monotonicMs() < pause.untilMs) return false
     const caller: Caller = {
       kind: 'root',
       entityId,
@@ -85,7 +103,13 @@ export class FieldSweeper {
     const job = { grants: [], version: 2, number: databaseOfKey(space, key).number, watched: [], commands }
     const outcome = await this.#jobs
       .run({ caller, job, hints: [{ space, key }], connectionId: 0, isWanted: this.#isWanted })
-      .catch(() => null)
-    return SOME.test(String(outcome?.replies?.[0]))
+      .catch(asError)
+    const reply = outcome instanceof Error ? '' : String(outcome.replies?.[0])
+    if (reply.startsWith(':')) this.#pauses.delete(id)
+    else if (outcome !== UNWANTED && !isUnavailable(outcome)) {
+      const ms = pause === undefined ? PAUSE_MS_FIRST : Math.min(2 * pause.ms, PAUSE_MS_MAX)
+      this.#pauses.set(id, { ms, untilMs: clock.monotonicMs() + ms })
+    }
+    return SOME.test(reply)
   }
 }

@@ -1,4 +1,5 @@
 // What happens when the fields of a hash expire. test/valkey compares the replies and events of the commands.
+import { valueLost } from '../../../src/state/apply/records.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -119,6 +120,12 @@ describe.each([
     expect(await run('HINCRBY h a 1; HSETNX h b 1; HSETEX h KEEPTTL FIELDS 1 c 1')).toEqual([1, 1, 1])
     expect(await client.line('HTTL h FIELDS 4 a b c d')).toEqual([-1, -1, -1, -2])
     expect((await run('MULTI; HDEL h a b c live; EXISTS h; EXEC')).at(-1)).toEqual([4, 0])
+  })
+
+  test('INFO only counts the TTLs of keys', async () => {
+    await run('HSETEX h EX 1000 FIELDS 1 a 1; COPY h own; EXPIRE own 9000; SET text 1 EX 9000')
+
+    expect(await client.line('INFO keyspace')).toMatch(/keys=3,expires=2,avg_ttl=(8\d|90)\d{5}\b/)
   })
 
   test('a write removes more expired fields than it adds', async () => {
@@ -242,4 +249,27 @@ test('the removal of small fields between large ones does not become a large com
   const dueIds = () => node.http.state.reader.entitiesWithExpiredFields(steering.clock.nowMs())
   await eventually('none is due', () => !dueIds().includes(entityId) || undefined)
   expect([largeCount, await client.line('HLEN h')]).toEqual([0, 72])
+})
+
+test('a hash whose fields cannot be removed is tried less and less often', async () => {
+  await run('HSETEX h EX 1000 FIELDS 1 a 1; HSET h kept 1')
+  const { reader } = node.http.state
+  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  let [lookCount, jobCount] = [0, 0]
+  reader.entitiesWithExpiredFields = () => ((lookCount += 1), [entityId])
+  steering.afterBatch = () => ((jobCount += 1), Promise.reject(valueLost(Buffer.from('h'))))
+  steering.clock.isFrozen = true
+  try {
+    steering.clock.skip(HOUR_MS)
+    await eventually('it has failed', () => jobCount || undefined)
+    lookCount = 0
+    await eventually('the node has looked again', () => lookCount > 2 || undefined)
+    expect(jobCount).toBe(1)
+  } finally {
+    steering.afterBatch = () => {}
+    steering.clock.isFrozen = false
+  }
+  steering.clock.skip(HOUR_MS)
+  const due = () => reader.dueHashes({ entityId, after: null, limit: 1 }, steering.clock.nowMs())
+  await eventually('it is removed', async () => (await due()).length === 0 || undefined)
 })
