@@ -3,7 +3,7 @@ import { Parcels } from '../peers/parcels.ts'
 import type { RedisDeps } from './cluster/deps.ts'
 import { ClusterQuestions } from './cluster/questions.ts'
 import { ABOUT_SENTINEL, SentinelRoles } from './cluster/sentinel-roles.ts'
-import { Stalls } from './cluster/stalls.ts'
+import { ABOUT_SENTINEL_CLIENT, Stalls } from './cluster/stalls.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { FieldSweeper } from './executor/field-sweeper.ts'
 import type { Engine } from './executor/formats.ts'
@@ -22,7 +22,6 @@ const [ID_RANGE_COUNT, IDS_PER_RANGE] = [9e6, 1e9]
 export interface RedisService {
   readonly questions: ClusterQuestions
   readonly jobs: JobSender
-  readonly stalls: Stalls
   close(): void
 }
 
@@ -37,12 +36,10 @@ export function createRedisService(
   }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
-  const stalls = new Stalls(deps.clock, () => deps.replicator.channel.memberCount > 1)
-  const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, stalls, parcels: new Parcels(deps) })
+  const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, parcels: new Parcels(deps) })
   const sweeper = new FieldSweeper(deps, jobs)
   return {
     questions,
-    stalls,
     jobs,
     close: () => {
       sweeper.stop()
@@ -52,13 +49,13 @@ export function createRedisService(
 }
 
 /** For the connections of the listener, and for those of HTTP requests. */
-export function connectionDepsOf(deps: RedisDeps, { jobs, questions, stalls }: RedisService): ConnectionDeps {
+export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisService): ConnectionDeps {
   let lastId = (1 + deps.random.int(ID_RANGE_COUNT)) * IDS_PER_RANGE
   const all: ConnectionDeps = {
     ...deps,
     questions,
     sentinel: new SentinelRoles(deps, questions),
-    stalls,
+    stalls: new Stalls(deps, questions),
     dispatcherOf: (connection) => new Dispatcher(connection, jobs),
     tenants: new Tenants(),
     backlogs: new Backlogs(deps.services.memory),
@@ -66,7 +63,9 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions, stalls }: R
     nextId: () => (lastId += 1),
   }
   questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
-  questions.answerAboutClients = (question) =>
-    question.about === ABOUT_SENTINEL ? all.sentinel.answer(question.details) : answerHere(all, question)
+  questions.answerAboutClients = (question) => {
+    if (question.about === ABOUT_SENTINEL_CLIENT) return all.stalls.onTold(question)
+    return question.about === ABOUT_SENTINEL ? all.sentinel.answer(question.details) : answerHere(all, question)
+  }
   return all
 }

@@ -1,16 +1,15 @@
 // A job that has only read leaves no receipt, so a later attempt may write. The answer of the earlier one must not count then.
-import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
-import type { Stalls } from '../../src/redis/cluster/stalls.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
 import type { ExecutorDeps } from '../../src/redis/executor/executor.ts'
 import type { JobsRequest } from '../../src/redis/executor/pending-request.ts'
 import { THRESHOLDS } from '../../src/redis/executor/ceiling.ts'
-import { EMPTY_OUTCOME, outcomeFormat } from '../../src/redis/executor/formats.ts'
+import { EMPTY_OUTCOME, UNWANTED, outcomeFormat } from '../../src/redis/executor/formats.ts'
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { JobSender } from '../../src/redis/executor/job-sender.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
+import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -55,13 +54,42 @@ function depsWith(changes: object) {
 }
 
 /** Sends the job from a follower. The test answers its attempts. */
-function send(submitted = LOCK, hasStalled = false) {
+function send(all = [LOCK], isLeaderUpgraded: true | null = true) {
   const attempts: { request: JobsRequest; answer: (response: ServiceResponseTo<'jobs'> | null) => void }[] = []
   const ask = (_address: string, request: JobsRequest) => new Promise((answer) => attempts.push({ request, answer }))
-  const { deps, replicator } = depsWith({ leadsSinceMs: null, leaderAddress: 'leader', ask })
+  const { deps, replicator } = depsWith({
+    leadsSinceMs: null,
+    leaderAddress: 'leader',
+    leaderCommandVersion: COMMAND_VERSION - 1,
+    ask,
+  })
   const attempt = (at: number) => eventually(`attempt ${at} is sent`, () => attempts[at])
-  const stalls = { endedWithin: () => hasStalled } as unknown as Stalls
-  return { outcome: new JobSender({ ...deps, stalls }).run(submitted), attempt, replicator }
+  const questions = { ask: async () => isLeaderUpgraded } as unknown as ExecutorDeps['questions']
+  const sender = new JobSender({ ...deps, questions })
+  const outcomes = all.map((one) => sender.run(one))
+  const replies = Promise.all(
+    outcomes.map((one) =>
+      one.then(
+        (outcome) => String(outcome.replies),
+        (error: unknown) => error,
+      ),
+    ),
+  )
+  return { outcome: outcomes[0], replies, attempt, replicator }
+}
+
+const jobOf = (...lines: string[]): Submitted => ({
+  ...LOCK,
+  job: {
+    ...LOCK.job,
+    commands: lines.map((line) => ({ args: line.split(' ').map((one) => Buffer.from(one)), text: null })),
+  },
+})
+
+async function runOnLeader(request: JobsRequest): Promise<ServiceResponseTo<'jobs'>> {
+  const answer = await new Executor(depsWith({}).deps).run(request)
+  if (answer === 'forgotten') throw new Error(answer)
+  return { type: 'jobs', ...answer, errorCode: '' }
 }
 
 test('a late answer of an earlier attempt does not count after a later one was sent', async () => {
@@ -76,15 +104,44 @@ test('a late answer of an earlier attempt does not count after a later one was s
   await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
 })
 
-test('a node that was frozen does not repeat the job of a client that has left', async () => {
-  let isWanted = true
-  const { attempt, outcome, replicator } = send({ ...LOCK, isWanted: () => isWanted }, true)
-  await attempt(0)
-  isWanted = false
-  replicator.channel.leadershipEpoch += 1
+test.each([false, true])(
+  'only the job of a client that has moved is not repeated (the first attempt has run: %s)',
+  async (hasRun) => {
+    const client = await node.connect(ROOT_KEY)
+    await client.line('DEL moved stays')
+    let hasMoved = false
+    const { attempt, replicator, replies } = send([
+      { ...jobOf('INCR moved'), hasMoved: () => hasMoved },
+      jobOf('INCR stays'),
+    ])
+    const first = await attempt(0)
+    if (hasRun) await runOnLeader(first.request)
+    hasMoved = true
+    replicator.channel.leadershipEpoch += 1
+    const second = await attempt(1)
+    second.answer(await runOnLeader(second.request))
 
-  await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-})
+    expect(await replies).toEqual([hasRun ? ':1\r\n' : UNWANTED, ':1\r\n'])
+    expect(await client.line('MGET moved stays')).toEqual([hasRun ? '1' : null, '1'])
+  },
+)
+
+test.each(['HGETDEL h FIELDS 1 a', 'HPERSIST h FIELDS 1 a', 'HTTL h FIELDS 1 a', 'MSETEX 1 a 1', 'LCS a b'])(
+  'a transaction with %s is refused as a whole if the leader is 0.2.0, but not if it only keeps its formats',
+  async (line) => {
+    const client = await node.connect(ROOT_KEY)
+    await client.line('DEL rest')
+    for (const isUpgraded of [null, true] as const) {
+      const { attempt, replies } = send([jobOf('INCR rest', line), jobOf('SET other 1')], isUpgraded)
+      const { answer, request } = await attempt(0)
+      answer(await runOnLeader(request))
+
+      const refused = { message: expect.stringMatching(/^EXECABORT .*upgraded/) }
+      expect(await replies).toMatchObject([isUpgraded ? expect.stringMatching(/^:1/) : refused, '+OK\r\n'])
+      expect(await client.line('GET rest')).toBe(isUpgraded ? '1' : null)
+    }
+  },
+)
 
 test('a leader repeats its answer only in the same term', async () => {
   const client = await node.connect(ROOT_KEY)
@@ -104,21 +161,4 @@ test('a leader repeats its answer only in the same term', async () => {
   leader.replicator.term = 3
   await expect(replyOf(executor, 1, true)).rejects.toMatchObject({ code: 'NO_LEADER' })
   expect(await replyOf(executor, 3, true)).toBe('+OK\r\n')
-})
-
-test('a node without peers runs the commands of a client that has left while it was frozen', async () => {
-  let frozenMs = 0
-  const alone = await RedisNode.start({
-    clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + frozenMs },
-  })
-  try {
-    const client = await alone.connect()
-    frozenMs = 4_000
-    const reply = client.line('RPUSH jobs last')
-    client.socket.end()
-
-    expect(await reply).toBe(1)
-  } finally {
-    await alone.stop()
-  }
 })

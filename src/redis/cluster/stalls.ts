@@ -1,34 +1,85 @@
-// Notices that this process was frozen. Its clients may have written on other nodes since, which their old commands must not undo.
-import type { Clock } from '../../base/clock.ts'
+// Notices that this process was frozen. Its Sentinel clients may have written on other nodes since, which their old commands must not undo.
+// A socket does not tell a client that has moved from one that needs no replies, so the nodes tell each other who uses Sentinel.
+import { RecentMap } from '../../base/recent-map.ts'
+import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import { anything } from '../../contract/shape.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { RedisDeps } from './deps.ts'
+import type { ClientsQuestion, ClusterQuestions } from './questions.ts'
 
-/** Longer than the time between two ticks, and shorter than the other nodes wait before they announce a switch. */
-const STALL_MS = 3_000
+/** Earlier releases ignore this. */
+export const ABOUT_SENTINEL_CLIENT = 'sentinelClient'
+
+/** The other nodes wait at least this long before they announce a switch. */
+const STALL_MS = WAITING_MS_MAX
 /** The time to read from each socket whether its client has left. */
 export const AFTER_STALL_MS = 250
+const CLIENTS_MAX = 40_000
+/** A node may have missed the message, or restarted. */
+const TELL_AGAIN_MS = 10_000
+
+interface Client {
+  readonly address: string
+  readonly library: { readonly name: string }
+  readonly owner: { readonly entityId: EntityId } | null
+  readonly startedMs: number
+}
+
+/** The same for a program's connections to a sentinel and to its master. Frameworks add their own names to that of the library. */
+const programOf = ({ address, library, owner }: Client): string =>
+  `${owner?.entityId} ${address} ${/^[a-z]{0,16}/i.exec(library.name)?.[0]}`
+
+type StallDeps = Pick<RedisDeps, 'clock' | 'replicator'>
 
 export class Stalls {
-  readonly #clock: Clock
-  readonly #hasPeers: () => boolean
+  readonly #deps: StallDeps
+  readonly #questions: ClusterQuestions
+  readonly #sentinelPrograms = new RecentMap<string, true>(CLIENTS_MAX)
+  readonly #toldAtMs = new RecentMap<string, number>(CLIENTS_MAX)
   /** Infinity on a node without a listener. */
   #tickMs = Number.POSITIVE_INFINITY
   #endedMs = Number.NEGATIVE_INFINITY
 
-  /** Without peers, clients have nowhere else to write, so stalls do not count. */
-  constructor(clock: Clock, hasPeers: () => boolean) {
-    this.#clock = clock
-    this.#hasPeers = hasPeers
+  constructor(deps: StallDeps, questions: ClusterQuestions) {
+    this.#deps = deps
+    this.#questions = questions
   }
 
   /** Call this once a second. */
   tick(): void {
-    this.endedWithin(0)
-    this.#tickMs = this.#clock.monotonicMs()
+    this.#tickMs = this.#look()
   }
 
-  /** After a stall, sockets can be read before timers fire, so this does not wait for a tick. */
-  endedWithin(lastMs: number): boolean {
-    const nowMs = this.#clock.monotonicMs()
-    if (nowMs - this.#tickMs > STALL_MS && this.#hasPeers()) this.#endedMs = this.#tickMs = nowMs
-    return nowMs - this.#endedMs <= lastMs
+  /** Call this when a Sentinel client learns which node is its master. */
+  onSentTo(client: Client, nodeId: string): void {
+    const { clock, replicator } = this.#deps
+    const [program, nowMs] = [programOf(client), clock.monotonicMs()]
+    this.#sentinelPrograms.set(program, true)
+    if (nowMs - (this.#toldAtMs.get(`${nodeId} ${program}`) ?? -Infinity) < TELL_AGAIN_MS) return
+    this.#toldAtMs.set(`${nodeId} ${program}`, nowMs)
+    const question = { about: ABOUT_SENTINEL_CLIENT, entityId: 0, details: { program } }
+    for (const address of replicator.channel.otherAddresses()) void this.#questions.ask(address, question, anything)
+  }
+
+  onTold({ details }: ClientsQuestion): null {
+    if ('program' in details) this.#sentinelPrograms.set(String(details.program), true)
+    return null
+  }
+
+  /** Whether it is a Sentinel client that was connected before a stall, which has ended within the last `lastMs`. */
+  mayHaveMoved(client: Client, lastMs: number): boolean {
+    return (
+      this.#look() - this.#endedMs <= lastMs &&
+      client.startedMs < this.#endedMs - STALL_MS / 2 &&
+      this.#deps.replicator.channel.memberCount > 1 &&
+      this.#sentinelPrograms.get(programOf(client)) === true
+    )
+  }
+
+  /** Returns the time. After a stall, sockets can be read before timers fire, so a tick would notice it too late. */
+  #look(): number {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs - this.#tickMs > STALL_MS) this.#endedMs = this.#tickMs = nowMs
+    return nowMs
   }
 }

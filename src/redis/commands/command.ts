@@ -34,7 +34,9 @@ type Flag =
   | 'for-workers'
   /** It reads keys that it does not name. */
   | 'finds-keys'
-  /** Releases before 0.3.0 do not know it. */
+  /** Earlier releases do not know it. */
+  | 'since-0.3.0'
+  /** The same, and they could not read what it stores. */
   | 'sets-field-ttls'
 
 /** What a client waits for if the reply to its command is null. */
@@ -95,6 +97,7 @@ export interface TableEntry extends Command {
 }
 
 export const FOR_WORKERS: More = { flags: ['for-workers'] }
+export const SINCE_0_3_0: More = { flags: ['since-0.3.0'] }
 
 export const planned = (arity: number, access: AccessName | null, plan: Plan, more?: More): Command => ({
   arity,

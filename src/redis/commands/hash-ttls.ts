@@ -3,7 +3,7 @@ import { isTimeOption, requestedExpiry } from '../protocol/arguments.ts'
 import type { TimeOption } from '../protocol/arguments.ts'
 import { SYNTAX_ERROR } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
-import { command } from './command.ts'
+import { SINCE_0_3_0, command } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
 import { Hash } from './hash.ts'
 import { expireConditionsOf } from './keys.ts'
@@ -26,26 +26,36 @@ export const HASH_TTL_COMMANDS: Commands = {
   HPEXPIRE: expireCommand('HPEXPIRE', 'PX'),
   HEXPIREAT: expireCommand('HEXPIREAT', 'EXAT'),
   HPEXPIREAT: expireCommand('HPEXPIREAT', 'PXAT'),
-  HPERSIST: command(-5, 'expire', (call, [key, ...texts]) => {
-    const fields = fieldsOf(texts)
-    replyIntegers(call, persist(call, new Hash(call, key), key, fields))
-  }),
+  HPERSIST: command(
+    -5,
+    'expire',
+    (call, [key, ...texts]) => {
+      const fields = fieldsOf(texts)
+      replyIntegers(call, persist(call, new Hash(call, key), key, fields))
+    },
+    SINCE_0_3_0,
+  ),
   HTTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND)),
   HPTTL: timeOf((atMs, nowMs) => atMs - nowMs),
   HEXPIRETIME: timeOf((atMs) => Math.round(atMs / MS_PER_SECOND)),
   HPEXPIRETIME: timeOf((atMs) => atMs),
   HSETEX: command(-6, 'set', setWithTtl, SETS_TTLS),
   HGETEX: command(-5, 'cas', getWithTtl, SETS_TTLS),
-  HGETDEL: command(-5, 'getdel', (call, [key, ...texts]) => {
-    const [fields, hash] = [fieldsOf(texts), new Hash(call, key)]
-    let count = 0
-    call.out.array(fields.length)
-    for (const field of fields) {
-      call.text(hash.get(field))
-      count += hash.delete([field])
-    }
-    call.notify('hdel', key, count)
-  }),
+  HGETDEL: command(
+    -5,
+    'getdel',
+    (call, [key, ...texts]) => {
+      const [fields, hash] = [fieldsOf(texts), new Hash(call, key)]
+      let count = 0
+      call.out.array(fields.length)
+      for (const field of fields) {
+        call.text(hash.get(field))
+        count += hash.delete([field])
+      }
+      call.notify('hdel', key, count)
+    },
+    SINCE_0_3_0,
+  ),
 }
 
 /** Returns what follows the number of fields. Each has `width` arguments. Like Valkey, it accepts any word instead of FIELDS. */
@@ -72,15 +82,20 @@ function replyIntegers({ out }: Call, integers: readonly number[]): void {
 }
 
 function timeOf(convert: (atMs: number, nowMs: number) => number): Command {
-  return command(-5, 'get', (call, [key, ...texts]) => {
-    const [fields, hash] = [fieldsOf(texts, 1, SYNTAX_ERROR), new Hash(call, key)]
-    const replyFor = (field: string): number => {
-      if (hash.get(field) === undefined) return MISSING
-      const atMs = hash.expiryOf(field)
-      return atMs === 0 ? PERMANENT : convert(atMs, Math.floor(call.nowMs))
-    }
-    replyIntegers(call, fields.map(replyFor))
-  })
+  return command(
+    -5,
+    'get',
+    (call, [key, ...texts]) => {
+      const [fields, hash] = [fieldsOf(texts, 1, SYNTAX_ERROR), new Hash(call, key)]
+      const replyFor = (field: string): number => {
+        if (hash.get(field) === undefined) return MISSING
+        const atMs = hash.expiryOf(field)
+        return atMs === 0 ? PERMANENT : convert(atMs, Math.floor(call.nowMs))
+      }
+      replyIntegers(call, fields.map(replyFor))
+    },
+    SINCE_0_3_0,
+  )
 }
 
 function persist(call: Call, hash: Hash, key: string | undefined, fields: readonly string[]): number[] {

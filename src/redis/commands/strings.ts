@@ -48,7 +48,10 @@ export const STRING_COMMANDS: Commands = {
   PSETEX: planned(4, 'set', (args, context) => setFor('PX', args, context)),
   MSET: planned(-3, 'set', planSetAll, { keys: [1, -1, 2] }),
   MSETNX: command(-3, 'set', setAllIfNew, { keys: [1, -1, 2] }),
-  MSETEX: command(-4, 'set', setAllFor, { moreKeys: (args) => countedPairsOf(args).map(([key]) => key) }),
+  MSETEX: command(-4, 'set', setAllFor, {
+    flags: ['since-0.3.0'],
+    moreKeys: (args) => countedPairsOf(args).map(([key]) => key),
+  }),
   LCS,
   GETSET: planned(3, 'cas', (args, context) => planSet([...args, Buffer.from('GET')], context)),
   GETDEL: planned(2, 'getdel', ([, key], context) => returning(key, context, { change: { type: 'delete' } })),

@@ -54,7 +54,8 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
   const isWanted = (): boolean => !connection.isClosed
   const onSent = connection.tracker?.ownWrites?.expect
-  return { caller, connectionId: connection.id, checkClient: connection.closeIfAbandoned, isWanted, onSent, hints, job }
+  const { closeIfAbandoned: checkClient, hasMoved, id: connectionId } = connection
+  return { caller, connectionId, checkClient, hasMoved, isWanted, onSent, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {

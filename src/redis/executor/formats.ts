@@ -100,6 +100,8 @@ export interface Submitted {
   readonly connectionId: number
   /** Closes the connection if its client has left. Call this after a long wait. */
   readonly checkClient?: () => void
+  /** Its client may have written newer values on another node, so not even a repeated request may run it. */
+  readonly hasMoved?: () => boolean
   /** If there is one, it is called at once, and the outcome says which keys the job has changed. */
   readonly onSent?: ((running: Promise<Outcome>) => void) | undefined
   /** See `workFormat`. */

@@ -6,14 +6,14 @@ import { asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
-import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
+import { anything } from '../../contract/shape.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import { FIELD_TTLS_VERSION, IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
-import type { Stalls } from '../cluster/stalls.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
 import { hasFlag } from '../commands/command.ts'
 import { COMMANDS } from '../commands/table.ts'
@@ -40,12 +40,14 @@ const LANE_ID_MS = 1_000
 const LANES_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
-
-type SenderDeps = ExecutorDeps & { readonly stalls: Stalls }
+const UNKNOWN_TO_LEADER =
+  'EXECABORT Transaction discarded because one of its commands only works when all nodes have been upgraded.'
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
   isAlone: boolean
+  /** Why later attempts of its request must not run it. */
+  withdrawal?: Error
 }
 
 interface Lane {
@@ -59,17 +61,19 @@ interface Lane {
 type LeaderAnswer = JobsAnswer & Pick<Attempt, 'address'>
 
 export class JobSender {
-  readonly #deps: SenderDeps
+  readonly #deps: ExecutorDeps
   readonly #executor: Executor
   readonly #requests: LeaderRequests
   /** Only contains the lanes that have jobs. */
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
   readonly #slowTurns = new Turns<string>({ runningMax: 1, waitingMax: Infinity })
+  /** The leadership epoch whose leader has said that it is of this release. */
+  #upgradedEpoch: number | null = null
   #sequence = 0
   #sideLaneCount = 0
 
-  constructor(deps: SenderDeps) {
+  constructor(deps: ExecutorDeps) {
     this.#deps = deps
     this.#executor = new Executor(deps)
     this.#requests = new LeaderRequests(deps.clock, deps.replicator.channel)
@@ -77,7 +81,7 @@ export class JobSender {
 
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
-    if (this.#isTooNew(submitted)) return Promise.reject(new Refusal(NO_FIELD_TTLS))
+    if (this.#mayLeaderBeOld && uses(submitted, 'sets-field-ttls')) return Promise.reject(new Refusal(NO_FIELD_TTLS))
     const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), isAlone: false }
     submitted.onSent?.(waiting.done.promise)
     if (submitted.auditOrigin === undefined) this.#join([waiting])
@@ -85,10 +89,9 @@ export class JobSender {
     return waiting.done.promise
   }
 
-  /** A leader that does not know a command would still run the rest of its transaction. */
-  #isTooNew({ job }: Submitted): boolean {
-    if ((this.#deps.replicator.channel.leaderCommandVersion ?? Infinity) >= FIELD_TTLS_VERSION) return false
-    return job.commands.some(({ args }) => hasFlag(COMMANDS.get(word(args[0])), 'sets-field-ttls'))
+  /** While the formats of 0.2.0 are kept, a leader of this release announces the same version as an old one. */
+  get #mayLeaderBeOld(): boolean {
+    return (this.#deps.replicator.channel.leaderCommandVersion ?? Infinity) < FIELD_TTLS_VERSION
   }
 
   /** Adds jobs to the lanes of their callers. */
@@ -180,6 +183,8 @@ export class JobSender {
     const outcomes = await this.#outcomesOf(lane, taken).catch((error: unknown) => taken.map(() => asError(error)))
     for (const [at, outcome] of outcomes.entries()) {
       if (outcome instanceof Error) taken[at]?.done.reject(outcome)
+      else if (taken[at]?.withdrawal !== undefined && outcome.replies?.length === 0)
+        taken[at].done.reject(taken[at].withdrawal)
       else taken[at]?.done.resolve(outcome)
     }
     queue.unshift(...taken.slice(outcomes.length))
@@ -187,20 +192,12 @@ export class JobSender {
   }
 
   /** Rejects the job otherwise. */
-  #isWanted(one: Waiting): boolean {
-    const { caller, done, isWanted } = one
-    if (this.#hasLeftInStall(one) || isWanted?.() === false) done.reject(UNWANTED)
+  #isWanted({ caller, done, hasMoved, isWanted }: Waiting): boolean {
+    if (hasMoved?.() === true || isWanted?.() === false) done.reject(UNWANTED)
     else if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
       done.reject(insiError('AUTHENTICATION_FAILED'))
     else return true
     return false
-  }
-
-  /** Such a client may have written newer values on another node. */
-  #hasLeftInStall({ checkClient, isWanted }: Submitted): boolean {
-    if (!this.#deps.stalls.endedWithin(2 * WAITING_MS_MAX)) return false
-    checkClient?.()
-    return isWanted?.() === false
   }
 
   /** Those of the first jobs. */
@@ -212,7 +209,7 @@ export class JobSender {
 
   async #fetchAnswer(
     request: JobsRequest,
-    taken: readonly Submitted[],
+    taken: readonly Waiting[],
   ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[] }> {
     const { parcels } = this.#deps
     for (let count = 1; count <= FETCHES_MAX; count += 1) {
@@ -231,20 +228,36 @@ export class JobSender {
     throw insiError('OUTCOME_UNKNOWN')
   }
 
-  #askLeader(first: JobsRequest, taken: readonly Submitted[]): Promise<LeaderAnswer> {
+  #askLeader(first: JobsRequest, taken: readonly Waiting[]): Promise<LeaderAnswer> {
     let attemptCount = 0
     const attempt = async (one: Attempt): Promise<LeaderAnswer | 'forgotten'> => {
       const count = (attemptCount += 1)
-      const answer = await this.#attempt(first, one)
+      if (this.#mayLeaderBeOld && one.address !== null) await this.#withdrawUnknown(one.address, taken)
+      for (const job of taken) if (job.hasMoved?.() === true) job.withdrawal = UNWANTED
+      const isWhole = taken.every(({ withdrawal }) => withdrawal === undefined)
+      const answer = await this.#attempt(isWhole ? first : await withoutWithdrawn(first, taken), one)
       // If it has only read, a later attempt may have written since.
       return count === attemptCount && answer !== 'forgotten' ? { ...answer, address: one.address } : 'forgotten'
     }
     return this.#requests.run<LeaderAnswer>({
       totalMs: LARGE_COMMAND_WAIT_MS_MAX,
       canRepeat: () => true,
-      refusal: () => (taken.some((one) => this.#hasLeftInStall(one)) ? insiError('OUTCOME_UNKNOWN') : null),
       attempt,
     })
+  }
+
+  /** A leader that does not know a command would still run the rest of its transaction. */
+  async #withdrawUnknown(address: string, taken: readonly Waiting[]): Promise<void> {
+    const { questions, replicator } = this.#deps
+    const epoch = replicator.channel.leadershipEpoch
+    if (epoch === this.#upgradedEpoch) return
+    const isNew = (one: Waiting): boolean => uses(one, 'since-0.3.0') || uses(one, 'sets-field-ttls')
+    const transactions = taken.filter((one) => one.job.commands.length > 1 && isNew(one))
+    if (transactions.length === 0) return
+    const answer = await questions.ask(address, { about: 'hasTests', entityId: 0, details: {} }, anything)
+    if (answer === undefined) throw insiError('NO_LEADER')
+    if (answer === true) this.#upgradedEpoch = epoch
+    else for (const one of transactions) one.withdrawal = new Refusal(UNKNOWN_TO_LEADER)
   }
 
   async #attempt(first: JobsRequest, { address, isRepeated, timeoutMs }: Attempt): Promise<JobsAnswer | 'forgotten'> {
@@ -324,6 +337,20 @@ export class JobSender {
     this.#laneIds.set(lane, { id, sinceMs: clock.monotonicMs() })
     return id
   }
+}
+
+const uses = ({ job }: Submitted, flag: 'sets-field-ttls' | 'since-0.3.0'): boolean =>
+  job.commands.some(({ args }) => hasFlag(COMMANDS.get(word(args[0])), flag))
+
+/** Empty jobs take their places, so that the receipt of an earlier attempt still fits the request. */
+async function withoutWithdrawn(request: JobsRequest, taken: readonly Waiting[]): Promise<JobsRequest> {
+  const all = taken.map(({ job, withdrawal }) =>
+    withdrawal === undefined ? job : { ...job, watched: [], commands: [] },
+  )
+  const jobs = Buffer.concat(await encodeJobs(all, () => Promise.resolve()))
+  // A flush and a job in a parcel have their own request.
+  const work = { ...workFormat.decode(Buffer.from(request.work)), jobs, auditOrigin: '', parcelId: 0, parcelBytes: 0 }
+  return { ...request, work: workFormat.encode(work) }
 }
 
 function outcomeOf(encoded: Uint8Array): Outcome | Error {

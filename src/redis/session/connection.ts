@@ -86,6 +86,8 @@ export class RedisConnection {
   readonly address: string
   name = ''
   readonly library = { name: '', version: '' }
+  /** The letters for what CLIENT CAPA has announced. */
+  capabilities = ''
   lastCommand = 'NULL'
   /** As CLIENT REPLY has set it. */
   replyMode: 'ON' | 'OFF' | 'SKIP' = 'ON'
@@ -308,6 +310,13 @@ export class RedisConnection {
     if (this.isClosed || (this.hasHungUp && !this.memory.isForRequest)) this.destroy()
   }
 
+  /** Closes the connection if its client has left for another node while this one was frozen. */
+  readonly hasMoved = (): boolean => {
+    if (!this.deps.stalls.mayHaveMoved(this, 2 * WAITING_MS_MAX)) return false
+    this.closeIfAbandoned()
+    return this.isClosed
+  }
+
   /** Ignores everything that follows. */
   quit(): void {
     this.#hasQuit = true
@@ -428,7 +437,7 @@ export class RedisConnection {
       while (!this.#socket.destroyed && !this.#hasQuit) {
         const request = this.#take()
         if (request !== undefined) {
-          if (this.deps.stalls.endedWithin(AFTER_STALL_MS) && (await this.#hasLeftMeanwhile())) break
+          if (this.deps.stalls.mayHaveMoved(this, AFTER_STALL_MS) && (await this.#hasMovedMeanwhile())) break
           this.isInPipeline = answerCount > 0
           await this.#answer(request)
           if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
@@ -464,11 +473,10 @@ export class RedisConnection {
   }
 
   /** The end of the connection is read after the commands that were sent before it. */
-  async #hasLeftMeanwhile(): Promise<boolean> {
+  async #hasMovedMeanwhile(): Promise<boolean> {
     await delay(this.deps.clock, AFTER_STALL_MS)
     await this.nextTurn()
-    this.closeIfAbandoned()
-    return this.isClosed
+    return this.hasMoved()
   }
 
   #take(): ReceivedCommand | undefined {

@@ -47,7 +47,9 @@ async function choiceFor(connection: RedisConnection, asksAgain: boolean): Promi
   const node = NEEDS_PARTNER.test(connection.library.name) ? sentinel.partner : sentinel.master
   const isReachable =
     node && isOtherFor(connection, node) && (await sentinel.canReach(connection.address, node, asksAgain))
-  return isReachable ? node : ownNodeFor(connection)
+  const master = isReachable ? node : ownNodeFor(connection)
+  connection.deps.stalls.onSentTo(connection, master.id)
+  return master
 }
 
 /** For a client that asks. */

@@ -80,9 +80,13 @@ test('subscribers are told to switch when the master is frozen, and it drops the
   ])
   const [jedis, nodeRedis, application, ioredis] = clients
   const frozen = cluster.process(cluster.nodeIds[ports.indexOf(master)]!)
-  const leaving = await connect(master)
+  // Its program has only asked another node.
+  const leaving = await connect(master, { library: 'jedis' })
+  const piped = await connect(master, { library: 'pipe' })
   frozen?.kill('SIGSTOP')
   void leaving.line('SET price old')
+  const pipedReply = piped.line('RPUSH piped 1')
+  piped.socket.end()
 
   await eventually('the messages have arrived', () => messagesOf(jedis)[0] && messagesOf(nodeRedis)[0])
   await Promise.all(clients.map((one) => one.line('PING')))
@@ -99,6 +103,7 @@ test('subscribers are told to switch when the master is frozen, and it drops the
   const back = await connect(master)
   expect(await back.line('SET later 1')).toBe('OK')
   expect(await back.line('GET price')).toBe('new')
+  expect(await pipedReply).toBe(1)
 })
 
 test('ioredis is sent to another node than the one that it asks, and told when that is frozen', async () => {
