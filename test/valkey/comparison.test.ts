@@ -206,6 +206,9 @@ const SQUARE = 'BYPOLYGON 4 12 37 16 37 16 39.5 12 39'
 test.each([
   'CLIENT REPLY SKIP; INCRBYFLOAT n 0.024390243902439025; INCRBYFLOAT n -0.024390243902439025; GET n',
   'MSET a ohmytext b mynewtext; LCS a b; LCS a b LEN; LCS a b IDX; LCS b a IDX MINMATCHLEN 4 WITHMATCHLEN',
+  'CLIENT KILL CAPA r SKIPME no; CLIENT LIST CAPA R; CLIENT KILL NOT-CAPA x; CLIENT CAPA x Redirect; CLIENT SETNAME own; CLIENT KILL NAME own NOT-CAPA rr SKIPME no; CLIENT KILL NAME none CAPA r',
+  'HSET h a 1 b 2; HEXPIRE h 200000000 FIELDS 1 a; HEXPIRE h 9 GT FIELDS 2 a b; HPEXPIRE h 300000000000 XX FIELDS 2 a b; HEXPIRE h 9 LT FIELDS 1 c; HTTL h FIELDS 2 b c; HPTTL h FIELDS 2 b c',
+  'XADD x 1 f v; XADD x 2 f w; XGROUP CREATE x g 0; XINFO STREAM x FULL COUNT x; XINFO STREAM x FULL 1; XINFO STREAM none FULL; XREAD COUNT 5 STREAMS x none + +',
   'SCRIPT LOAD return(1); SCRIPT SHOW x; SCRIPT SHOW $hash',
   'CLIENT REPLY OFF; INCR n; WRONG; CLIENT REPLY SKIP; HSET n a 1; MULTI; INCR n; EXEC; BLPOP l 0.01; CLIENT REPLY ON; GET n',
   'CLIENT REPLY SKIP; INCR n; INCR n; CLIENT REPLY SKIP; CLIENT REPLY SKIP; INCR n; CLIENT REPLY SKIP; CLIENT REPLY ON; CLIENT REPLY x',
@@ -237,6 +240,46 @@ test.each([
 
     expect(ours).toBe(theirs)
   }
+})
+
+async function onBoth<Result>(work: (port: number, key?: string) => Promise<Result>): Promise<Result> {
+  const [ours, theirs] = [await work(node.port, await node.http.createKey()), await work(valkeyPort)]
+  expect(ours).toEqual(theirs)
+  return ours
+}
+
+test.each(['', ' BCAST'])('CLIENT TRACKING ON NOLOOP%s only reports the writes of others', async (mode) => {
+  const names = await onBoth(async (port, key) => {
+    const [own, other] = [await RedisClient.open(port, key), await RedisClient.open(port, key)]
+    for (const line of [
+      'FLUSHALL',
+      'HELLO 3',
+      `CLIENT TRACKING ON NOLOOP${mode}`,
+      'MGET a h b',
+      'SET a 1',
+      'HSET h f 1',
+    ])
+      await own.line(line)
+    await other.line('SET b 1')
+    await eventually('it is told', () => own.pushes.flat(2).includes('b') || undefined)
+    for (const one of [own, other]) one.close()
+    return own.pushes
+  })
+  expect(names).toEqual([['invalidate', ['b']]])
+})
+
+test('HTTL and HPTTL count down, and INFO does not count them', async () => {
+  await onBoth(async (port, key) => {
+    const client = await RedisClient.open(port, key)
+    const lines = 'FLUSHALL; HSETEX h EX 200000000 FIELDS 1 a 1; HTTL h FIELDS 1 a; HPTTL h FIELDS 1 a; INFO keyspace'
+    const [, , seconds, ms, info] = await client.sendAll(lines.split('; ').map((line) => line.split(' ')))
+    client.close()
+    return [
+      Math.round(Number(seconds) / 1e4),
+      Math.round(Number(ms) / 1e7),
+      /keys=\d+,expires=\d+/.exec(info as string)?.[0],
+    ]
+  })
 })
 
 test.each([0, 50, 20_000])('a HyperLogLog of %d elements can move in both directions', async (count) => {

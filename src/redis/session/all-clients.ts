@@ -42,6 +42,7 @@ const TESTS: Readonly<Record<string, (connection: RedisConnection, value: string
   db: ({ database }, number) => database.number === Number(number),
   maxage: (one, seconds) => Number(fieldsOf(one)['age']) >= Number(seconds),
   idle: (one, seconds) => Number(fieldsOf(one)['idle']) >= Number(seconds),
+  capa: ({ capabilities }, letters) => Array.from(letters).every((one) => capabilities.includes(one)),
   flags: (one, flags) => Array.from(flags).every((flag) => String(fieldsOf(one)['flags']).includes(flag)),
 }
 
@@ -129,6 +130,7 @@ const ANSWERS = {
     return text
   },
 
+  /** Releases before 0.3.0 answer null. */
   hasTests: (_tenant: Own, _details: object): boolean => true,
 
   kill: (tenant: Own, filter: ClientFilter): number => matching(tenant, filter).map((one) => one.quit()).length,

@@ -12,7 +12,20 @@ import { TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 const TYPES = ['normal', 'pubsub', 'master', 'primary', 'replica', 'slave']
 /** Each also exists with `NOT-`. */
-const FIELDS = ['ID', 'TYPE', 'ADDR', 'LADDR', 'IP', 'USER', 'NAME', 'LIB-NAME', 'LIB-VER', 'DB', 'FLAGS'] as const
+const FIELDS = [
+  'ID',
+  'TYPE',
+  'ADDR',
+  'LADDR',
+  'IP',
+  'USER',
+  'NAME',
+  'LIB-NAME',
+  'LIB-VER',
+  'DB',
+  'FLAGS',
+  'CAPA',
+] as const
 
 const sumOf = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0)
 
@@ -44,8 +57,10 @@ export const CLIENT = family({
     connection.out.isMuted = false
     connection.out.status('OK')
   }),
-  // Its only capability is to follow redirections, which no node sends.
-  CAPA: acting(-3, () => {}),
+  // The only capability is to follow redirections, which no node sends.
+  CAPA: acting(-3, (connection, [, , ...names]) => {
+    if (names.some((one) => word(one) === 'REDIRECT')) connection.capabilities = 'r'
+  }),
   // These only concern which connections and cache entries are dropped first.
   'NO-EVICT': acting(3, () => {}),
   'NO-TOUCH': acting(3, () => {}),
@@ -80,6 +95,8 @@ function filterOf(ownId: number, args: readonly Buffer[], skipsOwn: boolean): Cl
       else filter.type = type
     } else if (name === 'SKIPME') filter.exceptId = oneOf(value, 'YES', 'NO') === 'YES' ? ownId : undefined
     else {
+      if (name === 'CAPA' && /[^r]/.test(value))
+        fail(`ERR Unknown capa found in the ${isNegated ? given : 'provided'} filter: ${value}`)
       if (name === 'DB') databaseNumberOf(args[at + 1])
       if (name === 'MAXAGE' || name === 'IDLE') atLeast(1, value, `ERR ${lower(name)} should be greater than 0`)
       filter.fields[lower(given)] = name === 'FLAGS' ? [...new Set(value)].join('') : value
