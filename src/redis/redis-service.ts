@@ -65,7 +65,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
   questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
   questions.answerAboutClients = (question) => {
     if (question.about === ABOUT_SENTINEL_CLIENT) return all.stalls.onTold(question)
-    return question.about === ABOUT_SENTINEL ? all.sentinel.answer(question.details) : answerHere(all, question)
+    return question.about === ABOUT_SENTINEL ? all.sentinel.report() : answerHere(all, question)
   }
   return all
 }

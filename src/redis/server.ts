@@ -61,7 +61,7 @@ export class RedisServer {
     this.#deps.stalls.tick()
     const { port } = this.#server.address() as AddressInfo
     this.#deps.sentinel.start({ host: this.#hostForClients(), port }, (change) => {
-      for (const one of this.#connections) if (one.subscriptions.count > 0) void announce(one, change)
+      for (const one of this.#connections) if (one.subscriptions.count > 0) announce(one, change)
     })
     return port
   }
@@ -106,7 +106,6 @@ export class RedisServer {
     }
     const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
     this.#connections.add(connection)
-    this.#deps.sentinel.onVisit(connection.address)
     socket.once('close', () => this.#connections.delete(connection))
   }
 

@@ -1,55 +1,75 @@
 // Sentinel clients with their defaults continue while any one node is killed, frozen or cut off. The programs in sentinel/ get the API key
 // and the ports. Each client keeps incrementing a key, reads it back, and prints both numbers.
+// To run less, set CLIENTS=ioredis,Redisson, and choose a fault with -t.
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
-import type { ExampleProgram } from '../support/examples/example-program.ts'
+import { ExampleProgram } from '../support/examples/example-program.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { fileOf, programsIn } from './programs.ts'
 
 const TIMEOUT_MS = 120_000
-/** They listen to no sentinel, so they wait for a frozen master, as they do with Redis. */
-const DEAF = ['ioredis', 'ioredis-one-address', 'Lettuce']
-const CLIENTS = [
-  ...DEAF,
+const NODE_CLIENTS = [
+  'ioredis',
+  'ioredis-one-address',
   'ioredis-failoverDetector',
+  'ioredis-other-name',
   'node-redis',
   'node-redis-one-address',
-  'redis-py',
-  'go-redis',
+  'node-redis-other-name',
+]
+const JAVA_CLIENTS = [
   'JedisSentinelPool',
+  'JedisSentinelPool-other-name',
   'RedisSentinelClient',
+  'Lettuce',
   'Lettuce-MasterReplica',
+  'Lettuce-MasterReplica-other-name',
   'Redisson',
+]
+const CLIENTS = process.env.CLIENTS?.split(',') ?? [...NODE_CLIENTS, ...JAVA_CLIENTS, 'redis-py', 'go-redis']
+const WAIT_WHILE_FROZEN = [
+  // They listen to no sentinel. With Valkey and its sentinels, they also wait until a frozen master wakes up.
+  'ioredis',
+  'ioredis-one-address',
+  'Lettuce',
+  // With another name than insi-cluster, their master is also the sentinel that they ask.
+  'ioredis-other-name',
+  'node-redis-other-name',
+  'Lettuce-MasterReplica-other-name',
 ]
 /** Enough steps to outlast the messages about a fault, which can interrupt a client too. */
 const STEP_COUNT = 30
 
 let cluster: ProcessCluster
-let programs: ExampleProgram[] = []
-const seconds: Record<string, Record<string, number>> = {}
+const programs: ExampleProgram[] = []
 
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { hasRedis: true, preload: fileOf('cut-off.ts') })
   const { home, nodes } = cluster.layout
-  const start = programsIn(home)
-  const inSources = { cwd: fileOf('sentinel'), stdio: 'pipe' } as const
-  execFileSync('go', ['build', '-buildvcs=false', '-o', path.join(home, 'client')], inSources)
-  execFileSync('mvn', ['-q', 'dependency:copy-dependencies', `-DoutputDirectory=${home}/jars`], inSources)
   const words = [await cluster.createKey(), ...nodes.map(({ redisPort }) => String(redisPort))]
-  programs = [
-    start('', 'node', fileOf('sentinel/client.ts'), ...words),
-    start('', 'python3', fileOf('sentinel/client.py'), ...words),
-    start('', path.join(home, 'client'), ...words),
-    start('', 'java', '-cp', `${home}/jars/*`, fileOf('sentinel/Clients.java'), ...words),
-  ]
+  const start = (...command: [string, ...string[]]) =>
+    programs.push(new ExampleProgram([...command, ...words], process.env))
+  const build = (program: string, ...more: string[]) =>
+    execFileSync(program, more, { cwd: fileOf('sentinel'), stdio: 'pipe' })
+  if (CLIENTS.includes('redis-py'))
+    programs.push(programsIn(home)('', 'python3', fileOf('sentinel/client.py'), ...words))
+  if (CLIENTS.includes('go-redis')) {
+    build('go', 'build', '-buildvcs=false', '-o', path.join(home, 'client'))
+    start(path.join(home, 'client'))
+  }
+  if (JAVA_CLIENTS.some((one) => CLIENTS.includes(one))) {
+    build('mvn', '-q', 'dependency:copy-dependencies', `-DoutputDirectory=${home}/jars`)
+    // Without the optimizing compiler, Java leaves more processor time to the nodes.
+    start('java', '-XX:TieredStopAtLevel=1', '-cp', `${home}/jars/*`, fileOf('sentinel/Clients.java'))
+  }
+  if (NODE_CLIENTS.some((one) => CLIENTS.includes(one))) start('node', fileOf('sentinel/client.ts'))
   await allContinue(CLIENTS)
 }, 600_000)
 
 afterAll(async () => {
   await Promise.all(programs.map((one) => one.kill()))
   await cluster.destroy()
-  process.stdout.write(`The longest pause of each client, in seconds: ${JSON.stringify(seconds, null, 1)}\n`)
 })
 
 const lines = (): string[] => programs.flatMap(({ output }) => output.split('\n').slice(0, -1))
@@ -91,9 +111,10 @@ describe.each([
     async (nodeId) => {
       await begin(nodeId)
       try {
-        seconds[`${nodeId} ${fault}`] = await allContinue(
-          CLIENTS.filter((one) => fault !== 'frozen' || !DEAF.includes(one)),
+        const seconds = await allContinue(
+          CLIENTS.filter((one) => fault !== 'frozen' || !WAIT_WHILE_FROZEN.includes(one)),
         )
+        process.stdout.write(`The longest pauses with ${nodeId} ${fault}, in seconds: ${JSON.stringify(seconds)}\n`)
       } finally {
         end(nodeId)
         await cluster.ready()

@@ -19,6 +19,7 @@ const EXEMPT = new Set([
   '--force-conflicts',
   '--bigkeys',
   '--memkeys',
+  'sentinelCommandTimeout',
   // These only look like options.
   'camelCase',
   'limits.set',

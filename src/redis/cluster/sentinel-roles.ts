@@ -3,10 +3,9 @@
 import type { Address } from '../../base/address.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
-import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import { boolean, integer, listOf, nullable, object, string } from '../../contract/shape.ts'
-import type { Shape, ValueOf } from '../../contract/shape.ts'
+import { integer, listOf, nullable, object, string } from '../../contract/shape.ts'
+import type { ValueOf } from '../../contract/shape.ts'
 import type { RedisDeps } from './deps.ts'
 import type { ClusterQuestions } from './questions.ts'
 
@@ -16,11 +15,6 @@ export const ABOUT_SENTINEL = 'sentinel'
 const LOOK_INTERVAL_MS = 500
 /** A node is gone when it has not answered twice. */
 const REPORT_WAIT_MS = 1_500
-/** A client waits for this answer. */
-const VISIT_WAIT_MS = 250
-const ADDRESSES_MAX = 40_000
-/** How long a client can take for its first connection to a node. */
-const TRIAL_MS = 2_000
 
 const REPORT = object({
   id: string(),
@@ -53,12 +47,6 @@ export class SentinelRoles {
   readonly #questions: ClusterQuestions
   /** The nodes that were named as partners. The nodes tell each other, so that this outlasts a restart. */
   readonly #named = new Set<string>()
-  /** The addresses from which clients have connected to this node. */
-  readonly #visitors = new RecentMap<string, true>(ADDRESSES_MAX)
-  /** Both by the ID of another node and the address of a client. */
-  readonly #visits = new RecentMap<string, Promise<boolean | undefined>>(ADDRESSES_MAX)
-  readonly #trialsSinceMs = new RecentMap<string, number>(ADDRESSES_MAX)
-  #peerAddresses = new Map<string, string>()
   /** Null unless this node listens. */
   #own: Address | null = null
   #timer: Timer | undefined
@@ -86,57 +74,24 @@ export class SentinelRoles {
     this.#timer?.cancel()
   }
 
-  onVisit(clientAddress: string): void {
-    this.#visitors.set(clientAddress, true)
-  }
-
   onNamedAsPartner(id: string): void {
     this.#named.add(id)
   }
 
-  /**
-   * Whether a client can be sent to another node. Behind a tunnel or a firewall, it may only reach this one. So its address must have
-   * connected to the other node before, unless it `asksAgain` when that fails.
-   */
-  async canReach(clientAddress: string, { id }: SentinelNode, asksAgain: boolean): Promise<boolean> {
-    const key = `${id} ${clientAddress}`
-    const asked =
-      this.#visits.get(key) ?? this.#ask(this.#peerAddresses.get(id) ?? '', { clientAddress }, boolean(), VISIT_WAIT_MS)
-    this.#visits.set(key, asked)
-    const hasVisited = await asked
-    if (hasVisited === true) return true
-    this.#visits.delete(key)
-    if (hasVisited === undefined || !asksAgain) return false
-    const nowMs = this.#deps.clock.monotonicMs()
-    const sinceMs = this.#trialsSinceMs.get(key) ?? nowMs
-    this.#trialsSinceMs.set(key, sinceMs)
-    return nowMs - sinceMs < TRIAL_MS
-  }
-
-  /** Answers the question of another node. */
-  answer(details: object): Report | boolean | null {
-    if (!('clientAddress' in details)) return this.#report()
-    return this.#visitors.get(String(details.clientAddress)) === true
-  }
-
-  #report(): Report | null {
+  /** Answers the question of another node. Null unless this one is ready. */
+  report(): Report | null {
     const { nodeId: id, services } = this.#deps
     const { cluster, health } = services
     if (this.#own === null || cluster.isLeaving || health.isWorseThanOthers || !health.started()) return null
     return { id, ...this.#own, master: this.master?.id ?? null, partners: [...this.#named].filter((one) => one !== id) }
   }
 
-  #ask<Answer>(address: string, details: object, shape: Shape<Answer>, waitMs: number): Promise<Answer | undefined> {
-    return this.#questions.ask(address, { about: ABOUT_SENTINEL, entityId: 0, details }, shape, waitMs)
-  }
-
-  /** The reports of the nodes that are ready, with the addresses on which peers reach them. */
-  async #reports(): Promise<(Report & { readonly address: string })[]> {
+  /** Of the nodes that are ready. */
+  async #reports(): Promise<Report[]> {
+    const question = { about: ABOUT_SENTINEL, entityId: 0, details: {} }
     const addresses = this.#deps.replicator.channel.otherAddresses()
-    const others = await Promise.all(addresses.map((one) => this.#ask(one, {}, REPORT, REPORT_WAIT_MS)))
-    return [...others, this.#report()]
-      .flatMap((report, at) => (report ? { ...report, address: addresses[at] ?? '' } : []))
-      .sort((left, right) => (left.id < right.id ? -1 : 1))
+    const others = await Promise.all(addresses.map((one) => this.#questions.ask(one, question, REPORT, REPORT_WAIT_MS)))
+    return [...others, this.report()].flatMap((one) => one ?? []).sort((left, right) => (left.id < right.id ? -1 : 1))
   }
 
   /** Null if the same nodes are ready as before. */
@@ -162,7 +117,6 @@ export class SentinelRoles {
     const ready = (id: string | null | undefined) => reports.find((one) => one.id === id)
     const leader = ready(replicator.status().leader?.nodeId)
     this.nodes = reports
-    this.#peerAddresses = new Map(reports.map(({ address, id }) => [id, address]))
     this.master = ready(leader?.master) ?? leader ?? reports[0]
     this.partner = [ready(this.partner?.id), this.master, ...reports].find((one) => one && one.id !== nodeId)
     for (const id of reports.flatMap(({ partners }) => partners)) if (id !== nodeId && ready(id)) this.#named.add(id)

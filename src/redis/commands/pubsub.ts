@@ -11,7 +11,6 @@ import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { revealsKey } from '../session/key-notifications.ts'
-import { onSubscribed } from '../session/sentinel-clients.ts'
 import type { SubscriptionKind, Subscriptions } from '../session/subscriptions.ts'
 import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
@@ -107,7 +106,6 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
     if (added.delete(topic)) count += 1
     confirm(out, kind, bytesOfTopic(topic), count)
   })
-  if (topics.includes('+slave')) onSubscribed(connection)
 }
 
 /** Without names, all subscriptions of the kind end. */

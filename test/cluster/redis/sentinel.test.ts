@@ -4,6 +4,8 @@ import { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
+const NAME = 'insi-cluster'
+
 let cluster: ProcessCluster
 let key: string
 let ports: string[]
@@ -18,16 +20,16 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.destroy())
 
-async function connect(port: string, { library = 'any', localAddress = '127.0.0.1' } = {}): Promise<RedisClient> {
-  const client = new RedisClient(connectSocket({ host: '127.0.0.1', port: Number(port), localAddress }))
+async function connect(port: string, library = 'any'): Promise<RedisClient> {
+  const client = new RedisClient(connectSocket({ host: '127.0.0.1', port: Number(port) }))
   await client.line(`HELLO 3 AUTH default ${key}`)
   expect(await client.line(`CLIENT SETINFO LIB-NAME ${library}`)).toBe('OK')
   return client
 }
-const masterOf = async (client: RedisClient, name = 'insi'): Promise<string> =>
+const masterOf = async (client: RedisClient, name = NAME): Promise<string> =>
   ((await client.line(`SENTINEL GET-MASTER-ADDR-BY-NAME ${name}`)) as string[])[1]!
-const listed = async (client: RedisClient, what: string): Promise<string[]> =>
-  ((await client.line(`SENTINEL ${what} insi`)) as Map<string, string>[]).map((one) => one.get('port')!).sort()
+const listed = async (client: RedisClient, what: string, name = NAME): Promise<string[]> =>
+  ((await client.line(`SENTINEL ${what} ${name}`)) as Map<string, string>[]).map((one) => one.get('port')!).sort()
 const except = (...left: readonly string[]): string[] => ports.filter((one) => !left.includes(one)).sort()
 const messagesOf = ({ pushes }: RedisClient): string[] =>
   (pushes as string[][]).filter(([kind]) => kind?.endsWith('message')).map((one) => one.slice(-2).join(' '))
@@ -39,7 +41,7 @@ const agreedMaster = (among = ports): Promise<string> =>
   })
 
 async function subscriber(port: string, line: string, library = 'any', name?: string): Promise<RedisClient> {
-  const client = await connect(port, { library })
+  const client = await connect(port, library)
   if (name !== undefined) await masterOf(client, name)
   client.socket.write(`${line}\r\n`)
   await eventually('it has subscribed', () => client.pushes[0])
@@ -56,33 +58,36 @@ test('each node names the same master, the replicas and the other sentinels', as
   }
 })
 
-test('a client that has only ever reached one node stays there', async () => {
-  const [port = ''] = except(await agreedMaster())
-  const from = { localAddress: '127.0.0.2' }
+test.each(['ioredis', 'node-redis', 'go-redis', 'Lettuce', 'jedis'])(
+  'with another name, %s only learns the address that it has reached, which can be the end of a tunnel',
+  async (library) => {
+    for (const port of ports) {
+      const client = await connect(port, library)
+      const masters = (await client.line('SENTINEL MASTERS')) as Map<string, string>[]
 
-  expect(await masterOf(await connect(port, from))).toBe(port)
-  expect(await masterOf(await connect(port, { ...from, library: 'Lettuce' }))).toBe(port)
-  // It tries another node, and asks again if that fails.
-  const retrying = await connect(port, { ...from, library: 'node-redis' })
-  await eventually('it is sent to another node', async () => (await masterOf(retrying)) !== port || undefined)
-  await eventually('it is told to stay', async () => (await masterOf(retrying)) === port || undefined)
-})
+      expect(await masterOf(client, 'insi')).toBe(port)
+      expect(masters.find((one) => one.get('name') === 'insi')?.get('port')).toBe(port)
+      expect([await listed(client, 'REPLICAS', 'insi'), await listed(client, 'SENTINELS', 'insi')]).toEqual([[], []])
+    }
+  },
+)
 
 test('subscribers are told to switch when the master is frozen, and it drops the commands of clients that have left', async () => {
   const master = await agreedMaster()
   const [port = ''] = except(master)
   const clients = await Promise.all([
+    subscriber(port, 'SUBSCRIBE +switch-master', 'jedis', NAME),
     subscriber(port, 'SUBSCRIBE +switch-master', 'jedis', 'shop'),
     subscriber(port, 'PSUBSCRIBE [-+]sdown', 'node-redis'),
     subscriber(port, 'PSUBSCRIBE *'),
     // No such client was sent to the master, so it could only be the node that they ask.
     subscriber(port, 'SUBSCRIBE +switch-master', 'ioredis'),
   ])
-  const [jedis, nodeRedis, application, ioredis] = clients
+  const [jedis, shop, nodeRedis, application, ioredis] = clients
   const frozen = cluster.process(cluster.nodeIds[ports.indexOf(master)]!)
   // Its program has only asked another node.
-  const leaving = await connect(master, { library: 'jedis' })
-  const piped = await connect(master, { library: 'pipe' })
+  const leaving = await connect(master, 'jedis')
+  const piped = await connect(master, 'pipe')
   frozen?.kill('SIGSTOP')
   void leaving.line('SET price old')
   const pipedReply = piped.line('RPUSH piped 1')
@@ -91,9 +96,10 @@ test('subscribers are told to switch when the master is frozen, and it drops the
   await eventually('the messages have arrived', () => messagesOf(jedis)[0] && messagesOf(nodeRedis)[0])
   await Promise.all(clients.map((one) => one.line('PING')))
   expect(messagesOf(jedis)[0]).toMatch(
-    new RegExp(`^\\+switch-master shop 127.0.0.1 ${master} 127.0.0.1 (${except(master).join('|')})$`),
+    new RegExp(`^\\+switch-master ${NAME} 127.0.0.1 ${master} 127.0.0.1 (${except(master).join('|')})$`),
   )
-  expect(messagesOf(nodeRedis)[0]).toContain(`+sdown slave 127.0.0.1:${master} 127.0.0.1 ${master} @ insi `)
+  expect(messagesOf(shop)).toEqual([`+switch-master shop 127.0.0.1 ${master} 127.0.0.1 ${port}`])
+  expect(messagesOf(nodeRedis)[0]).toContain(`+sdown slave 127.0.0.1:${master} 127.0.0.1 ${master} @ ${NAME} `)
   expect([...messagesOf(application), ...messagesOf(ioredis)]).toEqual([])
   expect(await listed(jedis, 'SENTINELS')).toEqual(except(master, port))
   leaving.close()
@@ -114,6 +120,6 @@ test('ioredis is sent to another node than the one that it asks, and told when t
   const partner = await other()
   cluster.process(cluster.nodeIds[ports.indexOf(partner)]!)?.kill('SIGSTOP')
 
-  await eventually('it is told', () => messagesOf(client).find((one) => one.includes(`insi 127.0.0.1 ${partner} `)))
+  await eventually('it is told', () => messagesOf(client).find((one) => one.includes(`${NAME} 127.0.0.1 ${partner} `)))
   expect([await other()]).toEqual(except(port, partner))
 })

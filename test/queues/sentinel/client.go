@@ -15,7 +15,7 @@ func main() {
 	for _, port := range os.Args[2:] {
 		nodes = append(nodes, "localhost:"+port)
 	}
-	db := redis.NewFailoverClient(&redis.FailoverOptions{SentinelAddrs: nodes, MasterName: "insi", Password: key, SentinelPassword: key})
+	db := redis.NewFailoverClient(&redis.FailoverOptions{SentinelAddrs: nodes, MasterName: "insi-cluster", Password: key, SentinelPassword: key})
 	for ctx := context.Background(); ; time.Sleep(200 * time.Millisecond) {
 		if wrote, err := db.Incr(ctx, "go-redis").Result(); err != nil {
 			fmt.Println("go-redis:", err)

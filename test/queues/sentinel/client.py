@@ -7,7 +7,7 @@ import redis
 key, *ports = sys.argv[1:]
 nodes = [("localhost", int(port)) for port in ports]
 sentinel = redis.Sentinel(nodes, sentinel_kwargs={"password": key}, password=key)
-master, replica = sentinel.master_for("insi"), sentinel.slave_for("insi")
+master, replica = sentinel.master_for("insi-cluster"), sentinel.slave_for("insi-cluster")
 while True:
     try:
         print(f"redis-py wrote {master.incr('redis-py')} read {int(replica.get('redis-py') or 0)};", flush=True)

@@ -12,7 +12,9 @@ interface Client {
   get(key: string): Promise<unknown>
 }
 
-async function count(name: string, client: Client): Promise<void> {
+async function count(name: string, connect: () => Client | Promise<Client>): Promise<void> {
+  if (process.env.CLIENTS?.split(',').includes(name) === false) return
+  const client = await connect()
   for (;;) {
     try {
       print(`${name} wrote ${String(await client.incr(name))} read ${String(await client.get(name))};`)
@@ -23,25 +25,26 @@ async function count(name: string, client: Client): Promise<void> {
   }
 }
 
-const ioredis = (sentinels: typeof all, failoverDetector = false) =>
-  new Redis({ sentinels, name: 'insi', password, sentinelPassword: password, failoverDetector }).on('error', (error) =>
-    print(`ioredis: ${String(error)}`),
-  )
+const ioredis =
+  (sentinels: typeof all, more: { name?: string; failoverDetector?: true } = {}) =>
+  () =>
+    new Redis({ sentinels, name: 'insi-cluster', password, sentinelPassword: password, ...more }).on('error', (error) =>
+      print(`ioredis: ${String(error)}`),
+    )
 
-const nodeRedis = (sentinelRootNodes: typeof all) =>
-  createSentinel({
-    name: 'insi',
-    sentinelRootNodes,
-    nodeClientOptions: { password },
-    sentinelClientOptions: { password },
-  })
-    .on('error', (error) => print(`node-redis: ${String(error)}`))
-    .connect()
+const nodeRedis =
+  (sentinelRootNodes: typeof all, name = 'insi-cluster') =>
+  () =>
+    createSentinel({ name, sentinelRootNodes, nodeClientOptions: { password }, sentinelClientOptions: { password } })
+      .on('error', (error) => print(`node-redis: ${String(error)}`))
+      .connect()
 
 await Promise.all([
   count('ioredis', ioredis(all)),
   count('ioredis-one-address', ioredis(all.slice(0, 1))),
-  count('ioredis-failoverDetector', ioredis(all, true)),
-  count('node-redis', await nodeRedis(all)),
-  count('node-redis-one-address', await nodeRedis(all.slice(0, 1))),
+  count('ioredis-failoverDetector', ioredis(all, { failoverDetector: true })),
+  count('ioredis-other-name', ioredis(all, { name: 'insi' })),
+  count('node-redis', nodeRedis(all)),
+  count('node-redis-one-address', nodeRedis(all.slice(0, 1))),
+  count('node-redis-other-name', nodeRedis(all, 'insi')),
 ])

@@ -3,27 +3,22 @@ import { formatAddress } from '../../../base/address.ts'
 import { insiError } from '../../../contract/errors.ts'
 import type { SentinelNode } from '../../cluster/sentinel-roles.ts'
 import type { ReplyWriter } from '../../protocol/reply-writer.ts'
-import { MASTER_NAMES, askedNames, masterFor, nodesFor } from '../../session/sentinel-clients.ts'
+import type { RedisConnection } from '../../session/connection.ts'
+import { MASTER_NAMES, onAsked, rolesFor } from '../../session/sentinel-clients.ts'
+import type { Roles } from '../../session/sentinel-clients.ts'
 import { family, served } from '../command.ts'
 import type { Command } from '../command.ts'
 
 const NAME_BYTES_MAX = 256
 
-interface Roles {
-  readonly name: string
-  readonly master: SentinelNode
-  /** The first one is this node. */
-  readonly nodes: readonly SentinelNode[]
-}
-
-const asking = (arity: number, reply: (out: ReplyWriter, roles: Roles) => void): Command =>
-  served(arity, async (connection, [, , asked]) => {
+const asking = (arity: number, reply: (out: ReplyWriter, roles: Roles, connection: RedisConnection) => void): Command =>
+  served(arity, (connection, [, , asked]) => {
     const { cluster, health } = connection.deps.services
     if (cluster.isLeaving || health.isWorseThanOthers) throw insiError('OVERLOADED', 'This node is not ready')
     const name = asked?.toString('utf8', 0, NAME_BYTES_MAX) ?? ''
-    if (name !== '') askedNames.set(connection, name)
-    const master = await masterFor(connection)
-    reply(connection.out, { name, master, nodes: nodesFor(connection) })
+    const roles = rolesFor(connection, name)
+    if (name !== '') onAsked(connection, roles)
+    reply(connection.out, roles, connection)
   })
 
 const REPLICAS = asking(3, (out, { master, nodes }) => {
@@ -37,9 +32,9 @@ export const SENTINEL: Command = {
   ...family({
     'GET-MASTER-ADDR-BY-NAME': asking(3, (out, { master }) => out.list([master.host, String(master.port)])),
     MASTER: asking(3, describeMaster),
-    MASTERS: asking(2, (out, roles) => {
+    MASTERS: asking(2, (out, _, connection) => {
       out.array(MASTER_NAMES.length)
-      for (const name of MASTER_NAMES) describeMaster(out, { ...roles, name })
+      for (const name of MASTER_NAMES) describeMaster(out, rolesFor(connection, name))
     }),
     REPLICAS,
     SLAVES: REPLICAS,
