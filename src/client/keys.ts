@@ -1,7 +1,7 @@
 // An entity's API keys, each with its own permissions. Requires the entity's own key, or one with the permission `manage`.
 import type { Permission } from '../contract/grant.ts'
 import { ENTITY_KEYS, RULE } from '../contract/key-routes.ts'
-import { GENERATED_KEY } from '../contract/key-shapes.ts'
+import { GENERATED_KEY, isIssued } from '../contract/key-shapes.ts'
 import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
@@ -33,6 +33,10 @@ export type RuleInfo = Omit<NonNullable<KeyInfo['allow']>[number], 'permissions'
 
 const TOKEN_TTL_MS_DEFAULT = 3_600_000
 
+/** A signing key changes if its key is revoked and chosen again, or restored to another cluster. */
+const SIGNING_KEY_MS = 60_000
+const SIGNING_KEYS = new WeakMap<HttpClient, { readonly key: Promise<string>; readonly untilMs: number }>()
+
 const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
 
 /** Rejects null and undefined, for example from a misspelled variable, and unknown names in rules. Both would mean no restriction. */
@@ -57,7 +61,8 @@ export class Keys extends Resource {
 
   /**
    * Signs a token locally for one user, such as a visitor to a web page. It has at most the permissions of this client's key, and can never
-   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted. Chosen keys and the root key cannot sign tokens.
+   * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted.
+   * The root key cannot sign tokens. A chosen key makes a request once a minute, to get the key that signs in its place.
    */
   async createToken(options: TokenOptions | TokenRules): Promise<string> {
     return tokenOf(this.http, options)
@@ -114,10 +119,9 @@ export async function tokenOf(
   const { allow, ...rule } = restrictions
   const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
   const { apiKey, clock } = http
-  // A token contains the beginning of the key. Only in a generated key of an entity is that a public ID.
   requireArgument(
-    typeof apiKey === 'string' && GENERATED_KEY.test(apiKey),
-    'tokens need a generated API key of an entity, such as one from keys.create, not the root key, a chosen key or a token',
+    typeof apiKey === 'string' && (GENERATED_KEY.test(apiKey) || !isIssued(apiKey)),
+    'tokens need an API key of an entity, not the root key or a token',
   )
   requireArgument(allow !== undefined || rule.permissions !== undefined, 'permissions are missing')
   requireArgument(
@@ -134,7 +138,19 @@ export async function tokenOf(
   const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
   // Earlier servers would ignore upload limits at the top level. They reject `allow`.
   const rules = allow ?? ('maxUploadBytes' in rule || 'uploadTypes' in rule ? [rule] : null)
-  return signToken(apiKey, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp })
+  // A token has the beginning of its key, and lets anyone test guesses of the rest. Only a generated key can afford that.
+  const signer = GENERATED_KEY.test(apiKey) ? apiKey : await signingKeyOf(http)
+  return signToken(signer, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp })
+}
+
+function signingKeyOf(http: HttpClient): Promise<string> {
+  const nowMs = http.clock.monotonicMs()
+  const known = SIGNING_KEYS.get(http)
+  if (known !== undefined && nowMs < known.untilMs) return known.key
+  const key = http.ask(ENTITY_KEYS.signing, {}).then((answer) => answer.key)
+  SIGNING_KEYS.set(http, { key, untilMs: nowMs + SIGNING_KEY_MS })
+  key.catch(() => SIGNING_KEYS.delete(http))
+  return key
 }
 
 const claimsOf = (rule: object): object =>

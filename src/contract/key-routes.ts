@@ -132,6 +132,15 @@ export const ENTITY_KEYS = {
     }),
     meaning: 'Shows what the API key or token in the request may do. `permissions` is null if it is unrestricted.',
   }),
+  signing: route('node', GROUP, {
+    name: 'key.signing',
+    needs: null,
+    path: '/keys/signing-key',
+    countedAs: 'key.own',
+    output: NEW_KEY,
+    meaning:
+      'Only for a chosen key: returns a generated key that signs tokens in its place. It can do what the chosen key can, and ends with it.',
+  }),
   rotate: route('write', GROUP, {
     name: 'key.rotate',
     path: '/keys/rotate',

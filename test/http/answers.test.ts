@@ -76,6 +76,8 @@ test('every route that returns JSON declares its schema and responds accordingly
     await call('settings.set', { cache_databases: [0] }, token)
     await call('settings.get', {}, token)
   }
+  await call('admin.api.ensure', { key_name: 'signs', api_key: 'chosen to sign' })
+  await call('key.signing', {}, 'chosen to sign')
   await call('alias.list', {}, key)
   const { alias } = (await call('alias.set', {}, key)).json() as { readonly alias: string }
   await call('alias.list', {}, key)

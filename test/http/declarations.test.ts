@@ -1,4 +1,5 @@
 // Declared entities and chosen keys on one node: admin/api/ensure, and every way to use such a key.
+import { createHmac } from 'node:crypto'
 import { connect } from '../../src/client/node-client.ts'
 import type { InsiClient } from '../../src/client/node-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
@@ -192,13 +193,28 @@ test.each([
   await expect(root.entities.ensure('shop', { apiKey })).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', reason))
 })
 
-test('a chosen key signs nothing, is in no link, and cannot be rotated or deleted by its entity', async () => {
+test('tokens and links of a chosen key are not signed with its text, and end with it', async () => {
+  const { key: generated } = await root.entities.ensure('shop')
+  await root.entities.ensure('shop', { apiKey: STRONG })
+  const { blobs, keys } = root.withKey(STRONG)
+  await blobs.set('logo', 'picture')
+  const [token, link] = [await keys.createToken({ permissions: ['read'] }), await blobs.url('logo')]
+  const signingKeyFor = (key: string) => node.http.call('public', '/db/api/v1/keys/signing-key', { token: key })
+  const { key: signer } = (await signingKeyFor(STRONG)).json() as { readonly key: string }
+  const [header, claims, signature] = token.split('.')
+  expect(createHmac('sha256', signer).update(`${header}.${claims}`).digest('base64url')).toBe(signature)
+  expect([await entityOf(token), await (await fetch(link)).text()]).toEqual(['shop', 'picture'])
+  for (const other of [token, generated, ROOT_KEY]) expect((await signingKeyFor(other)).status).toBe(403)
+  await root.entities.ensure('shop', { apiKey: null })
+  await root.entities.ensure('shop', { apiKey: STRONG })
+  for (const ended of [token, signer]) expect(await entityOf(ended)).toBe('AUTHENTICATION_FAILED')
+  expect((await fetch(link)).status).toBe(401)
+})
+
+test('a chosen key is in no link, and cannot be rotated or deleted by its entity', async () => {
   const apiKey = 'with.two.dots'
   await root.entities.ensure('shop', { apiKey })
-  const { blobs, keys } = root.withKey(apiKey)
-  const advice = refusal('INVALID_ARGUMENT', 'generated API key')
-  await expect(keys.createToken({ permissions: ['read'] })).rejects.toMatchObject(advice)
-  await expect(blobs.url('logo')).rejects.toMatchObject(advice)
+  const { keys } = root.withKey(apiKey)
   expect((await node.http.call('public', `/db/api/v1/blob/get?key=logo&token=${apiKey}`)).status).toBe(401)
   await expect(keys.rotate(apiKey)).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'declared'))
   await expect(keys.delete(apiKey)).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'declared'))
@@ -212,9 +228,8 @@ test('a guessable key is neither accepted nor declared once other machines can c
   const { config } = parseConfig(`instanceSecret: ${SECRET}\nnodes: { node0: ${bindings} }`, { path: 'cluster.yaml' })
   const { authenticator, declarations } = createServices({ ...node.http.servicesDeps, config })
   expect(await authenticator.authenticate(STRONG)).toMatchObject({ kind: 'entity' })
-  await expect(async () => authenticator.authenticate('secret')).rejects.toMatchObject({
-    code: 'AUTHENTICATION_FAILED',
-  })
+  for (const text of ['secret', await root.withKey('secret').keys.createToken({ permissions: ['read'] })])
+    await expect(async () => authenticator.authenticate(text)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
   const weak = declarations.ensure({ name: 'shop', id: null, limits: {}, apiKey: 'secret' }, ROOT_REQUESTER)
   await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
 })

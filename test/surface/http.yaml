@@ -2129,6 +2129,19 @@ routes:
           topics?: array of string or null
           max_upload_bytes?: integer or null
           upload_types?: array of string or null
+  key.signing:
+    path: /db/api/v1/keys/signing-key
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response:
+      id: string
+      key: string
   key.rotate:
     path: /db/api/v1/keys/rotate
     methods:

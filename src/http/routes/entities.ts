@@ -9,6 +9,7 @@ import {
   PING,
   SETTING_ROUTES,
 } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
@@ -18,6 +19,7 @@ import { parseInput } from '../input.ts'
 import { whileReceiving } from '../receiving.ts'
 import { REQUEST_WORDS, queryFields } from '../request-fields.ts'
 import type { FieldWords } from '../request-fields.ts'
+import { callerOf } from '../middleware/authenticate.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
 
 const KEY_WORDS: FieldWords = {
@@ -69,6 +71,11 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       },
     ),
     ...routeHandler(ENTITY_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
+    [ENTITY_KEYS.signing.name]: async (ctx) => {
+      // The cookie keeps the key from scripts.
+      if (ctx.state.session !== null) throw insiError('PERMISSION_DENIED', 'A console session has no signing key')
+      sendJson(ctx, JSON.stringify(await apiKeys.signingKey(callerOf(ctx))))
+    },
     ...routeHandler(ENTITY_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),
     ...routeHandler(ENTITY_KEYS.rotate, ({ key, overlapMs }, { caller }) => apiKeys.rotate(caller, key, overlapMs)),
     ...routeHandler(ENTITY_KEYS.delete, ({ key }, { caller }) => apiKeys.delete(caller, key)),

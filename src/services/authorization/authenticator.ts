@@ -224,6 +224,10 @@ export class Authenticator {
     const resolved = this.#lookUp(content)
     if (resolved === undefined || this.#deps.reader.isRevoked(resolved.entity.entityId)) return undefined
     const { entity, key } = resolved
+    if (this.#isReachable && key.name === GUESSABLE_KEY_NAME && isChosen(key)) {
+      const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
+      throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
+    }
     const { clock } = this.#deps
     const leftMs = signed === null ? null : signed.expiresAtMs - this.#signersTimeMs()
     if (signed !== null && leftMs !== null && leftMs <= 0) throw expiredToken(signed.expiresAtMs)
@@ -259,10 +263,6 @@ export class Authenticator {
     if (content !== undefined)
       return this.#deps.secret.isGenuine(token, content) ? this.#remember(token, content, null) : undefined
     const key = this.#chosen(token)
-    if (key?.name === GUESSABLE_KEY_NAME && this.#isReachable) {
-      const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
-      throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
-    }
     return key && this.#remember(token, { kind: key.kind, keyUuid: key.keyUuid }, null)
   }
 

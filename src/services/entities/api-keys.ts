@@ -45,6 +45,17 @@ export function createApiKeys(deps: ApiKeyParts) {
       return { kind, entity, ...rightsOf(grants) }
     },
 
+    /** The generated text of the caller's chosen key. Tokens that are signed with it reveal nothing about the chosen text. */
+    async signingKey({ presentedKeyUuid }: Caller): Promise<NewKey> {
+      const key = reader.key(presentedKeyUuid)
+      if (key === undefined || !isChosen(key))
+        throw insiError(
+          'PERMISSION_DENIED',
+          'Only a chosen key has a signing key. Generated keys sign tokens themselves',
+        )
+      return { id: keyIdOf(key), key: (await secret.needed()).make(key) }
+    },
+
     /** The keys of the entity that the caller may change: its own first, then the others from oldest to newest. */
     async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof ENTITY_KEYS.list>> {
       requireManager(caller)

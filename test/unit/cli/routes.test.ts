@@ -36,8 +36,8 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'admin.requests': 'requests',
   limits: 'api limits',
 }
-/** For people, the console, monitoring and code generators. */
-const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|welcome)$/
+/** For people, the console, monitoring, libraries and code generators. */
+const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome)$/
 
 test('every operation of the API has a command', () => {
   const commands = new Set(COMMANDS.map(nameOf))

@@ -43,6 +43,8 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(...['append', 'commit', 'received'].map((name) => `${API}/blob/${name}`))
   // Only insic sends these. See test/http/clients/client-cli.test.ts.
   elsewhere.push(...['uploads', 'cancel'].map((name) => `${API}/blob/${name}`))
+  // Tested in test/http/declarations.test.ts.
+  elsewhere.push(`${API}/keys/signing-key`)
   // Tested in test/redis/over-http.test.ts.
   elsewhere.push('/', '/pipeline', '/multi-exec')
   // Tested in test/http/entity-restore.long.test.ts.
