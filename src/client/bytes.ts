@@ -49,3 +49,11 @@ export function base64Of(value: Value): string {
     text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + ARGUMENTS_MAX))
   return btoa(text)
 }
+
+/** The bytes of an escaped key. */
+export function bytesOfKey(key: string): Uint8Array {
+  const parts = key === String.raw`\x` ? [] : key.split(/\\x([\da-fA-F]{2})/)
+  return Uint8Array.from(
+    parts.flatMap((part, at) => (at % 2 === 1 ? Number.parseInt(part, 16) : [...new TextEncoder().encode(part)])),
+  )
+}

@@ -4,6 +4,7 @@ import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { Blobs } from './blobs.ts'
 import { Aliases, Entities, LimitsClient, SettingsClient } from './entities.ts'
+import { requireArgument } from './errors.ts'
 import type { ClientError } from './errors.ts'
 import { Events } from './events.ts'
 import { KeyValueStore } from './key-values.ts'
@@ -78,6 +79,7 @@ export class InsiClient {
   redis(command: RedisCommand, options?: RedisOptions): Promise<RedisReply>
   redis(commands: readonly RedisCommand[], options?: RedisOptions): Promise<(RedisReply | ClientError)[]>
   async redis(commands: RedisCommand | readonly RedisCommand[], options: RedisOptions = {}): Promise<unknown> {
+    requireArgument(typeof commands === 'object', "a command must be an array, such as redis(['HGETALL', 'user:1'])")
     if (commands.every((one) => Array.isArray(one))) return runRedis(this.#http, commands, options)
     return runOneRedis(this.#http, commands as RedisCommand, options)
   }

@@ -1,12 +1,13 @@
 // The operations that the value store and the cache share.
 import { InsiError } from '../base/errors.ts'
-import { WATCH_FRAME } from '../contract/key-value-routes.ts'
+import { CACHE, WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_MAX, ITERATE_OFFSET_MAX } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { bytesOf, textOf, valueFields } from './bytes.ts'
 import type { EncodedValue, Value } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
+import { HashReader } from './hash-reader.ts'
 import { JsonStore } from './json-store.ts'
 import { keyPages, listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
@@ -241,7 +242,7 @@ export class KeyValueStore extends Resource {
 
   /** The same store with JSON instead of text: `get<Poll>(key)` and `set(key, poll)`. */
   get json(): JsonStore {
-    return new JsonStore(this)
+    return new JsonStore(this, new HashReader(this.http, this.#routes === CACHE ? 'cache' : 'value', this.scope))
   }
 }
 

@@ -19,14 +19,6 @@ export async function send(place: Place, command: RedisCommand): Promise<RedisRe
   return insi.redis(command, { db })
 }
 
-/** The bytes of an escaped key. */
-export function bytesOfKey(key: string): Uint8Array {
-  const parts = key === String.raw`\x` ? [] : key.split(/\\x([\da-fA-F]{2})/)
-  return Uint8Array.from(
-    parts.flatMap((part, at) => (at % 2 === 1 ? Number.parseInt(part, 16) : [...new TextEncoder().encode(part)])),
-  )
-}
-
 export function textOf(reply: RedisReply | undefined): string {
   if (reply instanceof Uint8Array) return `(${reply.length} bytes) ${hexOf(reply.subarray(0, 256))}`
   return Array.isArray(reply) ? reply.map(textOf).join(' ') : String(reply ?? '(nil)')
