@@ -40,6 +40,8 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
   const body = answer.json() as Readonly<Record<string, string>>
   const code = codes.find((one) => one === body['error_type']) ?? codes[0]
   const entry: ErrorEntry = ERRORS[code as keyof typeof ERRORS]
+  // See hints.test.ts.
+  const hint = code === 'AUTHENTICATION_FAILED' ? (expect.stringMatching(/key/i) as string) : entry.hint
   // One comparison, because thousands of responses are checked.
   const type = headers['content-type']
   expect({ status, body, type, sniffing: headers['x-content-type-options'] }).toEqual({
@@ -47,7 +49,7 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
     body: {
       error_type: code,
       message: expect.stringMatching(entry.status === 404 ? /\w/ : /^(?!.*404).*\w/s),
-      hint: body['hint']?.startsWith(`${entry.hint} `) && NAMES_LIMIT.test(body['hint']) ? body['hint'] : entry.hint,
+      hint: body['hint']?.startsWith(`${entry.hint} `) && NAMES_LIMIT.test(body['hint']) ? body['hint'] : hint,
       request_id: headers['x-request-id'],
       ...('error' in body && { error: body['message'] }),
     },

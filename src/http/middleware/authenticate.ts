@@ -86,11 +86,12 @@ function tokenIn(header: string): string {
   return isUtf8(bytes) ? bytes.toString('utf8') : token
 }
 
-function presentedNone(ctx: RequestContext): boolean {
+/** Like presentedToken(), but never throws. Empty only if nothing was sent. */
+export function presentedTextOf(ctx: RequestContext): string {
   try {
-    return (presentedToken(ctx) ?? '') === ''
+    return presentedToken(ctx) ?? ''
   } catch {
-    return false
+    return 'unreadable'
   }
 }
 
@@ -108,7 +109,7 @@ function refuse(ctx: RequestContext, error: unknown): never {
   if (ctx.state.endpoint?.route.name === PING) throw insiError('AUTHENTICATION_FAILED', `${error.message}${more}`)
   if (ctx.state.endpoint?.route.stream === true) {
     const invalid = reason === undefined ? STREAM_TOKEN_INVALID : `${STREAM_TOKEN_INVALID}.${more}`
-    throw insiError('AUTHENTICATION_FAILED', presentedNone(ctx) ? STREAM_TOKEN_MISSING : invalid)
+    throw insiError('AUTHENTICATION_FAILED', presentedTextOf(ctx) === '' ? STREAM_TOKEN_MISSING : invalid)
   }
   throw insiError('AUTHENTICATION_FAILED', `Unauthorized: invalid or missing API key.${more}`)
 }

@@ -10,6 +10,7 @@ import type { HttpDeps, Middleware } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
 import { refuseStream } from '../event-stream.ts'
 import { RequestAborted, RequestStalled } from './body.ts'
+import { hintOf } from './hints.ts'
 
 const INTERNAL_ERROR = 500
 const CLIENT_CLOSED_REQUEST = 499
@@ -30,7 +31,7 @@ const UNAVAILABLE_RETRY_SECONDS = '1'
 
 const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec. To subscribe, use a Redis connection'
 
-export function errors({ clock, log, services }: HttpDeps): Middleware {
+export function errors({ clock, config, log, nodeId, services }: HttpDeps): Middleware {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
   return async (ctx, next) => {
     try {
@@ -60,7 +61,7 @@ export function errors({ clock, log, services }: HttpDeps): Middleware {
         : endpoint?.route.commands === true
           ? { error: explained(message) }
           : {}
-      const hint = explained(ERRORS[code].hint)
+      const hint = explained(hintOf(code, ctx, config.nodes[nodeId]))
       sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
     }
   }

@@ -1,0 +1,31 @@
+// Fits the hint of an error to the request: says what is wrong with its API key, or which port has its route.
+import type { Config } from '../../config/config.ts'
+import { ERRORS } from '../../contract/errors.ts'
+import type { ErrorCode } from '../../contract/errors.ts'
+import { ROUTES } from '../../contract/routes.ts'
+import type { RequestContext } from '../context.ts'
+import { pathOf } from '../query.ts'
+import { presentedTextOf } from './authenticate.ts'
+
+/** What is sent if a variable is not set, or if an example is copied unchanged. */
+const PLACEHOLDER = /^(?:undefined|null|none|nil|(?:your_|insi_)?(?:api_)?(?:key|token)|insi_\.\.\.|\$\{?\w+\}?|<.*>)$/i
+
+export function hintOf(code: ErrorCode, ctx: RequestContext, node: Config['nodes'][string] | undefined): string {
+  if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
+  if (code !== 'ROUTE_NOT_FOUND' || ctx.state.endpoint !== null) return ERRORS[code].hint
+  const path = pathOf(ctx.req.url ?? '')
+  const route = ROUTES.find((one) => one.path === path && !one.name.startsWith('console.'))
+  if (route === undefined || node === undefined) return ERRORS[code].hint
+  // The private listener also has the routes of the ops listener.
+  const [name, { port }] =
+    route.listener === 'public' ? ['public', node.publicBinding] : ['private', node.privateBinding]
+  return `This route is on the ${name} listener${port === 0 ? '' : `, which has port ${port} on this node`}.`
+}
+
+/** Depends only on the text that was sent, so it reveals nothing about the keys that exist. */
+function keyHint(text: string): string {
+  if (text === '') return ERRORS.AUTHENTICATION_FAILED.hint
+  if (text.toLowerCase() === 'bearer' || PLACEHOLDER.test(text))
+    return 'The request has a placeholder instead of an API key. Check that the variable with your key is set.'
+  return 'The API key or token is not valid. Check that it is complete, belongs to this cluster, and has not expired or been deleted.'
+}
