@@ -1,5 +1,6 @@
 // Lists entities with their usage. Root can create, limit, restore and delete them here.
 import { useState } from 'preact/hooks'
+import type { CreatedEntity } from '../client/entities.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import { sizeText, declaredLimitsText } from '../client/monitoring.ts'
 import { KEY_ID_CHARS } from '../contract/limits.ts'
@@ -45,9 +46,9 @@ export function EntitiesPage() {
   const [shownCount, setShownCount] = useState(PAGE_ENTITIES)
   const found = (page?.entities ?? []).filter(({ name }) => name.toLowerCase().includes(find.toLowerCase()))
   const entities = found.toSorted((one, other) => compare(one, other, sort))
-  const [created, setCreated] = useState<string | null>(null)
+  const [created, setCreated] = useState<CreatedEntity | null>(null)
   const create = async (field: (name: string) => string): Promise<void> => {
-    setCreated((await insi.entities.create(field('name'))).key)
+    setCreated(await insi.entities.create(field('name')))
     reload()
   }
   return (
@@ -79,7 +80,8 @@ export function EntitiesPage() {
       </div>
       {created === null ? null : (
         <p role="status" class="notice">
-          Its API key is <code>{created}</code> <CopyButton text={created} />
+          Its API key is <code>{created.key}</code> <CopyButton text={created.key} />
+          {created.sameName === undefined ? null : ' Another entity has the same name. They do not share data.'}
         </p>
       )}
       <Problem error={error} />

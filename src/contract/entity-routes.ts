@@ -181,9 +181,9 @@ export const KEYS = {
     path: '/admin/api/create',
     audited: true,
     fields: [requiredField('key_name', 'name', '1 to 128 characters after trimming. Names do not have to be unique.')],
-    output: object({ name: named('key_name', string('<as given>')), key: TOKEN }),
+    output: object({ name: named('key_name', string('<as given>')), key: TOKEN, sameName: optional(count(1)) }),
     errors: ['INVALID_NAME'],
-    meaning: 'Creates an entity and its API key.',
+    meaning: 'Creates an entity and its API key. If other entities have this name, `same_name` is their number.',
   }),
   delete: route('write', ROOT, {
     name: 'admin.api.delete',

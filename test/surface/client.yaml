@@ -686,6 +686,7 @@ insi-client:
   CreatedEntity:
     name: string
     key: string
+    sameName?: number
   EnsuredEntity:
     name: string
     key: string
@@ -1226,6 +1227,12 @@ insi-client:
   JsonEntry:
     key: string
     value: Of
+    type?:
+      - hash
+      - list
+      - set
+      - stream
+      - zset
     revision: number
     expiresAt: string | null
   JsonStore:
@@ -2139,6 +2146,7 @@ insi/client:
   CreatedKey:
     name: string
     key: string
+    sameName?: number
   EntityInsight:
     token: string
     name: string

@@ -1684,6 +1684,7 @@ routes:
     response:
       key_name: string
       key: string
+      same_name?: integer
     errors:
       - INVALID_NAME
   admin.api.delete:

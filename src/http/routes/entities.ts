@@ -42,7 +42,10 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     })),
     ...routeHandler(
       KEYS.create,
-      async ({ keyName }, { caller }) => ({ name: keyName, key: await entities.create(keyName.trim(), caller) }),
+      async ({ keyName }, { caller }) => {
+        const key = await entities.create(keyName.trim(), caller)
+        return { name: keyName, key, sameName: entities.countOthersNamed(keyName.trim(), key) || undefined }
+      },
       KEY_WORDS,
     ),
     ...routeHandler(ENTITY_ENSURE, ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller }) => {

@@ -9,7 +9,7 @@ import type { Consistency } from '../../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId, EntityLimits } from '../../state/commands/commands.ts'
 import { isCurrentChosen } from '../../state/tables/entity-table.ts'
-import { tokenDigest } from '../authorization/tokens.ts'
+import { parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../core/idempotency.ts'
@@ -50,6 +50,12 @@ export function createEntities(
       const { entityId } = await proposer.apply(once(requester, command))
       must(entityId, 'a created entity has an id')
       return token
+    },
+
+    /** The number of entities with this name, except the one that `token` was created with. */
+    countOthersNamed(name: string, token: string): number {
+      const own = parseToken(token)?.keyUuid
+      return reader.entitiesNamed(name).filter(({ keyUuid }) => keyUuid !== own).length
     },
 
     /**
