@@ -1,6 +1,7 @@
 // Splits what a client sends into commands: arrays of byte strings, or lines of text as people type them.
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { addChunk } from '../../base/chunks.ts'
+import { redisWordsOf } from '../../base/shell-quoted.ts'
 import { REDIS_LINE_BYTES_MAX } from '../../contract/limits.ts'
 
 const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1
@@ -206,9 +207,9 @@ export class RequestParser {
     if (end === -1) return this.#need(sizeBytes + 1)
     const line = this.#data.subarray(this.#at, end)
     this.#at = end + 1
-    const words = splitLine(line)
+    const words = redisWordsOf(line.toString('latin1'))
     if (words === undefined) throw new ProtocolError('unbalanced quotes in request')
-    return words
+    return words.map((word) => Buffer.from(word, 'latin1'))
   }
 
   #holdBack(start: number): undefined {
@@ -221,30 +222,4 @@ export class RequestParser {
     this.#neededBytes = sizeBytes
     return undefined
   }
-}
-
-const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\u0007' }
-/** A word consists of quoted parts and others. */
-const WORD = /\s*("(?:[^"\\]|\\[^])*"|'(?:[^'\\]|\\[^])*'|[^\s"'][^\s]*)(?=\s|$)/y
-const ESCAPE = /\\(?:x([0-9a-f]{2})|([^]))/gi
-
-/** Undefined if a quote is missing. */
-function splitLine(line: Buffer): Buffer[] | undefined {
-  const text = line.toString('latin1').trimEnd()
-  const words: Buffer[] = []
-  WORD.lastIndex = 0
-  while (WORD.lastIndex < text.length) {
-    const word = WORD.exec(text)?.[1]
-    if (word === undefined) return undefined
-    words.push(Buffer.from(unquoted(word), 'latin1'))
-  }
-  return words
-}
-
-function unquoted(word: string): string {
-  if (word.startsWith("'")) return word.slice(1, -1).replaceAll("\\'", "'")
-  if (!word.startsWith('"')) return word
-  return word.slice(1, -1).replaceAll(ESCAPE, (_all, hex: string | undefined, char: string) => {
-    return hex === undefined ? (ESCAPES[char] ?? char) : String.fromCodePoint(Number.parseInt(hex, 16))
-  })
 }
