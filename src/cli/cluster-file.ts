@@ -97,7 +97,7 @@ async function read(filePath: string): Promise<string> {
   try {
     return fileTextOf(await readFile(filePath))
   } catch (error) {
-    const hint = 'name the file with --config, or a node with --public, before the command'
+    const hint = 'name the file with --config, or a node with --public or INSI_URL'
     throw new StartFailure(LOAD_FAILED, `failed to read config file ${filePath}: ${messageOf(error)}`, hint)
   }
 }

@@ -1,4 +1,4 @@
-// Parses the command line of insic: the global flags before a command's name, and its arguments, flags, `-o` and `--help` after it.
+// Parses the command line of insic: the global flags, and the arguments and flags after a command's name.
 import { CONFIG_PATH_DEFAULT } from '../config/file-path.ts'
 import { nearestName } from '../config/spelling.ts'
 import { CONSISTENCY_MODES } from '../contract/route.ts'
@@ -10,7 +10,6 @@ import type { Format } from './output.ts'
 
 const FORMATS: readonly string[] = ['table', 'json'] satisfies Format[]
 
-/** The only global flag that is also accepted after the command. */
 const OUTPUT_FLAG = flag(`-o <${FORMATS.join('|')}>`, 'Output format.', {
   choices: FORMATS,
   defaultText: 'table',
@@ -31,14 +30,18 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   OUTPUT_FLAG,
 ]
 
-export type GlobalOptions = ReturnType<typeof parseGlobalFlags>['options']
+export type GlobalOptions = ReturnType<typeof globalOptionsOf>
 
 /** Splits `words` into global flags and the command. Throws FlagFailure. */
 export function parseGlobalFlags(words: readonly string[]) {
   const { values, rest, isHelp } = parseFlags(GLOBAL_FLAGS, words)
+  return { options: globalOptionsOf(values), values, rest, isHelp }
+}
+
+export function globalOptionsOf(values: FlagValues) {
   const text = (name: string): string => String(values[name] ?? '')
   const format: Format = values.o === 'json' ? 'json' : 'table'
-  const options = {
+  return {
     configPath: values.config === undefined ? undefined : text('config'),
     contextName: text('context'),
     target: text('target'),
@@ -49,14 +52,13 @@ export function parseGlobalFlags(words: readonly string[]) {
     format,
     isExplained: values.explain === true,
   }
-  return { options, rest, isHelp }
 }
 
 export interface CommandWords {
   readonly args: readonly string[]
   readonly flags: FlagValues
-  /** Undefined if there is no `-o` after the command. */
-  readonly format: Format | undefined
+  /** The global flags after the command. */
+  readonly globals: FlagValues
   readonly isHelp: boolean
 }
 
@@ -64,15 +66,26 @@ export interface CommandWords {
 export const HELP_WORDS: readonly string[] = ['-h', '-help', '--help']
 
 /**
- * Parses the words after a command's name. Flags, `-o json` and `--help` are recognized right after the name and after the last
+ * Parses the words after a command's name. Its flags, global flags and `--help` are recognized right after the name and after the last
  * required argument. In between, every word is an argument, so any text can be a key or a value. `--` ends the flags.
  * Throws FlagFailure if a flag is invalid.
  */
 export function parseCommandWords(command: CliCommand, words: readonly string[]): CommandWords {
-  if (command.flags !== undefined && command.flagsAround === undefined) return parseFlagged(command, words)
-  const specs = [...(command.flags ?? []), OUTPUT_FLAG]
+  const own = command.flags ?? []
+  const all = [...own, ...GLOBAL_FLAGS.filter(({ name }) => !own.some((one) => one.name === name))]
+  if (command.flags !== undefined && command.flagsAround === undefined) {
+    const { values, rest, isHelp } = parseInterleaved(all, words)
+    return { args: rest, ...splitGlobals(command, values), isHelp }
+  }
+  // If only the required arguments are there, a word such as --root is one of them.
+  const plain = parseAround(command, [...own, OUTPUT_FLAG], words)
+  return plain.isHelp || plain.args.length === requiredCount(command, plain.flags)
+    ? plain
+    : parseAround(command, all, words)
+}
+
+function parseAround(command: CliCommand, specs: readonly FlagSpec[], words: readonly string[]): CommandWords {
   const args: string[] = []
-  const defaults = defaultsOf(command.flags ?? [])
   let values: FlagValues = {}
   let rest = words
   // Between the arguments, `--` is one itself, unless the words after it are exactly the missing ones.
@@ -89,18 +102,13 @@ export function parseCommandWords(command: CliCommand, words: readonly string[])
       args.push(...others)
       break
     }
-    if (mayBeOption && HELP_WORDS.includes(word)) return { args, flags: {}, format: undefined, isHelp: true }
+    if (mayBeOption && HELP_WORDS.includes(word)) return { args, flags: {}, globals: {}, isHelp: true }
     const option = mayBeOption ? readOption(specs, rest) : undefined
     if (option === undefined) args.push(word)
     else values = combined(specs, values, option.values)
     rest = option?.rest ?? others
   }
-  return { args, ...splitOutput({ ...defaults, ...values }), isHelp: false }
-}
-
-function parseFlagged(command: CliCommand, words: readonly string[]): CommandWords {
-  const { values, rest, isHelp } = parseInterleaved([...(command.flags ?? []), OUTPUT_FLAG], words)
-  return { args: rest, ...splitOutput({ ...defaultsOf(command.flags ?? []), ...values }), isHelp }
+  return { args, ...splitGlobals(command, values), isHelp: false }
 }
 
 /** The flag at the start of `words`, if there is one. `-5`, or `-o` with an unknown format, is an argument instead. */
@@ -116,8 +124,13 @@ function readOption(specs: readonly FlagSpec[], words: readonly string[]): Parse
   return { ...parseFlags([spec], words.slice(0, length)), rest: words.slice(length) }
 }
 
-function splitOutput({ o: output, ...flags }: FlagValues): Pick<CommandWords, 'flags' | 'format'> {
-  return { flags, format: output === undefined ? undefined : output === 'json' ? 'json' : 'table' }
+function splitGlobals({ flags = [] }: CliCommand, values: FlagValues): Pick<CommandWords, 'flags' | 'globals'> {
+  const isOwn = ([name]: readonly [string, unknown]): boolean => flags.some((one) => one.name === name)
+  const given = Object.entries(values)
+  return {
+    flags: { ...defaultsOf(flags), ...Object.fromEntries(given.filter(isOwn)) },
+    globals: Object.fromEntries(given.filter((one) => !isOwn(one))),
+  }
 }
 
 /** The arguments that are not replaced by a flag. */
@@ -145,7 +158,7 @@ function hintFor(command: CliCommand, args: readonly string[]): string | undefin
   const isGlobal = (word: string): boolean =>
     GLOBAL_FLAGS.some((flag) => word === `-${flag.name}` || word === `--${flag.name}`)
   const misplaced = args.find(isGlobal)
-  if (misplaced !== undefined) return `${misplaced} goes before the command: insic ${misplaced} ${name}`
+  if (misplaced !== undefined) return `${misplaced} goes before or after the arguments, not between them`
   const unknown = args.find((word) => word.startsWith('--'))
   if (unknown === undefined) return undefined
   const nearest = nearestName(

@@ -16,8 +16,7 @@ import type { GlobalOptions } from './command-line.ts'
 const CONFIG_CLIENT_FAILED = 'Failed to initialize API client from config'
 const DIRECT_CLIENT_FAILED = 'Failed to initialize API client without config'
 const LOOPBACK_HOSTS = ['localhost', '127.0.0.1', '::1', '[::1]']
-const KEY_HINT =
-  'set INSI_API_KEY to your key, or save it with insic context add. To use the root key, write --root before the command'
+const KEY_HINT = 'set INSI_API_KEY to your key, or save it with insic context add. To use the root key, add --root'
 
 /** A person is waiting, so retry only long enough for an election, and report rate limits immediately. */
 const RETRY = { roundsMax: 5, backoffMinMs: 100, backoffMaxMs: 800, retryAfterMaxMs: 0 }
@@ -128,14 +127,22 @@ export class Connector {
   }
 
   /** A hint about the most likely mistake in the address, for requests without a response. */
-  schemeHint(): string | undefined {
-    if (!this.#isDirect()) return undefined
-    const address = this.#address('public')
-    if (/^https?:\/\//.test(address)) return undefined
-    const { publicUrl } = this.#directDestination().endpoints[0] ?? { publicUrl: '' }
-    return publicUrl.startsWith('https:')
+  addressHint(failure: string): string | undefined {
+    if (failure.includes('ECONNREFUSED')) {
+      const where = this.#isDirect() ? ', or give its address in INSI_URL or with --public and --private' : ''
+      return `nothing listens on this port. Start the node${where}`
+    }
+    const notRedis = 'insic needs the public port (8080 by default), not the one for Redis clients'
+    if (failure.includes('Parse Error')) return `this port does not speak HTTP. ${notRedis}`
+    if (!this.#isDirect() || /ENOTFOUND|EAI_AGAIN/.test(failure)) return undefined
+    const address = this.#address('public') || this.#address('private')
+    // The port for Redis clients and one with TLS both close the connection.
+    const ifClosed = /hang up|ECONNRESET/.test(failure) ? [notRedis] : []
+    if (/^https?:\/\//.test(address)) return ifClosed[0]
+    const scheme = this.#directDestination().endpoints[0]?.publicUrl.startsWith('https:')
       ? `the address has no scheme, so TLS was tried; for a plain server write http://${address}`
       : `the address has no scheme, so plain HTTP was tried; for a server with TLS write https://${address}`
+    return [...ifClosed, scheme].join('. Also, ')
   }
 
   #isDirect(): boolean {
@@ -151,15 +158,15 @@ export class Connector {
   #directDestination(): Omit<ClientOptions, 'apiKey'> {
     const skipVerify = this.#environment.INSI_SKIP_VERIFY === 'true'
     const publicAddress = this.#address('public') || this.#address('private')
-    const privateAddress = this.#address('private') || publicAddress
-    const endpoint: EndpointOptions = {
-      publicUrl: urlOf(publicAddress, { skipVerify }),
-      privateUrl: urlOf(privateAddress, { skipVerify }),
-    }
+    // INSI_URL can list several nodes.
+    const endpoints = publicAddress.split(',').map((address): EndpointOptions => ({
+      publicUrl: urlOf(address.trim(), { skipVerify }),
+      privateUrl: urlOf(this.#address('private') || address.trim(), { skipVerify }),
+    }))
     // In config mode, all nodes are nearby, so there is no proxy.
     const proxyEnv = withoutLocalProxy(this.#environment)
     const transport = new NodeTransport({ clock: systemClock, skipVerify, proxyEnv })
-    return { endpoints: [endpoint], transport, followRedirects: false }
+    return { endpoints, transport, followRedirects: false }
   }
 
   async #configuredDestination(): Promise<Omit<ClientOptions, 'apiKey'>> {

@@ -47,7 +47,7 @@ export function errorText(error: unknown): string {
     case 'API_KEY_NOT_FOUND':
       return 'api key not found'
   }
-  if (OTHER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message}`
+  if (OTHER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message.replace('set the ID to', 'add --id')}`
   if (status === 409 || status === 412 || BLOB_CONFLICTS.has(error.code)) return CONFLICT_TEXT
   // The server names the field of the request, but the user can only set the flag.
   const message = error.message.replace('Set key_encoding', 'Set --key-encoding')

@@ -7,15 +7,24 @@ import type { HttpClient } from '../client/transport/http.ts'
 import { expandHome } from '../config/file-path.ts'
 import type { CliProcess } from './cli-process.ts'
 import { CommandFailure, StartFailure, UsageFailure, invalidArgument, nameOf, requireRoot, EXIT } from './command.ts'
-import type { CliCommand, CommandContext } from './command.ts'
-import { HELP_WORDS, parseCommandWords, requireCount, GLOBAL_FLAGS, parseGlobalFlags } from './command-line.ts'
+import type { CliCommand, CommandContext, Run } from './command.ts'
+import {
+  HELP_WORDS,
+  parseCommandWords,
+  requireCount,
+  GLOBAL_FLAGS,
+  globalOptionsOf,
+  parseGlobalFlags,
+} from './command-line.ts'
 import type { CommandWords, GlobalOptions } from './command-line.ts'
 import { COMMANDS, findCommand } from './commands.ts'
 import { OFFERS_COMMAND, offersFor } from './completion.ts'
 import { Connector } from './connector.ts'
 import { applyContext } from './contexts.ts'
+import { applyDefaultAddress } from './default-address.ts'
 import { errorJson, errorText } from './error-text.ts'
 import { FlagFailure } from './flags.ts'
+import type { FlagValues } from './flags.ts'
 import { Output } from './output.ts'
 import type { Format } from './output.ts'
 
@@ -23,8 +32,11 @@ const WRONG_SECRET_HINT = 'the instance secret belongs to another cluster'
 const CONTEXT_KEY_HINT = 'the API key of the context is not valid for its cluster'
 const UNKNOWN_KEY_HINT = 'INSI_API_KEY is not a valid key of this cluster'
 
-/** Runs one command and returns the exit code. `words` does not include the name of the program. Rejects only if insic has a bug. */
-export async function runCli(words: readonly string[], process: CliProcess): Promise<number> {
+/**
+ * Runs one command and returns the exit code. `words` does not include the name of the program. `action` replaces what the command does.
+ * Rejects only if insic has a bug.
+ */
+export async function runCli(words: readonly string[], process: CliProcess, action?: Run): Promise<number> {
   const { stdout, stderr, isColored, clock = systemClock } = process
   const output = new Output({ stdout, stderr, isColored, clock })
   if (words[0] === OFFERS_COMMAND) {
@@ -67,7 +79,8 @@ export async function runCli(words: readonly string[], process: CliProcess): Pro
     complainUnknown(globals.rest, found, { output, format: globals.options.format })
     return EXIT.failure
   }
-  return new Call(found.command, globals.options, process, output).run(found.rest)
+  const command = action === undefined ? found.command : { ...found.command, load: () => Promise.resolve(action) }
+  return new Call(command, globals.values, process, output).run(found.rest)
 }
 
 /** Expands `~`, which the shell does not do in `--file=~/a`, and which nothing else does in the interactive shell. */
@@ -96,20 +109,24 @@ function expandedPath(written: string): string {
 /** A running command. */
 class Call {
   readonly #command: CliCommand
-  readonly #globals: GlobalOptions
+  readonly #globalValues: FlagValues
+  #globals: GlobalOptions
   readonly #process: CliProcess
   readonly #output: Output
   readonly #clients: HttpClient[] = []
   #connector: Connector | undefined
-  #format: Format
   #exitCode: number = EXIT.success
 
-  constructor(command: CliCommand, globals: GlobalOptions, process: CliProcess, output: Output) {
+  constructor(command: CliCommand, globals: FlagValues, process: CliProcess, output: Output) {
     this.#command = command
-    this.#globals = globals
+    this.#globalValues = globals
+    this.#globals = globalOptionsOf(globals)
     this.#process = process
     this.#output = output
-    this.#format = globals.format
+  }
+
+  get #format(): Format {
+    return this.#globals.format
   }
 
   async run(words: readonly string[]): Promise<number> {
@@ -119,7 +136,7 @@ class Call {
         this.#output.print((await import('./usage.ts')).commandHelp(this.#command))
         return EXIT.success
       }
-      this.#format = parsed.format ?? this.#format
+      this.#globals = globalOptionsOf({ ...this.#globalValues, ...parsed.globals })
       requireCount(this.#command, parsed)
       const loading = this.#command.load()
       const { args, flags } = withPaths(this.#command, parsed)
@@ -175,7 +192,7 @@ class Call {
   async #connect(): Promise<Connector> {
     const environment = await applyContext(this.#globals, this.#process.environment)
     const showPhases = (serverTiming: string): void => this.#output.printPhases(phasesOf(serverTiming))
-    return new Connector(this.#globals, environment, {
+    return new Connector(this.#globals, await applyDefaultAddress(this.#globals, environment, this.#command.access), {
       isPatient: this.#command.isPatient === true,
       hasContext: environment !== this.#process.environment,
       onServerTiming: this.#globals.isExplained ? showPhases : undefined,
@@ -255,7 +272,7 @@ class Call {
     // The API's hint is about the Authorization header, which insic always sends.
     if (error.code === 'AUTHENTICATION_FAILED') return this.#keyHint()
     if (error.facts.status !== undefined) return error.facts.hint?.replace('overwrite=true', '--overwrite')
-    return error.facts.url === undefined ? undefined : this.#connector?.schemeHint()
+    return error.facts.url === undefined ? undefined : this.#connector?.addressHint(error.message)
   }
 }
 

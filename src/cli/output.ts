@@ -108,6 +108,17 @@ export class Output {
     for (const hint of hints) if (hint !== undefined) this.complain(hint)
   }
 
+  /** Whether a person reads stdout or stderr. */
+  get isWatched(): boolean {
+    return this.isTerminal || this.#options.stderr.isTTY === true
+  }
+
+  /** Prints a warning on stderr. Scripts get a log line. */
+  warn(message: string): void {
+    if (this.isWatched) this.complain({ text: message, color: 'yellow' })
+    else this.log('WARN', message)
+  }
+
   /** Shows progress on a terminal, in place of the previous text. An empty text removes it. */
   progress(text: string): void {
     if (this.#options.stderr.isTTY === true) this.#options.stderr.write(CLEAR_LINE + text)

@@ -18,16 +18,18 @@ export const MODES: Readonly<Record<string, string>> = {
     'uses the address and API key saved with insic context add. To use --root, save the root key, or set INSI_INSTANCE_SECRET.',
 }
 
-export const SHELL = 'On a terminal, insic without a command opens an interactive shell.'
+export const SHELL =
+  'On a terminal, insic without a command opens an interactive shell, which also runs Redis commands.'
 
 export const PRECEDENCE =
-  'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY is set, (4) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists. insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends a key from the environment to other machines only if --config names the file.'
+  'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY is set, (4) INSI_URL, (5) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists, (6) localhost:8080 and localhost:8081. Commands that need the root key prefer (5) to (4). insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends a key from the environment to other machines only if --config names the file.'
 
 export const SCHEME_RULE =
   'Addresses can start with http:// or https://. Otherwise, insic uses plain HTTP for loopback addresses with a port (unless INSI_SKIP_VERIFY=true), and TLS for all others. The default port is 443.'
 
 export const VARIABLES: Readonly<Record<string, string>> = {
   INSI_API_KEY: 'Your API key. Not used with --root.',
+  INSI_URL: 'The public URL of a node, or of several nodes, separated by commas.',
   INSI_PUBLIC_ADDRESS: 'Public address of a node (direct mode).',
   INSI_PRIVATE_ADDRESS: 'Private address of a node (direct mode).',
   INSI_INSTANCE_SECRET:
@@ -105,7 +107,7 @@ export function usageText(path: readonly string[] = []): string {
       ...Object.entries(VARIABLES).map(([name, meaning]) => `  ${name.padEnd(22)}${meaning}`),
       '',
     )
-    lines.push('Flags (before the command):', ...describeFlags(GLOBAL_FLAGS), '')
+    lines.push('Flags (before or after the command):', ...describeFlags(GLOBAL_FLAGS), '')
   }
   for (const group of groups) {
     lines.push(`${group.title}:`)
@@ -187,7 +189,10 @@ function suggestionFor(path: readonly string[], word: string): string | undefine
   const typed = word.toLowerCase()
   const same = Object.entries(NAMES_ELSEWHERE).find(([, others]) => others.includes(typed))?.[0]
   if (same !== undefined && names.includes(prefix + same)) return prefix + same
-  const inGroup = names.find((name) => path.length === 0 && name.endsWith(` ${typed}`))
+  // `SET` means set, not cache set.
+  const inGroup = [typed, ...names].find(
+    (name) => path.length === 0 && names.includes(name) && ` ${name}`.endsWith(` ${typed}`),
+  )
   if (inGroup !== undefined) return inGroup
   if (path.at(-1) === 'iterate') return `${prefix}prefix`
   const next = nearestName(typed, path.length === 0 ? names : wordsAfter(path))

@@ -634,3 +634,4 @@ other environment variables:
   - HTTP_PROXY
   - NO_COLOR
   - INSI_DEFAULT_API_KEY_FILE
+  - INSI_URL

@@ -9,6 +9,7 @@ import { InsiError, messageOf } from '../../base/errors.ts'
 import { mediaTypeOf } from '../../base/media-type.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
+import type { KeysPage } from '../../client/key-pages.ts'
 import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
 import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
@@ -18,7 +19,7 @@ import { CommandFailure, argument, invalidArgument, succeed } from '../command.t
 import type { CommandContext } from '../command.ts'
 import { STDIO, fileName, readChunks } from '../file-input.ts'
 import { orRemark } from '../output.ts'
-import { deleteKeys, printGroups, watchKeys } from './key-values.ts'
+import { deleteKeys, printGroups, watchKeys, printKeyPage } from './key-values.ts'
 
 const MIB = 1024 * 1024
 const PROGRESS_INTERVAL_MS = 100
@@ -133,9 +134,13 @@ export function deleteRange(context: CommandContext): Promise<void> {
 }
 
 export async function iterate(context: CommandContext): Promise<void> {
-  const keys = await new Blobs(context.http()).keys(argument(context, 0), pageOf(context.args.slice(1)))
-  const lines = keys.map((key) => row(key))
-  context.result(orRemark(lines, 'No blob keys found matching prefix.'), { keys })
+  const list = (page: KeysPage) => new Blobs(context.http()).keys(argument(context, 0), page)
+  const keys = await list(pageOf(context.args.slice(1)))
+  const lines = orRemark(
+    keys.map((key) => row(key)),
+    'No blob keys found matching prefix.',
+  )
+  await printKeyPage(context, lines, { keys, count: keys.length }, list)
 }
 
 export async function entries(context: CommandContext): Promise<void> {

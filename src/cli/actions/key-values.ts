@@ -6,6 +6,7 @@ import { InsiError } from '../../base/errors.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { bytesOf, valueFields } from '../../client/bytes.ts'
 import type { Value } from '../../client/bytes.ts'
+import type { KeysPage } from '../../client/key-pages.ts'
 import { KeyValueStore, requireKey } from '../../client/key-values.ts'
 import type { KeyGroup } from '../../client/key-values.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
@@ -14,6 +15,8 @@ import type { ChangeStream, FrameOf, KeyChange, WatchFrame, WatchOptions } from 
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
+import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags } from '../arguments.ts'
@@ -22,6 +25,9 @@ import { CommandFailure, argument, succeed, invalidArgument } from '../command.t
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
 import { OK_LINE, timeText } from '../output.ts'
+import type { Line } from '../output.ts'
+
+const SPACE_TIMEOUT_MS = 2_000
 
 interface StoreTexts {
   readonly missing: (key: string) => string
@@ -77,12 +83,30 @@ function storeCommands(routes: StoreRoutes, texts: StoreTexts): (name: string) =
   return (name) => async (context) => {
     const routeName = programNameOf(name.replaceAll('-', '_'))
     const command = SPECIAL_COMMANDS[name] ?? operation(must(routesByName[routeName], `${name} is in the contract`))
+    // These two explain it themselves.
+    if (name !== 'import' && name !== 'export') await warnIfHidden(context, routes === CACHE ? 'cache' : 'value')
     try {
       await command(context, new KeyValueStore(context.http(), routes, scopeFlags(context)))
     } catch (error) {
       throw error instanceof InsiError ? explained(error, context, texts) : error
     }
   }
+}
+
+/** Tells a person if --db has another meaning for Redis clients. */
+async function warnIfHidden(context: CommandContext, space: Space): Promise<void> {
+  const db = integerFlag(context, 'db')
+  if (db === undefined || !context.output.isWatched) return
+  const { RedisDatabases } = await import('./redis-databases.ts')
+  // The command itself reports errors.
+  const actual = await new RedisDatabases(context.http())
+    .spaceOf(db, AbortSignal.timeout(SPACE_TIMEOUT_MS))
+    .catch(() => undefined)
+  if (actual === undefined || actual === space) return
+  const [what, advice] = actual === 'cache' ? ['a cache', 'Use insic cache'] : ['durable', 'Leave out "cache"']
+  context.output.warn(
+    `Database ${db} is ${what}, so this command uses keys that Redis clients cannot see. ${advice} to reach theirs.`,
+  )
 }
 
 /** Calls `route` with --ttl and the arguments, each in the field with the same name. Prints the value or number in the response, or OK. */
@@ -175,6 +199,7 @@ export const valueCommand = (name: string): Run => (name === 'bump' ? bump : com
 
 async function bump(context: CommandContext): Promise<void> {
   const key = argument(context, 0)
+  await warnIfHidden(context, 'value')
   const sum = await new Values(context.http(), scopeFlags(context)).bump(key, parseIncrement(argument(context, 1)))
   // Scripts expect OK.
   const line = context.output.isTerminal ? String(sum) : OK_LINE
@@ -209,13 +234,34 @@ function keyText(context: CommandContext, key: string): string {
 async function printKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
   const prefix = argument(context, 0)
   if (prefix === '') throw new InsiError('INVALID_ARGUMENT', "prefix cannot be empty: '*' lists all keys")
+  let count = 0
   for await (const keys of store.pages(prefix, pageOf(context.args.slice(1)))) {
-    context.result(
+    count += keys.length
+    await printKeyPage(
+      context,
       keys.map((key) => keyText(context, key)),
-      { keys },
+      { keys, count },
+      (page) => store.iterate(prefix, page),
     )
     await context.output.drained()
   }
+}
+
+/** Prints a page, and says if the limit has cut off the list there. `count` includes the earlier pages. */
+export async function printKeyPage(
+  context: CommandContext,
+  lines: readonly Line[],
+  { count, keys }: { readonly count: number; readonly keys: readonly string[] },
+  list: (page: KeysPage) => Promise<readonly string[]>,
+): Promise<void> {
+  const { limit = 0, offset = 0 } = pageOf(context.args.slice(1))
+  const isFull = count >= (limit > 0 ? limit : ITERATE_LIMIT_DEFAULT)
+  // Existing scripts read stdout and stderr together, and expect only keys.
+  const isWanted = context.format === 'json' || context.output.isWatched
+  const hasMore = isFull && isWanted && (await list({ after: keys.at(-1), limit: 1 })).length > 0
+  context.result(lines, { keys, more: hasMore || undefined })
+  if (hasMore && context.format === 'table')
+    context.output.warn(`There are more keys. To see them, add an offset and a limit, such as ${offset + count} 1000.`)
 }
 
 /** Prints one page of entries, or all of them with --all. */

@@ -2,6 +2,7 @@
 // Also handles the settings of an entity.
 import { buffer } from 'node:stream/consumers'
 import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
+import { ClientError } from '../../client/errors.ts'
 import { Keys } from '../../client/keys.ts'
 import type { KeyInfo, KeyOptions, KeyRules, NewKey, RuleInfo } from '../../client/keys.ts'
 import { parseSizeBytes } from '../../config/amounts.ts'
@@ -131,7 +132,12 @@ function ruleText({ keyPrefixes, maxUploadBytes, permissions, spaces, topics, up
 const VERIFIED: Line = { text: 'API Key Verified Successfully!', color: 'bright-green' }
 
 export async function addEntity(context: CommandContext): Promise<void> {
-  const { name, key } = await new Entities(context.http()).create(argument(context, 0))
+  const { name, key, sameName } = await new Entities(context.http()).create(argument(context, 0))
+  if (sameName !== undefined) {
+    const undo = `To delete the new one, run: insic --root api delete ${key.slice(0, KEY_ID_CHARS)}`
+    const reuse = 'To get the key of the existing one, use insic admin ensure-key'
+    context.output.warn(`Another tenant has the same name, and they do not share data. ${reuse}. ${undo}`)
+  }
   const isKeyOnly = context.flags['key-only'] === true
   if (!isKeyOnly) context.inform('API key created successfully', { name, key: abbreviateKey(key) })
   const lines: Line[] = isKeyOnly
@@ -151,7 +157,14 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
-  const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
+  const entities = new Entities(context.http())
+  const ensured = await entities.ensure(argument(context, 0), declaration).catch((error: unknown) => {
+    const isUndeclared = error instanceof ClientError && error.code === 'ENTITY_NOT_DECLARED'
+    const only = isUndeclared ? /set the ID to ([\da-f-]+)$/.exec(error.message)?.[1] : undefined
+    // A name alone must not give a chosen key access to existing data.
+    if (only === undefined || declaration.apiKey !== undefined) throw error
+    return entities.ensure(argument(context, 0), { ...declaration, id: only })
+  })
   const { id, key, name, outcome } = ensured
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
   const lines = [

@@ -26,7 +26,8 @@ export async function requests(context: CommandContext): Promise<void> {
 }
 
 function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: number): Line[] {
-  const found = slowestOf(nodes).slice(0, rows)
+  const all = slowestOf(nodes)
+  const found = all.slice(0, rows)
   if (found.length === 0) return ['No read or write took longer than 100 ms.']
   const lines = found.map((request) => {
     const { durationMs, entity, nodeId, requestId, route, status, time } = request
@@ -40,11 +41,15 @@ function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: numb
     // Tenants choose these names.
     return [...fields, singleLine(entity ?? '-'), requestId, longestPhases(request)]
   })
-  return tableLines(
-    ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS'],
-    lines,
-    lineChars,
-  )
+  const more = all.length > rows ? ['There are more. Use --rows to see them.'] : []
+  return [
+    ...tableLines(
+      ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS'],
+      lines,
+      lineChars,
+    ),
+    ...more,
+  ]
 }
 
 /** Scripts rely on two spaces between the columns, but terminals may be too narrow. */

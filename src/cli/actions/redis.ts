@@ -11,6 +11,10 @@ export async function redis(context: CommandContext): Promise<void> {
   // It would be sent as an argument, to database 0.
   if (context.args.some((word) => /^--db(=|$)/.test(word))) throw invalidArgument('write --db before the Redis command')
   const reply = await new InsiClient(context.http()).redis(context.args, { db: integerFlag(context, 'db') })
+  printReply(context, reply)
+}
+
+export function printReply(context: CommandContext, reply: RedisReply): void {
   context.result(linesOf(reply, context.output.isTerminal), { result: jsonOf(reply) })
 }
 

@@ -5,6 +5,7 @@ import type { Interface } from 'node:readline'
 import { wordsOf } from '../../base/shell-quoted.ts'
 import type { CliProcess, Terminal } from '../cli-process.ts'
 import { CommandFailure, nameOf } from '../command.ts'
+import type { Run } from '../command.ts'
 import { parseGlobalFlags } from '../command-line.ts'
 import { GROUPS } from '../commands.ts'
 import { findContext } from '../contexts.ts'
@@ -12,6 +13,7 @@ import { parseExactJson } from '../exact-json.ts'
 import { COLOR_END, COLOR_CODES } from '../output.ts'
 import type { Sink } from '../output.ts'
 import { History } from './history.ts'
+import { RedisSession } from './redis-session.ts'
 import { completionsOf, hintFor } from './typed-command.ts'
 
 const LEAVING: readonly string[] = ['exit', 'quit']
@@ -20,7 +22,11 @@ const RESTORE_CURSOR = '\u001B8'
 const CLEAR_TO_END = '\u001B[K'
 const GRAY = '\u001B[90m'
 
-type RunCommand = (words: readonly string[], process: CliProcess) => Promise<number>
+type RunCommand = (words: readonly string[], process: CliProcess, action?: Run) => Promise<number>
+
+/** The command whose action is replaced by that of a Redis command. */
+const REDIS_WORDS = ['redis', 'PING']
+const SILENT = { write: () => true }
 
 export class Shell {
   readonly #flags: readonly string[]
@@ -29,6 +35,8 @@ export class Shell {
   readonly #terminal: Terminal
   readonly #history: History
   #lines!: Interface
+  #redis!: RedisSession
+  #contextName: string | undefined
   /** The running command. */
   #running: Running | undefined
 
@@ -50,7 +58,11 @@ export class Shell {
       history: await this.#history.read(),
       removeHistoryDuplicates: true,
       completer: (line: string, done: (error: null, result: [string[], string]) => void) => {
-        void completionsOf(line, (words) => this.#ask(words)).then((result) => done(null, result))
+        void completionsOf(
+          line,
+          (words) => this.#ask(words),
+          () => this.#redis.names(),
+        ).then((result) => done(null, result))
       },
     })
     output.write('Type help for a list of commands, and exit or Ctrl-D to leave.\n')
@@ -61,11 +73,11 @@ export class Shell {
     await this.#prompt()
     for await (const line of lines) {
       const words = wordsOf(line)
-      if (words?.length === 1 && LEAVING.includes(words[0] ?? '')) break
+      const only = words?.length === 1 ? (words[0] ?? '').toLowerCase() : ''
+      if (LEAVING.includes(only)) break
       await this.#history.add(line)
-      if (words === undefined) output.write('Error: a quote is not closed.\n')
-      else if (words.join(' ') === 'help') output.write(overview())
-      else if (words.length > 0) await this.#execute(words[0] === 'insic' ? words.slice(1) : words)
+      if (only === 'help') output.write(overview())
+      else await this.#execute((process) => this.#runLine(line, words, process))
       await this.#prompt()
     }
     this.#lines.close()
@@ -76,12 +88,29 @@ export class Shell {
     const { options } = parseGlobalFlags(this.#flags)
     // The next command reports a damaged file.
     const context = await findContext(options, this.#process.environment).catch(() => undefined)
-    this.#lines.setPrompt(`${context?.name ?? 'insi'}> `)
+    const name = context?.name ?? ''
+    if (name !== this.#contextName) {
+      const process = { ...this.#process, stdout: SILENT, stderr: SILENT }
+      this.#redis = new RedisSession((action) => this.#run([...this.#flags, ...REDIS_WORDS], process, action))
+    }
+    this.#contextName = name
+    this.#lines.setPrompt(`${name || 'insi'}${this.#redis.state}> `)
     this.#lines.prompt()
   }
 
+  async #runLine(line: string, words: readonly string[] | undefined, process: CliProcess): Promise<unknown> {
+    const running = this.#running
+    const isSubscription = words?.[0] === 'SUBSCRIBE' && !this.#redis.state.includes('TX')
+    const action = isSubscription ? undefined : await this.#redis.actionFor(line)
+    if (running?.isAbandoned === true || words?.length === 0) return undefined
+    if (action !== undefined) return this.#run([...this.#flags, ...REDIS_WORDS], process, action)
+    if (words === undefined) return this.#terminal.output.write('Error: a quote is not closed.\n')
+    const own = isSubscription ? words.with(0, 'subscribe') : words.slice(words[0] === 'insic' ? 1 : 0)
+    return this.#run([...this.#flags, ...this.#redis.placed(own)], process)
+  }
+
   /** Resolves when the command ends. If it cannot be interrupted, Ctrl-C abandons it, and the rest of its output is dropped. */
-  async #execute(words: readonly string[]): Promise<void> {
+  async #execute(run: (process: CliProcess) => Promise<unknown>): Promise<void> {
     const running = new Running()
     this.#running = running
     const { isColored } = this.#process
@@ -108,19 +137,18 @@ export class Shell {
         },
       },
     }
-    await Promise.race([this.#run([...this.#flags, ...words], process), running.abandoned])
+    await Promise.race([run(process), running.abandoned])
     this.#running = undefined
   }
 
   /** Runs a command for completion. */
   async #ask(words: readonly string[]): Promise<unknown> {
     let text = ''
-    const silent = { write: () => true }
     const stdout = { write: (part: string | Uint8Array) => (text += String(part)) }
-    const code = await this.#run([...this.#flags, '-o', 'json', ...words], {
+    const code = await this.#run([...this.#flags, '-o', 'json', ...this.#redis.placed(words)], {
       ...this.#process,
       stdout,
-      stderr: silent,
+      stderr: SILENT,
     })
     return code === 0 ? JSON.parse(text) : undefined
   }
@@ -185,7 +213,7 @@ class Running {
 function overview(): string {
   const titleChars = Math.max(...GROUPS.map(({ title }) => title.length))
   const groups = GROUPS.map(({ title, commands }) => `${title.padEnd(titleChars)}  ${commands.map(nameOf).join(', ')}`)
-  return `${groups.join('\n')}\n\nFor details and examples, type help and a command, such as help set.\n`
+  return `${groups.join('\n')}\n\nFor details and examples, type help and a command, such as help set. Redis commands work too.\n`
 }
 
 /** Larger values are printed as they are. */

@@ -30,7 +30,11 @@ const KEYS_MAX = 100
 type Ask = (words: readonly string[]) => Promise<unknown>
 
 /** The words that can replace the last word of `line`, and that last word. */
-export async function completionsOf(line: string, ask: Ask): Promise<[string[], string]> {
+export async function completionsOf(
+  line: string,
+  ask: Ask,
+  redisNames?: () => Promise<readonly string[] | undefined>,
+): Promise<[string[], string]> {
   const last = /(?:'[^']*|"(?:\\.|[^"\\])*|(?:\\.|[^\s'"\\])*)$/su.exec(line)?.[0] ?? ''
   const words = wordsOf(line.slice(0, line.length - last.length))
   if (words === undefined) return [[], last]
@@ -38,13 +42,39 @@ export async function completionsOf(line: string, ask: Ask): Promise<[string[], 
   const offered = offersFor({ flags: GLOBAL_FLAGS, commands: COMMANDS }, [...words, typed]).split('\n')
   const offers = offered.flatMap((offer) => offer.split('\t')[0] || [])
   const found = commandIn(words.map(quoted).join(' '))
-  if (found.type === 'command' && found.command.args[found.rest.length]?.content === 'key') {
-    const space = found.command.path[0] === 'cache' ? ['cache'] : []
-    const keys = await keysWith(space, typed, ask)
+  const isAfterRedis = found.type === 'command' && found.command.path[0] === 'redis'
+  const isRedis = found.type === 'unknown' && (words.length > 0 || typed !== '') && !typed.startsWith('-')
+  // The first word can be either.
+  const before = isAfterRedis ? found.rest.slice(found.rest[0] === '--db' ? 2 : 0) : words
+  const names = (isRedis || isAfterRedis) && before.length < 2 ? ((await redisNames?.()) ?? []) : []
+  const group = before.map((word) => `${word.toLowerCase()}|`).join('')
+  const next = names.filter((name) => name.startsWith(group)).map((name) => name.slice(group.length))
+  offers.push(
+    ...spelledLike(
+      typed,
+      next.filter((name) => !name.includes('|')),
+    ),
+  )
+  const isKey =
+    (found.type === 'command' && found.command.args[found.rest.length]?.content === 'key') ||
+    (next.length === 0 && names.includes(group.slice(0, -1)))
+  if (isKey) {
+    const keys = await keysWith(
+      found.type === 'command' && found.command.path[0] === 'cache' ? ['cache'] : [],
+      typed,
+      ask,
+    )
     // readline prints and inserts them as they are.
     offers.push(...keys.filter((key) => !/\p{Cc}/u.test(key) && visibleText(key) === key))
   }
-  return [offers.map((offer) => `${quoted(offer)} `), last]
+  const quote = (word: string): string => (isRedis && !PLAIN.test(word) ? JSON.stringify(word) : quoted(word))
+  return [[...new Set(offers)].map((offer) => `${quote(offer)} `), last]
+}
+
+/** The names that start with `typed`, continued in its case. */
+function spelledLike(typed: string, names: readonly string[]): string[] {
+  const rests = names.filter((name) => name.startsWith(typed.toLowerCase())).map((name) => name.slice(typed.length))
+  return rests.toSorted().map((rest) => typed + (/[a-z]/u.test(typed) ? rest : rest.toUpperCase()))
 }
 
 async function keysWith(space: readonly string[], prefix: string, ask: Ask): Promise<readonly string[]> {

@@ -32,7 +32,7 @@ const CACHE_DATABASES = flag(
 
 export const KEY_COMMANDS = commandsOf('root', {
   'api add': {
-    summary: 'Create a tenant (entity) and print its API key.',
+    summary: 'The same as admin create-key, but needs --root.',
     args: [NAME],
     failure: 'API key creation failed',
     examples: { 'insic --root api add myapp': 'to see the key again, run insic --root admin insight entities' },
@@ -213,7 +213,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
   'admin create-key': {
     summary: 'Create a tenant (entity) and print its API key, using the root key from the configuration.',
     details:
-      'Each run creates another tenant. To get the same one, use admin ensure-key. Does the same as api add, but does not need --root. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
+      'Each run creates another tenant, with a warning if the name is in use. To get the same one, use admin ensure-key. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
     args: [NAME],
     access: 'implied-root',
     failure: 'API key creation failed',
@@ -228,7 +228,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
   'admin ensure-key': {
     summary: 'Make sure that a tenant (entity) exists with these limits, and print its API key.',
     details:
-      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. Needs the root key, like admin create-key.',
+      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. It also finds a tenant from admin create-key, but needs --id if several have the name, or with --key-file. Needs the root key, like admin create-key.',
     args: [parameter('<name>', 'The name of the entity: 1 to 128 characters.')],
     access: 'implied-root',
     failure: 'Declaring the entity failed',

@@ -19,7 +19,10 @@ const TARGET = flag(
 )
 const BY_REVISION = flag('--by-revision', 'OLD is a revision instead of a value. 0 means that the key must not exist.')
 
-const DB = flag('--db <n>', 'The database, from 0 to 15. Default: 0 for values, and 1 for the cache.', {
+const DB = flag('--db <n>', 'A durable database: 0 (the default), or 2 to 15. For 1, use insic cache.', {
+  type: 'integer',
+})
+const CACHE_DB = flag('--db <n>', 'A database that is a cache. Default: 1. See insic settings set.', {
   type: 'integer',
 })
 const KEY_ENCODING = flag('--key-encoding <name>', 'For keys that are not text: escaped, as in a\\xff, or base64.')
@@ -93,7 +96,7 @@ const VALUES = {
   'iterate prefix': {
     summary: 'List keys in byte order, one per line.',
     details:
-      'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\. With -o json, keys are printed as JSON.',
+      'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\. If there are more keys, a terminal shows a warning, and the output of -o json has "more".',
     args: [
       PREFIX,
       parameter('[offset]', 'How many to skip (default 0).'),
@@ -306,7 +309,7 @@ function storeCommands(
     const entry: CommandDefinition = {
       failure: failureText(`${prefix}${name.replace(/ .*/, '')}`),
       ...definition,
-      flags: [...flags, ...scope],
+      flags: [...flags, ...scope.map((one) => (one === DB && prefix !== '' ? CACHE_DB : one))],
       flagsAround: true,
       examples: Object.fromEntries(lines) as CliCommand['examples'],
       load: () => load(name),

@@ -62,7 +62,7 @@ export const CONTEXT_COMMANDS = commandsOf('nothing', {
     summary: 'Select the context that insic uses by default.',
     args: [NAME],
     failure: FAILURE,
-    details: 'To use another one for a single command, put --context before that command.',
+    details: 'To use another one for a single command, add --context to that command.',
     examples: { 'insic context use production': 'from now on' },
     load: async () => (await import('../contexts.ts')).useContext,
   },

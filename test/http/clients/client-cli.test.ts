@@ -239,3 +239,44 @@ test('over TLS, a configured certificate on this machine is trusted and another 
   expect((await run(['--public', address, 'ping'], direct)).code).toBe(0)
   await secure.stop()
 })
+
+test('ensure-key finds the tenant from create-key, and a second one with the name gets a warning', async () => {
+  const first = await insic('admin create-key twin --key-only')
+  expect(first.stderr).toBe('')
+  const chosen = path.join(folder, 'twin.key')
+  await writeFile(chosen, randomBytes(32).toString('hex'))
+  expect(await failed(`admin ensure-key twin --key-file ${chosen}`)).toMatch(/add --id [\da-f-]{36}$/)
+  expect(await printed('admin ensure-key twin --key-only')).toBe(first.stdout)
+  const second = await insic('admin create-key twin --key-only')
+  expect(second.stderr).toContain(`api delete ${second.stdout.slice(0, KEY_ID_CHARS)}"`)
+  expect(await printed('admin ensure-key twin --key-only')).toBe(first.stdout)
+  for (const _ of [1, 2]) await insic('admin create-key pair')
+  expect(await failed('admin ensure-key pair')).toMatch(/add --id \S+ or \S+$/)
+})
+
+describe('a person is told', () => {
+  let own: Record<string, string>
+  const typed = (line: string, isTerminal = true) => run(['--config', config, ...line.split(' ')], own, { isTerminal })
+  beforeAll(async () => {
+    own = { INSI_API_KEY: await node.createKey() }
+  })
+
+  test.each([
+    ['set %s v', 'iterate prefix'],
+    ['cache set %s v', 'cache iterate prefix'],
+    ['blob upload %s CONFIG', 'blob iterate'],
+  ])('that a list is cut off: %s', async (write, list) => {
+    for (const name of ['a1', 'a2', 'a3']) await typed(write.replace('%s', name).replace('CONFIG', config))
+    expect((await typed(`${list} a 1 1`)).stderr).toMatch(/^There are more keys.* 2 1000/)
+    expect((await typed(`${list} a 1 2`)).stderr).toBe('')
+    expect(await typed(`${list} a 0 1`, false)).toEqual({ code: 0, stdout: 'a1\n', stderr: '' })
+    expect(JSON.parse((await typed(`${list} a 0 1 -o json`, false)).stdout)).toEqual({ keys: ['a1'], more: true })
+  })
+
+  test('that Redis clients have another database with this number', async () => {
+    expect((await typed('set s durable --db 1')).stderr).toContain('Database 1 is a cache')
+    expect(await typed('get s --db 1', false)).toEqual({ code: 0, stdout: 'durable\n', stderr: '' })
+    expect((await typed('cache set s v --db 2')).stderr).toContain('Database 2 is durable')
+    expect((await typed('set s v --db 2')).stderr).toBe('')
+  })
+})

@@ -48,10 +48,10 @@ afterEach(async () => {
 const insic = async (...words: string[]): Promise<string> => String(await runInsic(words, environment))
 
 /** Types a line and returns what is printed until the next prompt. */
-async function typed(line: string): Promise<string> {
+async function typed(line: string, prompt = PROMPT): Promise<string> {
   shell.write(line + ENTER)
   await shell.sees(line)
-  return (await shell.sees(PROMPT)).replaceAll('\r', '').slice(0, -PROMPT.length).trim()
+  return (await shell.sees(prompt)).replaceAll('\r', '').slice(0, -prompt.length).trim()
 }
 
 test('commands are typed like in a shell, and JSON is indented', async () => {
@@ -59,11 +59,55 @@ test('commands are typed like in a shell, and JSON is indented', async () => {
   expect(await typed(String.raw`get a\ b`)).toBe('{\n  "n": [\n    1\n  ]\n}')
   expect(await typed('insic bump n 2')).toBe('2')
   expect(await typed('get "a')).toBe('Error: a quote is not closed.')
-  expect(await typed('incr n')).toContain('Did you mean: insic [flags] bump <key> <int>')
+  expect(await typed('inc n')).toContain('Did you mean: insic [flags] bump <key> <int>')
   expect(await typed('help')).toMatch(/^Values +get, set, .*\n/)
   expect(await typed('help get')).toContain('Print the value of a key.')
   shell.write(`quit${ENTER}`)
   expect(await shell.ended).toBe(0)
+})
+
+test('Redis commands run as they are typed, and those of insic keep their meaning', async () => {
+  expect(await typed(String.raw`SET a "x\ty"`)).toBe('OK')
+  expect(await insic('get', 'a')).toBe('x\ty\n')
+  expect(await typed(String.raw`hset h 'it\'s' "\xff" à 1`)).toBe('2')
+  expect(await typed(`hmget h "it's" à`)).toBe('1) \\xff\n2) 1')
+  expect([await typed('ttl a'), await typed('TTL a')]).toEqual(['never', '-1'])
+  expect([await typed('set b 1 ex 500'), await typed('expire b 900'), await typed('expire b 1h')]).toEqual([
+    'OK',
+    '1',
+    'OK',
+  ])
+  expect(await typed('LPUSH h 1')).toContain('WRONGTYPE')
+  expect(await typed('SELECT 99')).toContain('out of range')
+  await typed('select 1', 'insi[1]> ')
+  await typed('set c cached', 'insi[1]> ')
+  expect(await typed('GET c', 'insi[1]> ')).toBe('cached')
+  await typed('SELECT 2', 'insi[2]> ')
+  expect(await typed('count *', 'insi[2]> ')).toBe('0')
+  await typed('MULTI', 'insi[2](TX)> ')
+  expect(await typed('set n 1', 'insi[2](TX)> ')).toBe('QUEUED')
+  await typed('INCR n', 'insi[2](TX)> ')
+  expect(await insic('count', '*', '--db', '2')).toBe('0\n')
+  expect(await typed('exec', 'insi[2]> ')).toBe('1) OK\n2) 2')
+  expect(await typed('redis GET n', 'insi[2]> ')).toBe('2')
+  await typed('MULTI', 'insi[2](TX)> ')
+  await typed('DEL n', 'insi[2](TX)> ')
+  await typed('SET a "open', 'insi[2](TX)> ')
+  expect(await typed('EXEC', 'insi[2]> ')).toContain('Error')
+  expect(await typed('get n', 'insi[2]> ')).toBe('2')
+})
+
+test('Tab completes Redis commands, their subcommands and keys', async () => {
+  await insic('set', 'user:1', '')
+  const endings = { HGETA: 'LL ', 'redis hgeta': 'll ', 'CLIENT GETN': 'AME ', 'STRLEN us': 'er:1 ' }
+  for (const [start, ending] of Object.entries(endings)) {
+    shell.write(start)
+    await shell.sees(start)
+    shell.write(TAB)
+    expect(await shell.sees(ending)).toContain(ending)
+    shell.write(CTRL_C)
+    await shell.sees(PROMPT)
+  }
 })
 
 test('Tab completes commands and keys', async () => {
@@ -159,6 +203,7 @@ test('the next session has the history, but no values, API keys and passwords', 
   await typed('api verify insi_secret')
   await typed('count insi_secret')
   await typed('login hunter2')
+  await typed('HSET user password hunter2')
   await typed('import redis://:hunter2@localhost/x')
   expect(await typed('delete-range x')).toBe('Deleted 0 keys.')
   const file = path.join(home, '.config/insi/history')

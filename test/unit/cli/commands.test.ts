@@ -161,3 +161,19 @@ test('a terminal gets no control characters from keys, values and file names, an
   server.script = () => json({ data: 'one\r\n\ttwo' })
   expect((await run(['get', 'k'], environment(), { isTerminal: true })).stdout).toBe('one\r\n\ttwo\n')
 })
+
+test.each([
+  ['get k --root', ROOT_KEY, 'k'],
+  ['get --root k', ROOT_KEY, 'k'],
+  ['count k --consistency local --root', ROOT_KEY, 'k'],
+  ['get --root', TENANT, '--root'],
+  ['get --config', TENANT, '--config'],
+  ['get -- --root', TENANT, '--root'],
+])('a global flag can follow the command, unless it is a required argument: %s', async (line, apiKey, key) => {
+  server.requests.length = 0
+  server.script = () => json({ data: 'v', count: 1 })
+  expect((await run(line.split(' '), environment())).code).toBe(0)
+  expect(server.requests.map(({ headers, query }) => [headers.authorization, query.key ?? query.prefix])).toEqual([
+    [apiKey, key],
+  ])
+})

@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { must } from '../../../src/base/assert.ts'
 import { INSI_HOME_DEFAULT, readClusterFile } from '../../../src/cli/cluster-file.ts'
+import { globalOptionsOf } from '../../../src/cli/command-line.ts'
 import { urlOf } from '../../../src/cli/connector.ts'
+import { applyDefaultAddress } from '../../../src/cli/default-address.ts'
 import { clusterSchema } from '../../../src/config/schema.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { ScriptedServer, closedPort, json } from '../client/scripted-server.ts'
@@ -141,6 +143,26 @@ describe('with a cluster.yaml that happens to be in the current directory', () =
     expect(ran).toMatchObject({ code: 1, stdout: '' })
     expect(ran.stderr).toContain('db.invalid')
     expect(ran.stderr).toContain(`--config ${file}`)
+  })
+
+  test('INSI_URL is preferred, except for commands that need the secret in the file', async () => {
+    const [first, second] = servers.map(({ address }) => address)
+    const environment = { INSI_API_KEY: 'insi_k', INSI_URL: `http://127.0.0.1:${await closedPort()},http://${second}` }
+    expect((await run(['ping'], environment)).code).toBe(0)
+    const node = `  node0: { publicBinding: "${first}", privateBinding: "${first}" }`
+    await writeFile('cluster.yaml', [`instanceSecret: ${SECRET}`, 'nodes:', node].join('\n'))
+    await run(['ping'], environment)
+    expect(requestCounts()).toEqual([0, 2])
+    await run(['ping', '--root'], environment)
+    await run(['ping', '--config', 'cluster.yaml'], environment)
+    expect(requestCounts()).toEqual([2, 2])
+  })
+
+  test('the default ports are used only without the file', async () => {
+    const addresses = () => applyDefaultAddress(globalOptionsOf({}), {}, 'key')
+    expect(await addresses()).toEqual({ INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' })
+    await writeFile('cluster.yaml', '')
+    expect(await addresses()).toEqual({})
   })
 
   test('a key is sent to this machine, or to any address if --config names the file', async () => {

@@ -24,7 +24,7 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
     answer: json({ data: ['ab', 'ac'] }),
     sent: ['blob/iterate/prefix', { prefix: 'a', offset: '1', limit: '2' }],
     stdout: 'ab\nac\n',
-    json: { keys: ['ab', 'ac'] },
+    json: { keys: ['ab', 'ac'], more: true },
   },
   {
     words: ['blob', 'iterate', 'a'],

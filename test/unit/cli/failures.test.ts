@@ -1,4 +1,6 @@
 // How commands fail: the messages that scripts look for, the diagnostics before them, and the exit codes.
+import { createServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import { ScriptedServer, apiError, closedPort } from '../client/scripted-server.ts'
 import type { ScriptedAnswer } from '../client/scripted-server.ts'
 import { hurried } from '../../support/fast-time.ts'
@@ -148,7 +150,7 @@ describe.each(FAILURES.map((failure) => [failure.name, failure] as const))('%s',
 test.each([
   ['a missing argument', ['-o', 'json', 'get'], 1, 'get: requires <key>'],
   ['a missing argument before the format', ['get', '-o', 'json'], 1, 'get: requires <key>'],
-  ['a misplaced flag', ['-o', 'json', 'ping', '--root'], 1, 'ping: does not take arguments'],
+  ['an invented flag', ['-o', 'json', 'ping', '--frob'], 1, 'ping: does not take arguments'],
   [
     'an unknown flag of a command',
     ['-o', 'json', 'api', 'set-limits', '--bogus'],
@@ -202,13 +204,11 @@ test.each([
   expect(ran.stderr.trimEnd().split('\n').at(-1)?.replace('Error: ', '')).toMatch(text)
 })
 
-test('if nothing is listening, the error contains the address, the cause and the scheme that was tried', async () => {
+test('if nothing is listening, the error contains the address, the cause and what to do', async () => {
   const address = `127.0.0.1:${await closedPort()}`
   const ran = await run(['set', 'k', 'v'], { INSI_PUBLIC_ADDRESS: address, INSI_API_KEY: 'insi_key' })
   expect(ran.code).toBe(1)
-  expect(ran.stderr).toContain(
-    `hint="the address has no scheme, so plain HTTP was tried; for a server with TLS write https://${address}"`,
-  )
+  expect(ran.stderr).toContain('hint="nothing listens on this port. Start the node, or')
   expect(ran.stderr).toContain(`Error: http request POST http://${address}/db/api/v1/set failed: connect ECONNREFUSED`)
 })
 
@@ -267,4 +267,17 @@ test('publish does not turn JSON that it cannot parse into text', async () => {
   const nested = '['.repeat(20_000) + ']'.repeat(20_000)
   const { code, stderr } = await run(['publish', 't', nested], environment())
   expect([code, stderr, server.requests.length]).toEqual([1, expect.stringContaining('nested too deeply'), sentCount])
+})
+
+test.each([
+  ['answers like Redis', '-NOAUTH Authentication required.\r\n', 'this port does not speak HTTP'],
+  ['closes the connection', '', 'for a server with TLS write https://'],
+])('if the port %s, the hint names the public port', async (_name, reply, hint) => {
+  const other = createServer((socket) => socket.once('data', () => socket.end(reply)).on('error', () => {}))
+  await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
+  const address = `127.0.0.1:${(other.address() as AddressInfo).port}`
+  const ran = await hurried(10, () => run(['get', 'k', '--public', address], { INSI_API_KEY: 'insi_key' }))
+  other.close()
+  expect(ran.stderr).toContain(hint)
+  expect(ran.stderr).toContain('insic needs the public port')
 })

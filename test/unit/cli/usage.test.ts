@@ -60,6 +60,7 @@ test.each([
 
 test.each([
   ['DEL a', 'delete'],
+  ['SET a 1', 'set'],
   ['incr n', 'bump'],
   ['keys *', 'iterate prefix'],
   ['put a b', 'set'],
@@ -117,7 +118,11 @@ test('a command with flags rejects any number of arguments, for example those of
 })
 
 test.each([
-  ['a global flag after the command', ['get', 'k', '--root'], '--root goes before the command: insic --root get'],
+  [
+    'a global flag between arguments',
+    ['set', 'k', '--root', 'v'],
+    '--root goes before or after the arguments, not between them',
+  ],
   ['a misspelled flag', ['set', 'k', 'v', '--tll', '5m'], 'set has no flag --tll. Did you mean --ttl?'],
   ['an invented flag', ['get', 'k', '--frob'], 'get has no flag --frob'],
 ])('a hint explains %s', async (_name, words, hint) => {
