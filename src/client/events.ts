@@ -20,7 +20,7 @@ export class Events extends Resource {
 
   /**
    * Resolves once a node has accepted the subscription, which then receives every event published from that moment on. If the connection is
-   * lost, it continues on another node after the last event. In a topic, `*` matches one word, and `>` at the end matches all remaining
+   * lost, it continues on another node after the last event. In a topic, `*` matches one word, and `>` or `:*` at the end matches all remaining
    * words. `Data` is the type of what is published.
    */
   async subscribe<Data = unknown>(
@@ -45,8 +45,12 @@ export class Events extends Resource {
 export interface InsiEvent<Data = unknown> {
   /** Starts with the entity's scope. */
   readonly topic: string
-  /** Exactly as published. */
+  /** The topic as it was published. */
+  readonly plainTopic: string
+  /** Parsed as JSON, so long numbers are rounded. */
   readonly data: Data
+  /** Exactly what was published: a string as it is, and everything else as JSON. */
+  readonly text: string
   /** When it was published. */
   readonly emittedAt: string
   /** IDs increase with each event. To resume, use the last one as `since`. Absent if the server did not send one. */
@@ -66,7 +70,7 @@ export interface SubscribeOptions extends ResumingOptions {
 export type SubscriptionEnd = StreamEnd
 
 type EventFrame = ValueOf<typeof EVENT_FRAME>
-const EVENT = { fromWire: (json: unknown): InsiEvent<never> | undefined => eventOf(EVENT_FRAME.fromWire(json)) }
+const EVENT = { fromWire: (json: unknown, text: string) => eventOf(EVENT_FRAME.fromWire(json), text) }
 
 export class Subscription<Data = unknown> extends ResumingStream<InsiEvent<Data>> {
   constructor(http: HttpClient, topic: string | readonly string[], options: SubscribeOptions) {
@@ -88,10 +92,19 @@ function eventOf({
   missedAfter = 0,
   missedThrough = 0,
   topic = '',
+  // Earlier releases do not send it.
+  plainTopic = topic.slice(topic.indexOf(':') + 1),
+  text,
   type,
-}: EventFrame): InsiEvent<never> | undefined {
-  if (type === 'gap') return { topic, data: data as never, emittedAt, gap: { missedAfter, missedThrough } }
+}: EventFrame, frame: string): InsiEvent<never> | undefined {
+  if (type === 'gap') return { topic, plainTopic, data: data as never, text: '', emittedAt, gap: { missedAfter, missedThrough } }
   // Later releases may add types.
   if (type !== undefined) return undefined
-  return { ...(id === undefined ? {} : { id }), topic, data: data as never, emittedAt }
+  return { ...(id === undefined ? {} : { id }), topic, plainTopic, data: data as never, text: text ?? textIn(frame), emittedAt }
+}
+
+/** A frame has the data as it was published, between the topic and the time. */
+function textIn(frame: string): string {
+  const json = /,"data":(.*),"emitted_at":"/s.exec(frame)?.[1] ?? ''
+  return json.startsWith('"') ? (JSON.parse(json) as string) : json
 }

@@ -36,7 +36,7 @@ export function EventsPage({ identity }: { readonly identity: Identity }) {
           />
         </div>
         <p class="dim">
-          <code>*</code> matches one dot-separated word, and <code>&gt;</code> at the end all remaining ones.
+          <code>*</code> matches one dot-separated word, and <code>&gt;</code> or <code>:*</code> at the end all remaining ones.
           {count > SHOWN_MAX ? ` ${count.toLocaleString('en-US')} events, the latest ${SHOWN_MAX} are shown.` : ''}
         </p>
         <Problem error={error} />
@@ -94,7 +94,7 @@ function useEvents(topic: string | null, withStored: boolean, isPaused: boolean)
   return shown
 }
 
-function EventRow({ event: { data, emittedAt, gap, topic } }: { readonly event: InsiEvent }) {
+function EventRow({ event: { data, emittedAt, gap, plainTopic, text } }: { readonly event: InsiEvent }) {
   if (gap !== undefined) {
     const isStart = gap.missedAfter === 0
     return <li class="dim">{isStart ? 'Earlier events are no longer stored.' : 'Some events were missed here.'}</li>
@@ -102,18 +102,26 @@ function EventRow({ event: { data, emittedAt, gap, topic } }: { readonly event: 
   return (
     <li>
       <time dateTime={emittedAt}>{new Date(emittedAt).toLocaleTimeString()}</time>
-      <strong>{nameText(topic.slice(topic.indexOf(':') + 1))}</strong>
+      <strong>{nameText(plainTopic)}</strong>
       <code>
-        <Formatted text={JSON.stringify(data)} isShort />
+        <Formatted text={typeof data === 'string' ? JSON.stringify(data) : text} isShort />
       </code>
     </li>
+  )
+}
+
+/** Keeps all digits of numbers, if the browser can. */
+function exactJson(text: string): unknown {
+  const { rawJSON } = JSON as { readonly rawJSON?: (text: string) => unknown }
+  return JSON.parse(text, (_name, value: unknown, context?: { readonly source: string }) =>
+    typeof value === 'number' && rawJSON && context ? rawJSON(context.source) : value,
   )
 }
 
 function Publish() {
   const publish = async (field: (name: string) => string): Promise<void> => {
     const text = field('data')
-    await insi.events.publish(field('topic'), isJson(text) ? JSON.parse(text) : text)
+    await insi.events.publish(field('topic'), isJson(text) ? exactJson(text) : text)
   }
   return (
     <ActionForm label="Publish" class="bar" action={publish}>

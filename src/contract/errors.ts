@@ -45,7 +45,7 @@ export const ERRORS = {
   INVALID_TOPIC: entry(
     400,
     'Invalid topic',
-    'A topic is valid text of up to 1 KiB, without NUL characters. Send other topics as base64 with "topic_encoding":"base64". In a pattern, * matches one word, and > at the end matches all remaining words.',
+    'A topic is valid text of up to 1 KiB, without NUL characters. Send other topics as base64 with "topic_encoding":"base64". In a pattern, * matches one word, and > or :* at the end matches all remaining words.',
   ),
   INVALID_NAME: entry(400, 'Invalid name', 'A name has 1 to 128 characters, not counting spaces at either end.'),
   INVALID_LIMITS: entry(400, 'Invalid limits', 'Each limit must be an integer.'),

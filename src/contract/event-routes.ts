@@ -11,6 +11,8 @@ export const EVENT_FRAME = object({
   topicEncoding: optional(choice('base64')),
   data: optional(anything),
   emittedAt: optional(time),
+  plainTopic: optional(string('orders')),
+  text: optional(string()),
   type: optional(choice('gap')),
   missedAfter: optional(count(7)),
   missedThrough: optional(count(9)),

@@ -311,7 +311,8 @@ async function readEvents(cluster: ProcessCluster, target: string, token: string
     const events = frames.filter((frame) => 'topic' in frame)
     if (events.length === TOPICS.length) {
       stop.abort()
-      return events
+      // Earlier releases do not send this field.
+      return events.map((event) => Object.fromEntries(Object.entries(event).filter(([name]) => name !== 'plain_topic')))
     }
   }
   throw new Error(`${target} ended after ${text}`)

@@ -35,11 +35,10 @@ export async function subscribe(context: CommandContext): Promise<void> {
       else output.complain(JSON.stringify({ gap }))
       continue
     }
-    const { data, emittedAt, id, topic: scoped } = event
-    const emittedTo = scoped.slice(scoped.indexOf(':') + 1)
+    const { data, emittedAt, id, plainTopic: emittedTo, text } = event
     if (isForPeople) output.print(`${timeText(new Date(emittedAt))}  ${emittedTo}  ${JSON.stringify(data)}`)
     // Scripts expect this text, and Go's format.
-    else if (isTable) output.print(`Received event on topic '${emittedTo}': Data=${renderEventData(data)}`)
+    else if (isTable) output.print(`Received event on topic '${emittedTo}': Data=${isLongInteger(data, text) ? text : renderEventData(data)}`)
     else output.print(JSON.stringify({ topic: emittedTo, data, emitted_at: emittedAt, id }))
   }
   // The value for --since to continue from here.
@@ -83,6 +82,9 @@ function parseData(text: string): unknown {
     throw invalidArgument('the data is nested too deeply')
   }
 }
+
+/** Go's format would drop some of its digits. */
+const isLongInteger = (data: unknown, text: string): boolean => !Number.isSafeInteger(data) && /^-?\d+$/.test(text)
 
 const EXPONENT_FROM = 6
 const EXPONENT_BELOW = -4

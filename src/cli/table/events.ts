@@ -27,7 +27,7 @@ export const EVENT_COMMANDS = commandsOf('key', {
     args: [
       parameter(
         '<topic>',
-        'The topic. * matches one dot-separated word, and > at the end matches all remaining words.',
+        'The topic. * matches one dot-separated word, and > or :* at the end matches all remaining words.',
       ),
     ],
     flags: [SINCE],

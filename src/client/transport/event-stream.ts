@@ -1,7 +1,6 @@
 // Reads server-sent events (HTML Living Standard §9.2). A message can have an ID, which is the position from which a later stream can
 // continue. Messages without data only advance the position.
 import { messageOf } from '../../base/errors.ts'
-import type { Shape } from '../../contract/shape.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import { ClientError } from '../errors.ts'
 import type { HttpClient } from './http.ts'
@@ -16,7 +15,7 @@ export type StreamRequest = (
 export interface StreamSource<Frame> {
   readonly request: StreamRequest
   /** Returns undefined for frames to ignore. */
-  readonly shape: Pick<Shape<Frame | undefined>, 'fromWire'>
+  readonly shape: { fromWire(json: unknown, text: string): Frame | undefined }
   /** For JSON.parse. */
   readonly reviver?: Reviver | undefined
 }
@@ -80,7 +79,7 @@ async function* parse<Frame>(
 
 function frameOf<Frame>(data: string, { reviver, shape }: StreamSource<Frame>): Frame | undefined {
   try {
-    return shape.fromWire(JSON.parse(data, reviver))
+    return shape.fromWire(JSON.parse(data, reviver), data)
   } catch (error) {
     throw new ClientError('UNEXPECTED_ANSWER', `a message does not match the API: ${messageOf(error)}`, {}, error)
   }

@@ -139,12 +139,20 @@ export function eventFrame(scope: string, { eventId, topic, data, timeMs }: Even
     ? [bytesOfTopic(topic).toString('base64'), ',"topic_encoding":"base64"']
     : [topic, '']
   const head = `{"topic":${JSON.stringify(`${scope}:${name}`)}${encoding},"data":`
-  const tail = `,"emitted_at":"${new Date(timeMs).toISOString()}","id":${eventId}}`
+  const tail = `,"emitted_at":"${new Date(timeMs).toISOString()}","id":${eventId},"plain_topic":${JSON.stringify(name)}${textMember(data)}}`
   const headBytes = Buffer.from(head, 'utf8')
-  const json = Buffer.concat([headBytes, data, Buffer.from(tail, 'latin1')])
+  const json = Buffer.concat([headBytes, data, Buffer.from(tail)])
   const frame = new EventFrame(eventId, json)
   frame.event = { topic, data: json.subarray(headBytes.length, headBytes.length + data.length) }
   return frame
+}
+
+/** JSON.parse rounds long numbers, and an event stream replaces line breaks. */
+function textMember(data: Uint8Array): string {
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.length)
+  const isNumber = /[\d-]/.test(bytes.toString('latin1', 0, 1))
+  const mayChange = isNumber || bytes.includes(LINE_FEED) || bytes.includes(CARRIAGE_RETURN)
+  return mayChange ? `,"text":${JSON.stringify(bytes.toString())}` : ''
 }
 
 /** Tells the client that events after `after` up to `through` are no longer stored. They may have been on any topic of the entity. */

@@ -1,9 +1,15 @@
 // Topics and patterns. A topic can be any text, and its words are separated by dots. In a pattern, `*` matches exactly one word, and `>` at
 // the end matches one or more words. A subscriber without wildcards only receives its exact topic.
+//
+// A pattern that is not valid with dots can have words between colons, as Redis channels do. There, `*` matches one word, and at the end all
+// remaining ones.
+import { isBinaryTopic, latin1OfTopic, topicOfBytes } from './binary-topics.ts'
 
 const PATTERN_WORDS_MAX = 16
 const ANY_WORD = '*'
 const ANY_REST = '>'
+/** Comes before words that are separated by colons. No word between dots is the same. */
+const COLONS = '.'
 
 /** A topic or a pattern that a subscriber wants. `pattern` is the result of parsePattern(). */
 export interface TopicFilter {
@@ -13,13 +19,23 @@ export interface TopicFilter {
 
 /** The words of a pattern, or null for a topic without wildcards. Undefined if a wildcard is in an invalid position. */
 export function parsePattern(text: string): readonly string[] | null | undefined {
-  if (!text.includes(ANY_WORD) && !text.includes(ANY_REST)) return null
+  if (!hasWildcard(text)) return null
   const words = text.split('.')
-  if (words.length > PATTERN_WORDS_MAX) return undefined
-  const isMisplaced = (word: string, at: number): boolean =>
-    (word.includes(ANY_WORD) && word !== ANY_WORD) ||
-    (word.includes(ANY_REST) && (word !== ANY_REST || at !== words.length - 1))
-  return words.some(isMisplaced) ? undefined : words
+  const isValid = (word: string, at: number): boolean => isPlainOrAny(word) || (word === ANY_REST && at === words.length - 1)
+  if (words.length <= PATTERN_WORDS_MAX && words.every(isValid)) return words
+  const parts = text.split(':')
+  if (parts.length > PATTERN_WORDS_MAX || !parts.every(isPlainOrAny)) return undefined
+  return [COLONS, ...(parts.at(-1) === ANY_WORD ? parts.with(-1, ANY_REST) : parts)]
+}
+
+const hasWildcard = (text: string): boolean => text.includes(ANY_WORD) || text.includes(ANY_REST)
+const isPlainOrAny = (word: string): boolean => word === ANY_WORD || !hasWildcard(word)
+
+/** The words for patterns with colons. No pattern has more. */
+function colonWordsOf(topic: string): string[] {
+  if (!isBinaryTopic(topic)) return [COLONS, ...topic.split(':', PATTERN_WORDS_MAX + 1)]
+  const words = latin1OfTopic(topic).split(':', PATTERN_WORDS_MAX + 1)
+  return [COLONS, ...words.map((word) => topicOfBytes(Buffer.from(word, 'latin1')))]
 }
 
 /** The heap that a topic, or each word of a pattern, needs in the index and in its subscriber. */
@@ -32,7 +48,7 @@ export function memoryOfFilter({ pattern, topic }: TopicFilter): number {
 /** True if the topic matches a pattern from parsePattern(). */
 export function matchesPattern(pattern: readonly string[], topic: string): boolean {
   // Split no more than needed. A topic can have thousands of words, and a request can have a thousand topics.
-  const words = topic.split('.', PATTERN_WORDS_MAX + 1)
+  const words = pattern[0] === COLONS ? colonWordsOf(topic) : topic.split('.', PATTERN_WORDS_MAX + 1)
   for (const [at, word] of pattern.entries()) {
     if (at >= words.length) return false
     if (word === ANY_REST) return true
@@ -46,7 +62,12 @@ export function coversTopics(allowed: string, requested: string): boolean {
   const pattern = parsePattern(allowed)
   if (pattern === undefined || pattern === null) return allowed === requested
   const wanted = parsePattern(requested)
-  if (wanted === undefined) return false
+  const hasColons = pattern[0] === COLONS
+  // It is no pattern, so it can only be the topic of an event.
+  if (wanted === undefined) return hasColons && matchesPattern(pattern, requested)
+  // The wildcards of one kind match the separators of the other, so only the text before them is certain.
+  if (wanted !== null && hasColons !== (wanted[0] === COLONS))
+    return pattern.at(-1) === ANY_REST && matchesPattern(pattern, requested.slice(0, requested.search(/[*>]/)))
   // A `>` in `requested` can match several words, which only a `>` in `allowed` covers.
   return matchesPattern(pattern, requested) && (wanted?.at(-1) !== ANY_REST || pattern.at(-1) === ANY_REST)
 }
@@ -97,6 +118,8 @@ export class TopicIndex<Item> {
   match(topic: string): Item[] {
     const found = [...(this.#exact.get(topic) ?? [])]
     this.lastCost = this.#patterns.next.size > 0 ? collect(this.#patterns, topic.split('.'), found) : 0
+    const withColons = this.#patterns.next.get(COLONS)
+    if (withColons !== undefined) this.lastCost += collect(withColons, colonWordsOf(topic).slice(1), found)
     return found
   }
 }

@@ -69,7 +69,7 @@ test('an event stream has the id and the frame of each event, in one line', asyn
   await has(stream, '12345678901234567890')
   expect(stream.text).toMatch(
     new RegExp(
-      String.raw`^retry: \d+\nid: ${stream.since}\n\nid: ${id}\ndata: \{"topic":"[0-9a-f-]{36}:t","data":\[1,  2, 12345678901234567890\],"emitted_at":"[^"]+","id":${id}\}\n\n$`,
+      String.raw`^retry: \d+\nid: ${stream.since}\n\nid: ${id}\ndata: \{"topic":"[0-9a-f-]{36}:t","data":\[1,  2, 12345678901234567890\],"emitted_at":"[^"]+","id":${id},"plain_topic":"t","text":"\[1,\\r\\n2,\\n12345678901234567890\]"\}\n\n$`,
     ),
   )
   stream.response.destroy()

@@ -38,6 +38,7 @@ test('an event reaches every subscriber of its topic, with scope, time and id', 
     const event = await reader.next()
     expect(event).toEqual({
       topic: expect.stringMatching(/^[0-9a-f-]{36}:orders$/),
+      plain_topic: 'orders',
       data: { n: 1 },
       emitted_at: expect.stringMatching(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/),
       id,

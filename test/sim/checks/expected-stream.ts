@@ -19,9 +19,10 @@ export function expectedOf(interest: Interest, history: CommittedHistory, after 
       .filter((event) => event.eventId > after && event.entityId === entityId && topics.includes(event.topic))
       .map(({ eventId, topic, data, timeMs }) => {
         const at = new Date(timeMs).toISOString()
+        const text = /^[\d-]|[\r\n]/.test(data) ? `,"text":${JSON.stringify(data)}` : ''
         return {
           position: eventId,
-          json: `{"topic":"${scope}:${topic}","data":${data},"emitted_at":"${at}","id":${eventId}}`,
+          json: `{"topic":"${scope}:${topic}","data":${data},"emitted_at":"${at}","id":${eventId},"plain_topic":"${topic}"${text}}`,
         }
       })
   }

@@ -26,13 +26,13 @@ function frame(data: unknown, topic = 'scope:t'): unknown {
   return { topic, data, emitted_at: '2026-11-22T19:11:15.601Z' }
 }
 
-const event = (id: number, data: unknown) => ({ topic: 'scope:t', data, emittedAt: '2026-11-22T19:11:15.601Z', id })
+const event = (id: number, data: unknown) => ({ topic: 'scope:t', plainTopic: 't', data, text: typeof data === 'string' ? data : JSON.stringify(data), emittedAt: '2026-11-22T19:11:15.601Z', id })
 
 test('events are read in order, including those sent with the headers', async () => {
   server.script = () =>
     accept(7, (stream) => {
-      stream.send(8, { ...event(8, 1), emitted_at: '2026-11-22T19:11:15.601Z' })
-      stream.send(9, { ...event(9, { n: [2, null] }), emitted_at: '2026-11-22T19:11:15.601Z' })
+      stream.send(8, { ...(frame(1) as object), id: 8 })
+      stream.send(9, { ...(frame({ n: [2, null] }) as object), id: 9 })
       stream.close(PURGED)
     })
   const subscription = await client.events.subscribe('a topic')

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check'
-import { TopicIndex, matchesPattern, parsePattern } from '../../../../src/services/events/topics.ts'
+import { TopicIndex, coversTopics, matchesPattern, parsePattern } from '../../../../src/services/events/topics.ts'
 
 test.each([
   ['orders', 'orders', true],
@@ -16,6 +16,16 @@ test.each([
   ['a.*.c', 'a..c', true],
   ['*.>', 'a.b', true],
   ['a.*', 'a.*', true],
+  ['*', 'chat:1', true],
+  ['a:b.*', 'a:b.c:d', true],
+  ['chat:*', 'chat:1', true],
+  ['chat:*', 'chat:ann@example.com:typing', true],
+  ['chat:*', '\0chat:\xff', true],
+  ['chat:*', 'chat', false],
+  ['chat:*', 'chat.1', false],
+  ['chat:*', 'chats:1', false],
+  ['app.user:*:inbox', 'app.user:a.b:inbox', true],
+  ['user:*:inbox', 'user:1:2:inbox', false],
 ])('%s on the topic %j: %s', (text, topic, isMatch) => {
   const pattern = parsePattern(text)
   expect(pattern === null ? text === topic : matchesPattern(pattern ?? [], topic)).toBe(isMatch)
@@ -24,10 +34,27 @@ test.each([
   expect(index.match(topic)).toEqual(isMatch ? ['it'] : [])
 })
 
-test.each(['a*', '*a', 'a.>.b', '>.a', 'a.b>', '>>', '**', 'a.*>', '*.'.repeat(64) + '*'])(
+test.each(['a*', '*a', 'a.>.b', '>.a', 'a.b>', '>>', '**', 'a.*>', 'a:b*', 'a:>', 'a.*.b:*', '*.'.repeat(64) + '*'])(
   'the pattern %s is rejected',
   (text) => expect(parsePattern(text)).toBeUndefined(),
 )
+
+test('a pattern only covers another one if it matches all of its topics', () => {
+  const textsOf = (parts: readonly string[], length: number): string[] =>
+    length === 0 ? [''] : ['', ...textsOf(parts, length - 1).flatMap((rest) => parts.map((part) => part + rest))]
+  const topics = textsOf(['a', '.', ':'], 5)
+  const patterns = textsOf(['a', '.', ':', '*', '>'], 4).flatMap((text) => {
+    const pattern = parsePattern(text)
+    return pattern ? [{ text, matched: new Set(topics.filter((topic) => matchesPattern(pattern, topic))) }] : []
+  })
+  const tooWide = patterns.flatMap((allowed) =>
+    patterns
+      .filter(({ matched, text }) => coversTopics(allowed.text, text) && [...matched].some((one) => !allowed.matched.has(one)))
+      .map(({ text }) => `${allowed.text} covers ${text}`),
+  )
+  expect(tooWide).toEqual([])
+  for (const allowed of ['>', 'app.>', 'app.chat:*', '*:*']) expect(coversTopics(allowed, 'app.chat:1:*')).toBe(true)
+})
 
 test('the index finds exactly the subscribers with a matching pattern, after any additions and removals', () => {
   const word = fc.constantFrom('a', 'b', '', '*')
