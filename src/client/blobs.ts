@@ -9,7 +9,7 @@ import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
-import { tokenOf } from './keys.ts'
+import { fromBase64Url, linkTokenOf, tokenOf } from './keys.ts'
 import type { TokenOptions, TokenRules } from './keys.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -66,7 +66,7 @@ export class Blobs extends Resource {
   /**
    * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds, at most a day. Without that, it works for 60 to
    * 75 minutes, and stays the same for 15 minutes, so that browsers can use their cache. If this
-   * client has a token instead of an API key, the link contains that token, which must not allow more than `read`. A token that is about
+   * client has a token instead of an API key, the link expires with it, and never allows more than reading. A token that is about
    * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one.
    */
   async url(key: string, options: { readonly expiresIn?: number } = {}): Promise<string> {
@@ -89,11 +89,8 @@ export class Blobs extends Resource {
       token = await http.token()
     }
     const claims = claimsOf(token)
-    requireArgument(
-      (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read'),
-      'a token in a link must only have the permission read',
-    )
-    return http.linkTo(BLOBS.get, { key }, token)
+    const onlyReads = (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read')
+    return http.linkTo(BLOBS.get, { key }, onlyReads ? token : await linkTokenOf(token, key))
   }
 
   /**
@@ -188,7 +185,7 @@ const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterat
 
 function claimsOf(token: string): TokenOptions & Partial<TokenRules> & { readonly exp: number } {
   const [, claims = ''] = token.split('.')
-  return JSON.parse(atob(claims.replaceAll('-', '+').replaceAll('_', '/'))) as ReturnType<typeof claimsOf>
+  return JSON.parse(fromBase64Url(claims)) as ReturnType<typeof claimsOf>
 }
 
 function bodyOf(content: FileContent, size: number | null = null): FileBody | StreamBody {

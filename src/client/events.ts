@@ -85,22 +85,33 @@ export class Subscription<Data = unknown> extends ResumingStream<InsiEvent<Data>
   }
 }
 
-function eventOf({
-  data = null,
-  emittedAt = '',
-  id,
-  missedAfter = 0,
-  missedThrough = 0,
-  topic = '',
-  // Earlier releases do not send it.
-  plainTopic = topic.slice(topic.indexOf(':') + 1),
-  text,
-  type,
-}: EventFrame, frame: string): InsiEvent<never> | undefined {
-  if (type === 'gap') return { topic, plainTopic, data: data as never, text: '', emittedAt, gap: { missedAfter, missedThrough } }
+function eventOf(
+  {
+    data = null,
+    emittedAt = '',
+    id,
+    missedAfter = 0,
+    missedThrough = 0,
+    topic = '',
+    // Earlier releases do not send it.
+    plainTopic = topic.slice(topic.indexOf(':') + 1),
+    text,
+    type,
+  }: EventFrame,
+  frame: string,
+): InsiEvent<never> | undefined {
+  if (type === 'gap')
+    return { topic, plainTopic, data: data as never, text: '', emittedAt, gap: { missedAfter, missedThrough } }
   // Later releases may add types.
   if (type !== undefined) return undefined
-  return { ...(id === undefined ? {} : { id }), topic, plainTopic, data: data as never, text: text ?? textIn(frame), emittedAt }
+  return {
+    ...(id === undefined ? {} : { id }),
+    topic,
+    plainTopic,
+    data: data as never,
+    text: text ?? textIn(frame),
+    emittedAt,
+  }
 }
 
 /** A frame has the data as it was published, between the topic and the time. */

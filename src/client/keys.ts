@@ -21,8 +21,17 @@ export type KeyRules = Pick<Fields, 'requestsPerSecond' | 'ttlMs'> & { readonly 
 /** `key` is only returned once. `id` is its prefix, which is not secret. */
 export type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 /** What a token may do, and for how long. */
-export type TokenOptions = Omit<KeyOptions, 'requestsPerSecond'>
-export type TokenRules = Omit<KeyRules, 'requestsPerSecond'>
+export type TokenOptions = Omit<KeyOptions, 'requestsPerSecond'> & TokenLimits
+export type TokenRules = Pick<Fields, 'ttlMs'> & {
+  readonly allow: readonly (KeyRules['allow'][number] & TokenLimits)[]
+}
+/** Restrictions that only tokens can have. */
+interface TokenLimits {
+  /** Exactly these keys, and those with one of `keyPrefixes`. */
+  readonly keys?: readonly string[]
+  /** Only values and cache entries in this database. */
+  readonly db?: number
+}
 export type KeyInfo = OutputOf<typeof ENTITY_KEYS.list>['keys'][number]
 
 /** A rule in the list of keys. */
@@ -38,16 +47,31 @@ const SIGNING_KEY_MS = 60_000
 const SIGNING_KEYS = new WeakMap<HttpClient, { readonly key: Promise<string>; readonly untilMs: number }>()
 
 const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
+const TOKEN_RULE_NAMES = [...RULE_NAMES, 'keys', 'db']
+/** Earlier servers would ignore these at the top level. In `allow`, they reject what they do not know. */
+const ONLY_IN_RULES = ['maxUploadBytes', 'uploadTypes', 'keys', 'db']
+
+let hasWarned = false
+
+/** A warning for rights that restrict keys but not subscriptions, which is rarely intended. */
+export function topicsWarningOf({ allow, ...rule }: Fields & TokenLimits): string | undefined {
+  const rules: readonly (Fields & TokenLimits)[] = allow ?? [rule]
+  const restrictsKeys = rules.some(({ keyPrefixes, keys }) => keyPrefixes ?? keys)
+  const hearsAll = rules.some(({ permissions, topics }) => permissions?.includes('subscribe') && !topics)
+  return restrictsKeys && hearsAll
+    ? 'may subscribe to every topic, because key prefixes do not restrict events. List its topics, or ">" for all'
+    : undefined
+}
 
 /** Rejects null and undefined, for example from a misspelled variable, and unknown names in rules. Both would mean no restriction. */
-function requireSet(restrictions: Fields): void {
+function requireSet(restrictions: Fields, names: readonly string[] = RULE_NAMES): void {
   for (const [name, value] of Object.entries<unknown>(restrictions)) {
     requireArgument(value !== undefined && value !== null && !Number.isNaN(value), `${name} is ${String(value)}`)
   }
   const rules = restrictions.allow ?? []
   requireArgument(Array.isArray(rules), 'allow must be a list of rules')
   for (const rule of rules) {
-    requireKnown(rule, RULE_NAMES)
+    requireKnown(rule, names)
     requireSet({ permissions: undefined, ...rule })
   }
 }
@@ -97,12 +121,29 @@ export class Keys extends Resource {
 async function signToken(apiKey: string, claims: object): Promise<string> {
   const header = { alg: 'HS256', kid: apiKey.slice(0, KEY_ID_CHARS) }
   const text = [header, claims].map((part) => base64UrlOf(JSON.stringify(part))).join('.')
-  const encoder = new TextEncoder()
-  const algorithm = { name: 'HMAC', hash: 'SHA-256' }
-  const key = await crypto.subtle.importKey('raw', encoder.encode(apiKey), algorithm, false, ['sign'])
-  const signature = await crypto.subtle.sign('HMAC', key, encoder.encode(text))
-  return `${text}.${base64UrlOf(new Uint8Array(signature))}`
+  return `${text}.${base64UrlOf(await macOf(utf8Of(apiKey), text))}`
 }
+
+/** Turns a token into one that can only read a file. It does not reveal the token's signature. */
+export async function linkTokenOf(token: string, key: string): Promise<string> {
+  requireArgument(
+    'subtle' in crypto,
+    'without HTTPS, a link needs a token that can only read. Or use URL.createObjectURL with blobs.get',
+  )
+  const at = token.lastIndexOf('.') + 1
+  const signature = Uint8Array.from(fromBase64Url(token.slice(at)), (character) => character.charCodeAt(0))
+  return token.slice(0, at) + base64UrlOf(Uint8Array.from([...(await macOf(signature, key)), ...utf8Of(key)]))
+}
+
+async function macOf(secret: Uint8Array<ArrayBuffer>, text: string): Promise<Uint8Array> {
+  const key = await crypto.subtle.importKey('raw', secret, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign'])
+  return new Uint8Array(await crypto.subtle.sign('HMAC', key, utf8Of(text)))
+}
+
+const utf8Of = (text: string) => new TextEncoder().encode(text)
+
+/** One character for each byte. */
+export const fromBase64Url = (text: string): string => atob(text.replaceAll('-', '+').replaceAll('_', '/'))
 
 function base64UrlOf(value: string | Uint8Array): string {
   return base64Of(value).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
@@ -111,10 +152,10 @@ function base64UrlOf(value: string | Uint8Array): string {
 /** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer. */
 export async function tokenOf(
   http: HttpClient,
-  options: Omit<Fields, 'requestsPerSecond'>,
+  options: Omit<Fields, 'requestsPerSecond'> & TokenLimits,
   isStable = false,
 ): Promise<string> {
-  requireKnown(options, [...RULE_NAMES, 'allow', 'ttlMs'])
+  requireKnown(options, [...TOKEN_RULE_NAMES, 'allow', 'ttlMs'])
   const { ttlMs, ...restrictions } = options
   const { allow, ...rule } = restrictions
   const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
@@ -128,7 +169,7 @@ export async function tokenOf(
     allow === undefined || Object.keys(rule).length === 0,
     'with allow, put all restrictions in its rules',
   )
-  requireSet(restrictions)
+  requireSet(restrictions, TOKEN_RULE_NAMES)
   requireArgument(
     lifetimeMs > 0 && lifetimeMs <= SIGNED_TOKEN_LIFETIME_MS_MAX,
     `ttlMs must be between 1 and ${SIGNED_TOKEN_LIFETIME_MS_MAX}`,
@@ -136,8 +177,13 @@ export async function tokenOf(
   const stepMs = lifetimeMs / 4
   const endMs = clock.nowMs() + lifetimeMs
   const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
-  // Earlier servers would ignore upload limits at the top level. They reject `allow`.
-  const rules = allow ?? ('maxUploadBytes' in rule || 'uploadTypes' in rule ? [rule] : null)
+  const warning = hasWarned ? undefined : topicsWarningOf(restrictions)
+  if (warning !== undefined) {
+    hasWarned = true
+    // oxlint-disable-next-line no-console -- An error would break programs that work today.
+    console.warn(`insi-client: this token ${warning}`)
+  }
+  const rules = allow ?? (ONLY_IN_RULES.some((name) => name in rule) ? [rule] : null)
   // A token has the beginning of its key, and lets anyone test guesses of the rest. Only a generated key can afford that.
   const signer = GENERATED_KEY.test(apiKey) ? apiKey : await signingKeyOf(http)
   return signToken(signer, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp })

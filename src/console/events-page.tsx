@@ -36,7 +36,8 @@ export function EventsPage({ identity }: { readonly identity: Identity }) {
           />
         </div>
         <p class="dim">
-          <code>*</code> matches one dot-separated word, and <code>&gt;</code> or <code>:*</code> at the end all remaining ones.
+          <code>*</code> matches one dot-separated word, and <code>&gt;</code> or <code>:*</code> at the end all
+          remaining ones.
           {count > SHOWN_MAX ? ` ${count.toLocaleString('en-US')} events, the latest ${SHOWN_MAX} are shown.` : ''}
         </p>
         <Problem error={error} />

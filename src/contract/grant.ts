@@ -16,6 +16,10 @@ export interface Rule {
   readonly spaces: readonly GrantSpace[]
   /** Only keys that start with one of these strings. Null means all keys. */
   readonly keyPrefixes: readonly string[] | null
+  /** Only in tokens. These keys are allowed too, so `keyPrefixes` is never null then. */
+  readonly keys?: readonly string[]
+  /** Only in tokens. Only values and cache entries in the database with this number. */
+  readonly db?: number
   /** Only topics that match one of these topics or patterns. Null means all topics. */
   readonly topics: readonly string[] | null
   /** Only uploads up to this size. Null means any size. */
@@ -28,8 +32,11 @@ export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
 
 /** Whether earlier releases can store and check these rules. */
 export function isSimple([first, second]: readonly Rule[]): boolean {
-  return second === undefined && first?.maxUploadBytes === null && first.uploadTypes === null
+  return second === undefined && first?.maxUploadBytes === null && first.uploadTypes === null && !isNarrow(first)
 }
+
+/** Whether a rule names keys or a database. */
+export const isNarrow = ({ db, keys }: Pick<Rule, 'db' | 'keys'>): boolean => keys !== undefined || db !== undefined
 
 export interface Grant {
   /** Something is allowed if one of these allows it. */

@@ -17,16 +17,15 @@ const KEY_ID = string('insi_AY7qX3…')
 const NEW_KEY = object({ id: KEY_ID, key: string('insi_…') })
 const TARGET = requiredField('key', 'token', 'The API key, or its ID.')
 const TEXTS = nullable(listOf(string()))
-const RULES = listOf(
-  object({
-    permissions: listOf(string('read') as Shape<Permission>),
-    spaces: optional(nullable(listOf(string('value') as Shape<GrantSpace>))),
-    keyPrefixes: optional(TEXTS),
-    topics: optional(TEXTS),
-    maxUploadBytes: optional(nullable(integer(5_000_000))),
-    uploadTypes: optional(TEXTS),
-  }),
-)
+const RULE_MEMBERS = {
+  permissions: listOf(string('read') as Shape<Permission>),
+  spaces: optional(nullable(listOf(string('value') as Shape<GrantSpace>))),
+  keyPrefixes: optional(TEXTS),
+  topics: optional(TEXTS),
+  maxUploadBytes: optional(nullable(integer(5_000_000))),
+  uploadTypes: optional(TEXTS),
+} as const
+const RULES = listOf(object(RULE_MEMBERS))
 /** What all rules allow together. Null if there is no restriction, as for the entity's own key and its aliases. */
 const RIGHTS = {
   permissions: nullable(listOf(string('read'))),
@@ -129,6 +128,7 @@ export const ENTITY_KEYS = {
       kind: choice('root', 'entity', 'alias', 'key'),
       entity: string('myapp'),
       ...RIGHTS,
+      allow: optional(listOf(object({ ...RULE_MEMBERS, keys: optional(listOf(string())), db: optional(integer(0)) }))),
     }),
     meaning: 'Shows what the API key or token in the request may do. `permissions` is null if it is unrestricted.',
   }),

@@ -769,6 +769,7 @@ insi-client:
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
   TokenRules:
+    ttlMs?: number | null
     allow:
       ReadonlyArray of:
         permissions:
@@ -781,7 +782,8 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
-    ttlMs?: number | null
+        keys?: readonly string[]
+        db?: number
   NewKey:
     id: string
     key: string
@@ -797,6 +799,8 @@ insi-client:
     topics?: readonly string[] | null
     ttlMs?: number | null
     uploadTypes?: readonly string[] | null
+    keys?: readonly string[]
+    db?: number
   Permission:
     - manage
     - publish
@@ -1681,7 +1685,9 @@ insi-client:
       returns: Promise<number>
   InsiEvent:
     topic: string
+    plainTopic: string
     data: Data
+    text: string
     emittedAt: string
     id?: number
     gap?:
@@ -1799,6 +1805,8 @@ insi-client:
               topics?: readonly string[] | null
               maxUploadBytes?: number | null
               uploadTypes?: readonly string[] | null
+              keys?: readonly string[]
+              db?: number
     list:
       required arguments: '0'
       argument 1: as ReadOptions
@@ -2491,6 +2499,8 @@ insi/client:
               topics?: readonly string[] | null
               maxUploadBytes?: number | null
               uploadTypes?: readonly string[] | null
+              keys?: readonly string[]
+              db?: number
     list:
       required arguments: '0'
       argument 1: as ReadOptions

@@ -2130,6 +2130,8 @@ routes:
           topics?: array of string or null
           max_upload_bytes?: integer or null
           upload_types?: array of string or null
+          keys?: array of string
+          db?: integer
   key.signing:
     path: /db/api/v1/keys/signing-key
     methods:

@@ -38,7 +38,10 @@ export async function subscribe(context: CommandContext): Promise<void> {
     const { data, emittedAt, id, plainTopic: emittedTo, text } = event
     if (isForPeople) output.print(`${timeText(new Date(emittedAt))}  ${emittedTo}  ${JSON.stringify(data)}`)
     // Scripts expect this text, and Go's format.
-    else if (isTable) output.print(`Received event on topic '${emittedTo}': Data=${isLongInteger(data, text) ? text : renderEventData(data)}`)
+    else if (isTable)
+      output.print(
+        `Received event on topic '${emittedTo}': Data=${isLongInteger(data, text) ? text : renderEventData(data)}`,
+      )
     else output.print(JSON.stringify({ topic: emittedTo, data, emitted_at: emittedAt, id }))
   }
   // The value for --since to continue from here.

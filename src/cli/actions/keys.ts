@@ -3,7 +3,7 @@
 import { buffer } from 'node:stream/consumers'
 import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
-import { Keys } from '../../client/keys.ts'
+import { Keys, topicsWarningOf } from '../../client/keys.ts'
 import type { KeyInfo, KeyOptions, KeyRules, NewKey, RuleInfo } from '../../client/keys.ts'
 import { parseSizeBytes } from '../../config/amounts.ts'
 import { secretOf } from '../../config/secret-text.ts'
@@ -45,6 +45,8 @@ export async function addKey(context: CommandContext): Promise<void> {
   }
   const given = Object.fromEntries(Object.entries(rights).filter(([, value]) => value !== undefined)) as KeyOptions
   print(context, await new Keys(context.http()).create(argument(context, 0), given))
+  const warning = topicsWarningOf(given)
+  if (warning !== undefined) context.output.log('WARN', `This key ${warning}`)
 }
 
 export async function rotateKey(context: CommandContext): Promise<void> {

@@ -1,7 +1,7 @@
 // Rejects requests that the caller's API key does not allow. This covers every route, because it reads the same fields as the handlers, by
 // their types in the contract. Keys without a grant skip this check.
 import type { RequestField, Route } from '../../contract/route.ts'
-import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
+import { requireAccess, requireKeys, requirePrefix, requireTopic } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { Middleware, RequestContext } from '../context.ts'
@@ -35,7 +35,7 @@ function check(ctx: RequestContext, caller: Caller, route: Route): void {
 
 function checkField(access: Access, source: Fields, { name, required, type }: RequestField, scope: KeyScope): void {
   if (type === 'prefix') {
-    for (const stored of scope.storedPrefixes(scope.prefix(source, name))) requireKeys(access, stored)
+    for (const stored of scope.storedPrefixes(scope.prefix(source, name))) requirePrefix(access, stored)
   } else if (type === 'topic') requireTopic(access, topicField(source, name))
   else if (type === 'key' && (required || (source.get(name) ?? '') !== '')) requireKeys(access, scope.key(source, name))
 }

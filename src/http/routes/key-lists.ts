@@ -4,6 +4,7 @@ import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import { mayList, requireAccess } from '../../services/authorization/grants.ts'
 import type { KeyValueService, OpenLongString } from '../../services/keys/key-values.ts'
 import { TEXT_END_BYTE, isMarked, nameOf, storedKeyOf } from '../../state/database-keys.ts'
 import type { GroupsPage } from '../../state/state-reader.ts'
@@ -100,9 +101,11 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: 
     ),
     ...routeHandler(
       routes.databases,
-      async ({ prefix }, { caller, consistency }) => ({
-        databases: await store.databases(caller, prefix, consistency),
-      }),
+      async ({ prefix }, { caller, consistency }) => {
+        const access = requireAccess(caller, routes.databases)
+        const all = await store.databases(caller, prefix, consistency)
+        return { databases: all.filter((db) => mayList(access, db, prefix)) }
+      },
       PARAMETER_WORDS,
     ),
   }

@@ -59,7 +59,7 @@ export function prefixesOf(
   { access, database }: Pick<StoredKeys, 'access' | 'database'>,
   start: Buffer = NO_BYTES,
 ): Buffer[] {
-  const prefixes = permittedPrefixes(access, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
+  const prefixes = permittedPrefixes(access, database, start).flatMap((prefix) => storedPrefixesOf(database, prefix))
   return prefixes.toSorted((one, other) => one.compare(other))
 }
 

@@ -1,7 +1,7 @@
 // Sends a flush to the executor, and makes sure that the audit log has it.
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import { requireAccess } from '../../services/authorization/grants.ts'
+import { requireAccess, requireLists } from '../../services/authorization/grants.ts'
 import { VALUES_DELETED } from '../../services/core/audit-note.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { databasesInBits } from '../../state/database-keys.ts'
@@ -32,6 +32,7 @@ async function flushInSteps({ connection }: Errand, { command, context }: Reques
   const { services } = connection.deps
   const audited = connection.auditedCaller(routeOf('deleteRange', context.space))
   const all = command.name === 'FLUSHALL' ? databasesOf(connection.deps, audited) : [connection.database]
+  requireLists(requireAccess(audited, routeOf('deleteRange', context.space)), context)
   let hasDeleted = false
   try {
     for (const database of all) {

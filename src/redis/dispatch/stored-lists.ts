@@ -1,5 +1,5 @@
 // The keys of a database for a command that runs alone. They are read in steps, so there can be any number of them.
-import { requireAccess } from '../../services/authorization/grants.ts'
+import { requireAccess, requireLists } from '../../services/authorization/grants.ts'
 import { keysMatching, permittedKeyCount, randomKey, scanPage, storedKeysIn } from '../cluster/stored-keys.ts'
 import { routeOf } from '../commands/access.ts'
 import type { AccessName } from '../commands/access.ts'
@@ -8,7 +8,8 @@ import type { RedisConnection } from '../session/connection.ts'
 
 export function storedListsOf(connection: RedisConnection, access: AccessName): KeyLists {
   const { caller, database, deps, memory } = connection
-  const stored = storedKeysIn(deps, caller, database, requireAccess(caller, routeOf(access, database.space)))
+  const permitted = requireLists(requireAccess(caller, routeOf(access, database.space)), database)
+  const stored = storedKeysIn(deps, caller, database, permitted)
   return {
     scan(options) {
       memory.addKeys([options.pattern])

@@ -13,7 +13,7 @@ export async function track(tracker: Tracker, requests: readonly Request[], isTr
     tracker.isOverridden ||= isTransaction && fullName === 'client|caching' && tracker.options.flags.has('optin')
     // Invalidations would have to wait for as long as a command blocks.
     if (error === null && (access === 'get' || command.script) && waitOf(command, args) === null)
-      await tracker.onRead(context.space, keyNamesOf(command, args))
+      await tracker.onRead(context, keyNamesOf(command, args))
     if (error === null && needsDatabase(access) && !onlyReads(access)) tracker.onWrite(context.space)
     tracker.isOverridden &&= isTransaction || TRANSPARENT.has(name)
   }

@@ -126,7 +126,7 @@ function pageOf(
 /** Those that match, and that the caller may see. */
 function changedKeys({ database, grants, overlay }: Lists, pattern: Buffer): Buffer[] {
   const matches = globOf(latin1Of(pattern))
-  const prefixes = permittedPrefixes(accessOf({ grants }), NO_BYTES).map(latin1Of)
+  const prefixes = permittedPrefixes(accessOf({ grants }), database, NO_BYTES).map(latin1Of)
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   return overlay.changedKeys(database.space).filter((key) => {
     if (databaseOfKey(database.space, key).number !== database.number) return false

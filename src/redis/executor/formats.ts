@@ -1,4 +1,5 @@
 // What a node sends to the executor, what the executor sends to a thread, and what they get back.
+import { must } from '../../base/assert.ts'
 import {
   added,
   boolean,
@@ -16,7 +17,7 @@ import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { insiError, isErrorCode } from '../../contract/errors.ts'
-import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
@@ -45,6 +46,19 @@ const ruleList = list(
 
 /** Instead of a rate, for a rule that belongs to the same grant as the previous one. */
 const SAME_GRANT = -1
+/**
+ * Instead of a rate, for an entry with the `keys` and `db` of the previous rule. Earlier releases take it for a grant without permissions,
+ * so they refuse what that rule allows.
+ */
+const NARROWS = -2
+
+const narrowing = ({ db, keys }: Rule) => ({
+  permissions: [],
+  spaces: [],
+  keyPrefixes: keys ?? null,
+  topics: db === undefined ? null : [String(db)],
+  requestsPerSecond: NARROWS,
+})
 
 /** Jobs have no uploads. A release with one rule per grant requires all rules to match, so it allows less. */
 const grants: Field<readonly Grant[]> = {
@@ -52,12 +66,24 @@ const grants: Field<readonly Grant[]> = {
     ruleList.write(
       writer,
       all.flatMap(({ requestsPerSecond, rules }) =>
-        rules.map((rule, at) => ({ ...rule, requestsPerSecond: at === 0 ? requestsPerSecond : SAME_GRANT })),
+        rules.flatMap((rule, at) => [
+          { ...rule, requestsPerSecond: at === 0 ? requestsPerSecond : SAME_GRANT },
+          ...(isNarrow(rule) ? [narrowing(rule)] : []),
+        ]),
       ),
     ),
   read: (reader) => {
     const all: { rules: Rule[]; requestsPerSecond: number | null }[] = []
     for (const { requestsPerSecond, ...rule } of ruleList.read(reader)) {
+      if (requestsPerSecond === NARROWS) {
+        const { keyPrefixes: keys, topics: db } = rule
+        Object.assign(
+          must(all.at(-1)?.rules.at(-1), 'it follows a rule'),
+          keys && { keys },
+          db && { db: Number(db[0]) },
+        )
+        continue
+      }
       if (requestsPerSecond !== SAME_GRANT || all.length === 0) all.push({ rules: [], requestsPerSecond })
       all.at(-1)?.rules.push({ ...rule, ...ANY_UPLOAD })
     }

@@ -2,7 +2,7 @@
 import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
-import { requireAccess, requireFlushable } from '../../services/authorization/grants.ts'
+import { requireAccess, requireFlushable, requireLists } from '../../services/authorization/grants.ts'
 import { authorize, needsDatabase, onlyReads, routeOf } from '../commands/access.ts'
 import { isForWorkers, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -170,6 +170,7 @@ export class JobRun {
     if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
     const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch.ceiling]
     if (run === undefined) {
+      requireLists(requireAccess(job, routeOf(access, context.space)), context)
       const open = (number = context.number) => {
         const space = context.spaceOf(number)
         if (access === 'deleteRange') requireFlushable(batch, space)

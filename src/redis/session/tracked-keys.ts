@@ -12,6 +12,7 @@ const DROPPED_COUNT = 256
 
 export interface KeyReader extends Pick<KeyListener, 'onMissed'> {
   readonly ownWrites: OwnWrites | undefined
+  maySee(change: KeyChange): boolean
   invalidate(name: string): void
   /** There is no room for the names that it has not sent yet. */
   onOverflow(): void
@@ -85,6 +86,7 @@ export class TrackedKeys {
     for (const one of all) {
       const name = typeof one === 'string' ? one : one.name
       for (const reader of this.#readersOf.get(name) ?? []) {
+        if (typeof one !== 'string' && !reader.maySee(one)) continue
         // The key stays tracked, because the client may keep what it has written.
         if (typeof one !== 'string' && reader.ownWrites?.takes(one) === true) continue
         this.#remove(name, reader)

@@ -3,6 +3,7 @@
 import { latin1Of } from '../../base/latin1.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
+import type { Database } from '../../state/database-keys.ts'
 import { mayRead } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
@@ -82,14 +83,14 @@ export class Tracker {
   }
 
   /** Call this before keys are read. */
-  async onRead(space: Space, keys: readonly Buffer[]): Promise<void> {
+  async onRead({ number, space }: Database, keys: readonly Buffer[]): Promise<void> {
     const { caller, deps, pace } = this.#connection
     if (this.options.flags.has('optin') !== this.isOverridden) return
     this.#isReading = true
     this.#readSpaces.add(space)
     await pace.each(this.#isBroadcast ? [] : keys, (key) => {
       const name = key.length > KEY_BYTES_MAX ? null : latin1Of(key)
-      if (name !== null && mayRead(caller, { name, space })) this.#keys.add(name, this)
+      if (name !== null && mayRead(caller, { name, number, space })) this.#keys.add(name, this)
     })
     if (space === 'cache' && deps.services.cacheGroup.isBehind) this.forgetAll()
   }
@@ -118,10 +119,13 @@ export class Tracker {
   onChanges(changes: readonly KeyChange[]): void {
     for (const change of changes) {
       const isWanted = this.options.prefixes.some((prefix) => change.name.startsWith(prefix))
-      if (isWanted && mayRead(this.#connection.caller, change) && this.ownWrites?.takes(change) !== true)
-        this.invalidate(change.name)
+      if (isWanted && this.maySee(change) && this.ownWrites?.takes(change) !== true) this.invalidate(change.name)
     }
     this.send()
+  }
+
+  maySee(change: KeyChange): boolean {
+    return mayRead(this.#connection.caller, change)
   }
 
   onMissed(space: Space): void {

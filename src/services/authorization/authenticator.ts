@@ -55,7 +55,7 @@ export interface AuthenticatorOptions {
 interface CheckedToken {
   readonly content: TokenContent
   /** Only signed tokens have a grant and an expiration. */
-  readonly signed: { readonly id: string; readonly grant: Grant; readonly expiresAtMs: number } | null
+  readonly signed: { readonly id: string; readonly grants: readonly Grant[]; readonly expiresAtMs: number } | null
   readonly untilMs: number
   /** The same text is another key if it is revoked and chosen again. */
   readonly isChosen: boolean
@@ -206,9 +206,9 @@ export class Authenticator {
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
-    const { content, expiresAtMs, grant } = found
-    const id = tokenDigest(token).toString('base64', 0, TOKEN_ID_BYTES)
-    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grant, expiresAtMs }))
+    const { content, expiresAtMs, grants, original } = found
+    const id = tokenDigest(original).toString('base64', 0, TOKEN_ID_BYTES)
+    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs }))
   }
 
   /**
@@ -238,7 +238,7 @@ export class Authenticator {
       keyUuid: entity.keyUuid,
       presentedKeyUuid: content.keyUuid,
       scope: entity.scopeUuid,
-      grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grant ?? []].flat(),
+      grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grants ?? []].flat(),
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
       ...(signed !== null && { tokenId: signed.id }),
     }

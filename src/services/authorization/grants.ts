@@ -1,10 +1,11 @@
 // Decides what a caller may do, and whether a grant is covered by another.
 import { insiError } from '../../contract/errors.ts'
-import { PERMISSIONS } from '../../contract/grant.ts'
+import { PERMISSIONS, isNarrow } from '../../contract/grant.ts'
 import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.ts'
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
 import type { Input } from '../../contract/route.ts'
-import { nameOf } from '../../state/database-keys.ts'
+import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
+import type { Database } from '../../state/database-keys.ts'
 import type { Caller } from '../core/caller.ts'
 import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
 import { coversTopics } from '../events/topics.ts'
@@ -61,22 +62,45 @@ function withPermission(rules: readonly Rule[], permission: Permission): readonl
 
 function withSpace(rules: readonly Rule[], space: GrantSpace): readonly Rule[] {
   const found = rules.filter(({ spaces }) => spaces.includes(space))
-  if (found.length > 0) return found
+  // The database of a stored key depends on its space.
+  if (found.length > 0) return found.map((rule) => (rule.db === undefined ? rule : { ...rule, spaces: [space] }))
   throw refusal('use the spaces', rules, 'spaces')
 }
 
-/** `start` is a stored key, or a stored prefix for access to all keys that start with it. Throws PERMISSION_DENIED. */
-export function requireKeys({ grants }: Access, start: Uint8Array): void {
+/** For one stored key. Throws PERMISSION_DENIED. */
+export function requireKeys({ grants }: Access, key: Uint8Array): void {
+  for (const { rules } of grants) if (!rules.some((rule) => hasKey(rule, key))) throw keyRefusal(rules)
+}
+
+/** For all keys that start with a stored prefix. Throws PERMISSION_DENIED. */
+export function requirePrefix({ grants }: Access, prefix: Uint8Array): void {
   for (const { rules } of grants) {
-    if (!rules.some((rule) => hasKeys(rule, start))) throw refusal('use keys that start with', rules, 'keyPrefixes')
+    if (!rules.some((rule) => isInDatabase(rule, prefix) && hasPrefix(rule, nameOf(prefix)))) throw keyRefusal(rules)
   }
 }
 
+/** Lists only have keys that a prefix allows. Throws PERMISSION_DENIED if a database would always look empty. */
+export function requireLists(access: Access, { number }: Database): Access {
+  for (const { rules } of access.grants) {
+    const hasList = (rule: Rule): boolean => hasNumber(rule, number) && (!rule.keys || rule.keyPrefixes?.length !== 0)
+    if (!rules.some(hasList)) throw keyRefusal(rules)
+  }
+  return access
+}
+
+/** Whether the caller may use all keys of a database that start with `prefix`. */
+export function mayList({ grants }: Access, number: number, prefix: Buffer): boolean {
+  return grants.every(({ rules }) => rules.some((rule) => hasNumber(rule, number) && hasPrefix(rule, prefix)))
+}
+
 /** The parts of the keys with `prefix` that the caller may use, as prefixes in order. None is contained in another. */
-export function permittedPrefixes({ grants }: Access, prefix: Buffer): readonly Buffer[] {
+export function permittedPrefixes({ grants }: Access, { number }: Database, prefix: Buffer): readonly Buffer[] {
   let permitted = [prefix]
   for (const { rules } of grants) {
-    const allowed = patternsOf(rules, 'keyPrefixes')?.map((text) => Buffer.from(text))
+    const allowed = patternsOf(
+      rules.filter((rule) => hasNumber(rule, number)),
+      'keyPrefixes',
+    )?.map((text) => Buffer.from(text))
     if (allowed === undefined) continue
     permitted = outermost(
       permitted.flatMap((one) =>
@@ -103,14 +127,11 @@ export function mayWriteKeys({ grants }: Granted): boolean {
 }
 
 /** Whether the caller may read a key. Its `name` has one character for each byte. */
-export function mayRead(
-  { grants }: Granted,
-  { name, space }: { readonly name: string; readonly space: GrantSpace },
-): boolean {
-  const hasName = ({ keyPrefixes }: Rule): boolean =>
-    keyPrefixes?.some((prefix) => startsWith(Buffer.from(name, 'latin1'), prefix)) ?? true
+export function mayRead({ grants }: Granted, { name, number, space }: Database & { readonly name: string }): boolean {
+  const isAllowed = (rule: Rule): boolean =>
+    hasNumber(rule, number) && (rule.keyPrefixes === null || hasName(rule, Buffer.from(name, 'latin1')))
   return grants.every(({ rules }) =>
-    rules.some((rule) => rule.permissions.includes('read') && rule.spaces.includes(space) && hasName(rule)),
+    rules.some((rule) => rule.permissions.includes('read') && rule.spaces.includes(space) && isAllowed(rule)),
   )
 }
 
@@ -145,7 +166,7 @@ export function requireUpload(caller: Granted, { contentType, key, sizeBytes = 0
   if (key !== undefined) requireKeys(access, key)
   let bytesMax = Infinity
   for (const { rules } of access.grants) {
-    const withKey = rules.filter((rule) => key === undefined || hasKeys(rule, key))
+    const withKey = rules.filter((rule) => key === undefined || hasKey(rule, key))
     const withType = withKey.filter(({ uploadTypes }) => contentType === undefined || hasType(uploadTypes, contentType))
     if (withType.length === 0) throw refusal('upload files of the type', withKey, 'uploadTypes')
     bytesMax = Math.min(bytesMax, Math.max(...withType.map(({ maxUploadBytes }) => maxUploadBytes ?? Infinity)))
@@ -180,10 +201,10 @@ function covers(own: Rule, rule: Rule, permission: Permission): boolean {
   )
 }
 
-/** Rules that allow what both lists allow. For display: patterns that only overlap are left out. */
+/** Rules that allow what both lists allow, those of a key and those of its token. For display: patterns that only overlap are left out. */
 export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rule[] {
   const rules = ones.flatMap((one) =>
-    others.map((other) => {
+    others.map((other): Rule => {
       const sizes = [one.maxUploadBytes, other.maxUploadBytes].filter((size) => size !== null)
       const common = (name: PatternName): readonly string[] | null => {
         const [own, their] = [one[name], other[name]]
@@ -196,6 +217,8 @@ export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rul
         permissions: one.permissions.filter((permission) => other.permissions.includes(permission)),
         spaces: one.spaces.filter((space) => other.spaces.includes(space)),
         keyPrefixes: common('keyPrefixes'),
+        ...(other.keys && { keys: other.keys.filter((key) => hasName(one, Buffer.from(key))) }),
+        ...(other.db !== undefined && { db: other.db }),
         topics: common('topics'),
         maxUploadBytes: sizes.length === 0 ? null : Math.min(...sizes),
         uploadTypes: common('uploadTypes'),
@@ -221,15 +244,27 @@ export function arePatternsSmall(texts: readonly string[]): boolean {
 
 /** The limits for patterns apply to all rules together. */
 export const areRulesSmall = (rules: readonly Rule[]): boolean =>
-  (['keyPrefixes', 'topics', 'uploadTypes'] as const).every((name) =>
+  (['keyPrefixes', 'keys', 'topics', 'uploadTypes'] as const).every((name) =>
     arePatternsSmall(rules.flatMap((rule) => rule[name] ?? [])),
   )
 
 /** Whether a rule can list this media type: `image/png` or `image/*`. */
 export const isUploadType = (text: string): boolean => /^[a-z\d][\w!#$&^.+-]*\/(\*|[a-z\d][\w!#$&^.+-]*)$/i.test(text)
 
-function hasKeys({ keyPrefixes }: Rule, start: Uint8Array): boolean {
-  return keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(nameOf(start), prefix))
+const hasKey = (rule: Rule, key: Uint8Array): boolean => isInDatabase(rule, key) && hasName(rule, nameOf(key))
+const hasNumber = ({ db }: Rule, number: number): boolean => db === undefined || db === number
+
+/** For a stored key or prefix. Files belong to no database. */
+function isInDatabase({ db, spaces }: Rule, stored: Uint8Array): boolean {
+  return db === undefined || spaces.every((space) => space === 'blob' || databaseOfKey(space, stored).number === db)
+}
+
+function hasName(rule: Rule, name: Uint8Array): boolean {
+  return hasPrefix(rule, name) || rule.keys?.some((key) => Buffer.from(key).equals(name)) === true
+}
+
+function hasPrefix({ keyPrefixes }: Rule, name: Uint8Array): boolean {
+  return keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(name, prefix))
 }
 
 function hasTopic({ topics }: Rule, topic: string): boolean {
@@ -250,7 +285,17 @@ function startsWith(bytes: Uint8Array, prefix: string): boolean {
   return start.equals(bytes.subarray(0, start.length))
 }
 
-function refusal(action: string, rules: readonly Rule[], name: Exclude<keyof Rule, 'maxUploadBytes'>): Error {
+function keyRefusal(rules: readonly Rule[]): Error {
+  if (!rules.some(isNarrow)) return refusal('use keys that start with', rules, 'keyPrefixes')
+  const allowed = rules.map(({ db, keyPrefixes, keys = [] }) => {
+    const named = keys.map((key) => `the key ${JSON.stringify(key)}`)
+    const others = keyPrefixes?.map((prefix) => `keys that start with ${JSON.stringify(prefix)}`) ?? ['keys']
+    return `${[...named, ...others].join(' or ') || 'no keys'}${db === undefined ? '' : ` in database ${db}`}`
+  })
+  return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(', or ')}`)
+}
+
+function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces'): Error {
   const texts = [...new Set(rules.flatMap((rule) => rule[name] ?? []))].map((text) => JSON.stringify(text))
   return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}`)
 }

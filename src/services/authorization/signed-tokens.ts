@@ -5,17 +5,22 @@
 //   claims  exp (at most SIGNED_TOKEN_LIFETIME_MS_MAX ahead), the fields of a rule or a list of rules in `allow`, and others, such as
 //           those of an identity provider, which have no effect
 //
+// A page can turn its token into one for a link, which only reads one file. That has the same header and claims, and instead of the
+// signature: HMAC-SHA-256 of the file's key with the signature as the secret, followed by the file's key.
+//
 // A token never allows more than its key does, and never allows managing keys. It becomes invalid when its key does.
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { meantName } from '../../config/spelling.ts'
 import { insiError } from '../../contract/errors.ts'
 import {
+  DATABASE_COUNT,
   GRANT_PATTERNS_BYTES_MAX,
   GRANT_PATTERNS_MAX,
   GRANT_RULES_MAX,
   SIGNED_TOKEN_LIFETIME_MS_MAX,
 } from '../../contract/limits.ts'
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import { plainName, restrictionNamed } from '../../contract/restriction-names.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import { RULE } from '../../contract/key-routes.ts'
@@ -32,6 +37,9 @@ const RIGHTS = RULE.fields.map(({ name }) => name)
 const OFTEN_MISSPELLED = RIGHTS.filter((name) => !name.includes('upload'))
 /** Earlier releases reject this claim, and would ignore one with a name such as `rules`. */
 const ALLOW = 'allow'
+/** Only for the rules in ALLOW, where earlier releases reject them. */
+const RULE_RIGHTS = [...RIGHTS, 'keys', 'db']
+const SIGNATURE_BYTES = 32
 /** RFC 7519 §4.1. */
 const REGISTERED = ['iss', 'sub', 'aud', 'exp', 'nbf', 'iat', 'jti'] as const
 /** Identity providers use these for their own purposes. They only look like a restriction if they contain a permission. */
@@ -46,7 +54,9 @@ const PATTERNS_LIMIT = `${GRANT_PATTERNS_MAX} elements and ${GRANT_PATTERNS_BYTE
 export interface SignedToken {
   /** The key that signed the token. */
   readonly content: TokenContent
-  readonly grant: Grant
+  /** For a link, the token that it was made from. */
+  readonly original: string
+  readonly grants: readonly Grant[]
   readonly expiresAtMs: number
 }
 
@@ -70,11 +80,23 @@ export async function verifySignedToken(
   const { compactVerify, decodeProtectedHeader } = await import('jose')
   let content: TokenContent | undefined
   let claims: unknown
+  let original = token
+  const signed = token.slice(0, token.lastIndexOf('.'))
+  const signature = Buffer.from(token.slice(signed.length + 1), 'base64url')
+  const file = signature.subarray(SIGNATURE_BYTES)
   try {
     content = parseKeyId(decodeProtectedHeader(token).kid ?? '')
     if (content === undefined) return undefined
     for (const secret of secretsOf(content)) {
-      const verified = await compactVerify(token, Buffer.from(secret), { algorithms: ['HS256'] }).catch(() => undefined)
+      if (file.length > 0) {
+        const hidden = createHmac('sha256', secret).update(signed).digest()
+        const expected = createHmac('sha256', hidden).update(file).digest()
+        if (!timingSafeEqual(expected, signature.subarray(0, SIGNATURE_BYTES))) continue
+        original = `${signed}.${hidden.toString('base64url')}`
+      }
+      const verified = await compactVerify(original, Buffer.from(secret), { algorithms: ['HS256'] }).catch(
+        () => undefined,
+      )
       if (verified === undefined) continue
       claims = JSON.parse(Buffer.from(verified.payload).toString())
       break
@@ -83,7 +105,13 @@ export async function verifySignedToken(
     return undefined
   }
   if (typeof claims !== 'object' || claims === null) return undefined
-  return { content, ...readClaims(claims as Readonly<Record<string, unknown>>, nowMs) }
+  const { expiresAtMs, grant } = readClaims(claims as Readonly<Record<string, unknown>>, nowMs)
+  return { content, original, expiresAtMs, grants: file.length > 0 ? [grant, linkGrant(file.toString())] : [grant] }
+}
+
+function linkGrant(key: string): Grant {
+  const rule = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [], keys: [key], topics: null } as const
+  return { rules: [{ ...rule, ...ANY_UPLOAD }], requestsPerSecond: null }
 }
 
 /** The error for a token with a valid signature. */
@@ -95,10 +123,12 @@ export function expiredToken(expiresAtMs: number): Error {
   return refusedToken(`The token expired at ${timeText(expiresAtMs)}`)
 }
 
-function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): Omit<SignedToken, 'content'> {
+function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): { grant: Grant; expiresAtMs: number } {
   const claim = memberFinder(claims)
   for (const [name, value] of Object.entries(claims)) {
     if (unknownMember([name], [...RIGHTS, ALLOW]) === undefined) continue
+    if (/^keys$/i.test(name) || (/^db$/i.test(name) && isDatabase(value)))
+      throw refusedToken(`The claim "${name}" only works in a rule. Put it and the other restrictions in "${ALLOW}"`)
     if (Array.isArray(value) && /^(rules|grants)$/i.test(name) && nestedRestriction([name], value) !== undefined)
       throw refusedToken(`The claim "${name}" is unknown. Did you mean "${ALLOW}"?`)
     // Applications can add claims of their own, but one that was meant as a restriction would allow too much.
@@ -145,11 +175,11 @@ function rulesOf(claim: Claims): Rule[] {
   if (beside !== undefined)
     throw refusedToken(`The claim "${beside}" cannot be combined with "${ALLOW}". Put it in a rule`)
   const rules = list.map((members) => {
-    const unknown = unknownMember(Object.keys(members), RIGHTS)
-    if (unknown !== undefined) throw refusedToken(`A rule cannot have "${unknown}", only ${RIGHTS.join(', ')}`)
+    const unknown = unknownMember(Object.keys(members), RULE_RIGHTS)
+    if (unknown !== undefined) throw refusedToken(`A rule cannot have "${unknown}", only ${RULE_RIGHTS.join(', ')}`)
     const member = memberFinder(members)
     if (member('permissions') === undefined) throw refusedToken('Each rule needs "permissions"')
-    return ruleOf(member)
+    return narrowed(ruleOf(member), member)
   })
   if (areRulesSmall(rules)) return rules
   throw refusedToken(`All rules together can have at most ${PATTERNS_LIMIT} in each kind of list`)
@@ -170,6 +200,18 @@ function ruleOf(claim: Claims): Rule {
     maxUploadBytes: maxUploadBytes === undefined ? null : Number(maxUploadBytes),
     uploadTypes,
   }
+}
+
+const isDatabase = (value: unknown): value is number =>
+  Number.isInteger(value) && Number(value) >= 0 && Number(value) < DATABASE_COUNT
+
+function narrowed(rule: Rule, claim: Claims): Rule {
+  const [keys, db] = [textsOf(claim('keys'), 'keys'), claim('db')]
+  const named = keys === null ? rule : { ...rule, keys, keyPrefixes: rule.keyPrefixes ?? [] }
+  if (db === undefined) return named
+  if (!isDatabase(db)) throw refusedToken(`The claim "db" must be a number from 0 to ${DATABASE_COUNT - 1}`)
+  // Files are in no database, so they have to be asked for.
+  return { ...named, db, spaces: claim('spaces') === undefined ? ['value', 'cache'] : rule.spaces }
 }
 
 /** The claim that an unknown one was probably meant to be. */

@@ -204,5 +204,8 @@ export class EventService {
 export function filterOf(topic: string): TopicFilter {
   const pattern = parsePattern(topic)
   if (pattern !== undefined) return { topic, pattern }
-  throw insiError('INVALID_TOPIC', 'Invalid topic: * must be a whole word between dots or colons, and > must be the whole last word after a dot')
+  throw insiError(
+    'INVALID_TOPIC',
+    'Invalid topic: * must be a whole word between dots or colons, and > must be the whole last word after a dot',
+  )
 }

@@ -21,11 +21,12 @@ export interface TopicFilter {
 export function parsePattern(text: string): readonly string[] | null | undefined {
   if (!hasWildcard(text)) return null
   const words = text.split('.')
-  const isValid = (word: string, at: number): boolean => isPlainOrAny(word) || (word === ANY_REST && at === words.length - 1)
+  const isValid = (word: string, at: number): boolean =>
+    isPlainOrAny(word) || (word === ANY_REST && at === words.length - 1)
   if (words.length <= PATTERN_WORDS_MAX && words.every(isValid)) return words
   const parts = text.split(':')
   if (parts.length > PATTERN_WORDS_MAX || !parts.every(isPlainOrAny)) return undefined
-  return [COLONS, ...(parts.at(-1) === ANY_WORD ? parts.with(-1, ANY_REST) : parts)]
+  return [COLONS, ...(parts.at(-1) === ANY_WORD ? parts.with(parts.length - 1, ANY_REST) : parts)]
 }
 
 const hasWildcard = (text: string): boolean => text.includes(ANY_WORD) || text.includes(ANY_REST)

@@ -117,7 +117,25 @@ describe('a link to a file', () => {
     const page = connect(url(), () => server.keys.createToken({ permissions: ['read'] }))
     expect(await (await fetch(await page.blobs.url('logo'))).text()).toBe('content')
     const editor = connect(url(), () => server.keys.createToken({ permissions: ['read', 'write'] }))
-    await expect(editor.blobs.url('logo')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    const link = new URL(await editor.blobs.url('logo'))
+    expect(await (await fetch(link)).text()).toBe('content')
+    const token = link.searchParams.get('token') ?? ''
+    const { blobs, values } = server.withKey(token)
+    for (const refused of [
+      () => blobs.set('logo', 'x'),
+      () => blobs.get('logo2'),
+      () => blobs.keys('logo'),
+      () => values.get('logo'),
+    ])
+      await expect(refused()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+    const [header, claims, signature = ''] = token.split('.')
+    const mac = Buffer.from(signature, 'base64url').subarray(0, 32)
+    for (const changed of [mac, Buffer.concat([mac, Buffer.from('other')])]) {
+      const holder = server.withKey(`${header}.${claims}.${changed.toString('base64url')}`)
+      await expect(holder.blobs.get('other')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
+    }
+    const uploader = server.withKey(await server.keys.createToken({ permissions: ['write'] }))
+    expect((await fetch(await uploader.blobs.url('logo'))).status).toBe(403)
     for (const client of [server, page, editor]) client.close()
   })
 

@@ -403,7 +403,7 @@ describe('a token signed with a key', () => {
     ],
     [{ exp: SOON, readOnly: true }, 'The claim "readOnly" is unknown. Did you mean "permissions"?'],
     [{ exp: SOON, prefixs: ['a'] }, 'The claim "prefixs" is unknown. Did you mean "key_prefixes"?'],
-    [{ exp: SOON, keys: ['a'] }, 'The claim "keys" is unknown. Did you mean "key_prefixes"?'],
+    [{ exp: SOON, keys: ['a'] }, 'The claim "keys" only works in a rule. Put it and the other restrictions in "allow"'],
     [{ exp: SOON, channels: ['a'] }, 'The claim "channels" is unknown. Did you mean "topics"?'],
     [{ exp: SOON, ttl: 60 }, 'The claim "ttl" is unknown. Did you mean "exp"?'],
     [{ exp: SOON, requests_per_second: 1 }, 'The claim "requests_per_second" has no effect. '],

@@ -26,7 +26,14 @@ function frame(data: unknown, topic = 'scope:t'): unknown {
   return { topic, data, emitted_at: '2026-11-22T19:11:15.601Z' }
 }
 
-const event = (id: number, data: unknown) => ({ topic: 'scope:t', plainTopic: 't', data, text: typeof data === 'string' ? data : JSON.stringify(data), emittedAt: '2026-11-22T19:11:15.601Z', id })
+const event = (id: number, data: unknown) => ({
+  topic: 'scope:t',
+  plainTopic: 't',
+  data,
+  text: typeof data === 'string' ? data : JSON.stringify(data),
+  emittedAt: '2026-11-22T19:11:15.601Z',
+  id,
+})
 
 test('events are read in order, including those sent with the headers', async () => {
   server.script = () =>

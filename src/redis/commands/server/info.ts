@@ -1,7 +1,7 @@
 // INFO. To a client, the server is its own tenant on all nodes. Any API key can send it, and sees only what its permissions allow.
 import { machine, totalmem } from 'node:os'
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
-import { mayUse, patternsOf, requireAccess } from '../../../services/authorization/grants.ts'
+import { mayList, mayUse, requireAccess } from '../../../services/authorization/grants.ts'
 import type { Caller } from '../../../services/core/caller.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../../cluster/stored-keys.ts'
 import { word } from '../../protocol/arguments.ts'
@@ -82,9 +82,7 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
   const lines = databasesOf(deps, caller).map(async (database) => {
     const route = routeOf('count', database.space)
     // The count is shared by all callers of the tenant.
-    const seesAll =
-      mayUse(caller, route) &&
-      requireAccess(caller, route).grants.every(({ rules }) => patternsOf(rules, 'keyPrefixes') === null)
+    const seesAll = mayUse(caller, route) && mayList(requireAccess(caller, route), database.number, Buffer.alloc(0))
     const count = async (): Promise<string | undefined> => {
       const keyCount = await permittedKeyCount(storedKeysIn(deps, caller, database, requireAccess(caller, route)))
       if (keyCount === 0) return undefined

@@ -49,7 +49,10 @@ test('a pattern only covers another one if it matches all of its topics', () => 
   })
   const tooWide = patterns.flatMap((allowed) =>
     patterns
-      .filter(({ matched, text }) => coversTopics(allowed.text, text) && [...matched].some((one) => !allowed.matched.has(one)))
+      .filter(
+        ({ matched, text }) =>
+          coversTopics(allowed.text, text) && [...matched].some((one) => !allowed.matched.has(one)),
+      )
       .map(({ text }) => `${allowed.text} covers ${text}`),
   )
   expect(tooWide).toEqual([])

@@ -1,0 +1,155 @@
+// Tokens for exact keys, one database, and channels with colons, through every door.
+import { SignJWT } from 'jose'
+import { connect } from '../../../src/client/client.ts'
+import type { InsiClient } from '../../../src/client/client.ts'
+import type { RedisClient } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+
+let node: RedisNode
+let key: string
+let insi: InsiClient
+let owner: RedisClient
+beforeAll(async () => (node = await RedisNode.start()))
+afterAll(() => node.stop())
+beforeEach(async () => {
+  key = await node.http.createKey()
+  insi = connect(`http://127.0.0.1:${node.http.port('public')}`, key)
+  owner = await node.connect(key)
+  for (const db of [0, 1, 2, 3])
+    await owner.sendAll([
+      ['SELECT', db],
+      ['MSET', 'p:1', db, 'p:10', db],
+    ])
+})
+afterEach(() => insi.close())
+
+const first = (replies: readonly unknown[]) => eventually('a message has arrived', () => replies[0])
+const permissions = ['read', 'write'] as const
+const statusOf = async (token: string, path: string, body?: object): Promise<number> =>
+  (await node.http.call('public', `/db/api/v1/${path}`, { token, ...(body && { body }) })).status
+
+/** Whether a command is accepted alone, in a transaction and in a script. */
+async function accepts(token: string, db: number, command: readonly (string | number)[]): Promise<boolean[]> {
+  const client = await node.connect(token)
+  const script = ['EVAL', `redis.call('SELECT', ${db}) return redis.call(unpack(ARGV))`, 0, ...command]
+  const all = [
+    [['SELECT', db], command],
+    [['MULTI'], ['SELECT', db], command, ['EXEC']],
+    [['SELECT', 0], script],
+  ]
+  const results = []
+  for (const commands of all)
+    results.push(!(await client.sendAll(commands.map((one) => [...one]))).flat().some((one) => one instanceof Error))
+  return results
+}
+
+test.each([
+  [2, ['GET', 'p:1'], true],
+  [2, ['HSET', 'h', 'a', 1], true],
+  [2, ['GET', 'p:10'], false],
+  [2, ['HSET', 'h2', 'a', 1], false],
+  [0, ['GET', 'p:1'], false],
+  [1, ['GET', 'p:1'], false],
+  [3, ['HSET', 'h', 'a', 1], false],
+  [2, ['MOVE', 'p:1', 3], false],
+  [2, ['COPY', 'p:1', 'p:1', 'DB', 0, 'REPLACE'], false],
+  [2, ['RENAME', 'p:1', 'p:10'], false],
+  [2, ['KEYS', 'p:1*'], false],
+  [2, ['FLUSHDB'], false],
+])('with exact keys in database 2, database %d accepts %j: %s', async (db, command, isAccepted) => {
+  const token = await insi.keys.createToken({ permissions, keys: ['p:1', 'h'], db: 2 })
+  expect(await accepts(token, db, command)).toEqual([isAccepted, isAccepted, isAccepted])
+})
+
+test('over HTTP, an exact key is no prefix, and the spaces have different standard databases', async () => {
+  const token = await insi.keys.createToken({ permissions, keys: ['p:1'], db: 0 })
+  expect(await statusOf(token, 'get?key=p:1')).toBe(200)
+  const refused = [
+    'get?key=p:10',
+    'get?key=p:1&db=2',
+    'cache/get?key=p:1',
+    'count?prefix=p:1',
+    'watch?prefix=p:1',
+    'blob/get?key=p:1',
+  ]
+  for (const path of refused) expect([path, await statusOf(token, path)]).toEqual([path, 403])
+  const operations = [{ op: 'delete', space: 'cache', key: 'p:1' }]
+  expect(await statusOf(token, 'batch', { operations })).toBe(403)
+  expect((await insi.withKey(token).keys.own()).allow).toMatchObject([{ keys: ['p:1'], keyPrefixes: [], db: 0 }])
+})
+
+test('a token for one database lists, counts and flushes no other', async () => {
+  const token = await insi.keys.createToken({ permissions, db: 0 })
+  const { text } = await node.http.call('public', '/db/api/v1/databases', { token })
+  expect(JSON.parse(text)).toMatchObject({ databases: [0] })
+  expect(await accepts(token, 2, ['DBSIZE'])).toEqual([false, false, false])
+  const client = await node.connect(token)
+  expect(JSON.stringify(await client.line('INFO keyspace')).match(/db\d+/g)).toEqual(['db0'])
+  await client.sendAll([['FLUSHALL']])
+  const sizes = await owner.sendAll([0, 1, 2].flatMap((db) => [['SELECT', db], ['DBSIZE']]))
+  expect(sizes.filter((one) => typeof one === 'number')).toEqual([0, 2, 2])
+})
+
+test('notifications and invalidations are only about the keys of the token', async () => {
+  const token = await insi.keys.createToken({
+    permissions: ['read', 'subscribe'],
+    keys: ['p:1', 'end'],
+    db: 2,
+    topics: ['>'],
+  })
+  const [listener, reader] = [await node.connect(token), await node.connect(token)]
+  await owner.sendAll([['CONFIG', 'SET', 'notify-keyspace-events', 'KA']])
+  await listener.sendAll([['PSUBSCRIBE', '__key*']])
+  await reader.sendAll([
+    ['HELLO', 3],
+    ['CLIENT', 'TRACKING', 'ON'],
+    ['SELECT', 2],
+    ['MGET', 'p:1', 'end'],
+  ])
+  await owner.sendAll([
+    ['SELECT', 3],
+    ['SET', 'p:1', 'x'],
+    ['SELECT', 2],
+    ['SET', 'p:10', 'x'],
+    ['SET', 'end', 'x'],
+  ])
+  expect(await first(listener.others)).toEqual(['pmessage', '__key*', '__keyspace@2__:end', 'set'])
+  expect(JSON.stringify(await first(reader.pushes))).toContain('"invalidate",["end"]')
+})
+
+test.each([{ db: 2 }, { keys: ['a'] }, { allow: [{ permissions, db: 16 }] }, { allow: [{ permissions, db: null }] }])(
+  'a token with the claims %j is rejected',
+  async (claims) => {
+    const token = await new SignJWT(claims)
+      .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
+      .setExpirationTime('1h')
+      .sign(Buffer.from(key))
+    expect(await statusOf(token, 'get?key=p:1')).toBe(401)
+  },
+)
+
+test('a token for chat:* hears those channels, with their plain topic and exact text', async () => {
+  const token = await insi.keys.createToken({ permissions: ['subscribe'], topics: ['chat:*'] })
+  const [listener, { events }] = [await node.connect(token), insi.withKey(token)]
+  await listener.sendAll([['PSUBSCRIBE', '*']])
+  const subscription = await events.subscribe('chat:*')
+  await expect(events.subscribe('*:*')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+  const texts = ['1798537871393123457', '{"id":1798537871393123457,"emitted_at":""}', '[1,\n2]', '"a"', 'ü\n']
+  await owner.sendAll([['PUBLISH', 'user:8', 'private'], ...texts.map((text) => ['PUBLISH', 'chat:ü:1', text])])
+  expect(await first(listener.others)).toEqual(['pmessage', '*', 'chat:ü:1', texts[0]])
+  const heard = subscription[Symbol.asyncIterator]()
+  for (const text of texts) expect((await heard.next()).value).toMatchObject({ plainTopic: 'chat:ü:1', text })
+  subscription.close()
+})
+
+test('a token with key prefixes that may subscribe to every topic causes one warning', async () => {
+  const [{ warn }, warnings] = [console, [] as unknown[]]
+  Object.assign(console, { warn: (text: unknown) => warnings.push(text) })
+  const rights = { permissions: ['read', 'subscribe'], keyPrefixes: ['user:7:'] } as const
+  await insi.keys.createToken({ ...rights, topics: ['user:7:*'] })
+  expect(warnings).toEqual([])
+  for (const again of [rights, rights]) await insi.keys.createToken(again)
+  Object.assign(console, { warn })
+  expect(warnings).toEqual([expect.stringContaining('every topic')])
+})
