@@ -1,5 +1,5 @@
 // The routes that run Redis commands. They have the paths and the format of Upstash's REST API, so that its libraries work.
-import { route } from './route.ts'
+import { optionalField, route } from './route.ts'
 import { anything } from './shape.ts'
 
 /** Each command has its own permissions and rate limits. That of the address also applies to wrong keys. */
@@ -31,6 +31,48 @@ export const REDIS = {
     path: '/multi-exec',
     meaning: 'Runs an array of Redis commands between MULTI and EXEC.',
   }),
+}
+
+export const REDIS_LIVE = route(
+  'node',
+  { ...GROUP, keyLimiter: 'data' },
+  {
+    name: 'redis.live',
+    countedAs: 'event.subscribe',
+    needs: ['read'],
+    path: '/redis/live',
+    methods: ['GET'],
+    stream: true,
+    fields: [
+      {
+        name: 'command',
+        type: 'text',
+        required: true,
+        isRepeatable: true,
+        meaning: 'A JSON array in the query, such as `["HGETALL","user:1"]`. Repeat it to follow several commands.',
+      },
+      optionalField('db', 'database', 'The database, as Redis clients see it. Default 0.'),
+      optionalField('raw', 'boolean', 'Send the replies as `/pipeline` does, without turning lists into objects.'),
+      optionalField('since', 'text', 'Continue the streams after the message with this `id`, like `Last-Event-ID`.'),
+    ],
+    answer: 'an event stream, or a WebSocket',
+    errors: [
+      'COMMAND_FAILED',
+      'UPGRADE_REQUIRED',
+      'ORIGIN_NOT_ALLOWED',
+      'SUBSCRIBER_LIMIT_EXCEEDED',
+      'TOO_MANY_CONNECTIONS',
+    ],
+    meaning: 'Sends the results of Redis commands that only read, at once and whenever they change. See docs/LIVE.md.',
+  },
+)
+
+export interface LiveRequest {
+  readonly commands: readonly (readonly Uint8Array[])[]
+  readonly db: number
+  readonly isRaw: boolean
+  /** The positions of the streams. Commas separate the commands, and semicolons the streams of one. */
+  readonly since: string
 }
 
 /** Each request begins in database 0. After an OK, the user's next command would change the wrong database. */

@@ -8,7 +8,7 @@ import { INSIGHT, AUDIT } from './insight-routes.ts'
 import { ENTITY_KEYS } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
-import { REDIS } from './redis-routes.ts'
+import { REDIS, REDIS_LIVE } from './redis-routes.ts'
 import type { Route } from './route.ts'
 import { TRANSACTIONS } from './transaction-routes.ts'
 
@@ -32,6 +32,7 @@ export const ROUTES: readonly Route[] = [
   ...Object.values(BLOBS),
   ...Object.values(TRANSACTIONS),
   ...Object.values(REDIS),
+  REDIS_LIVE,
   ...Object.values(EVENTS),
   ...ENTITY_ROUTES,
   ...Object.values(ENTITY_KEYS),

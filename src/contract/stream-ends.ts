@@ -23,6 +23,8 @@ export const STREAM_ENDS = {
   restored: { code: 1012, reason: 'entity was restored: resume' },
   /** The node had no free slots, and this key was using the most. */
   seatNeeded: { code: 1013, reason: 'node is full: resume on another node' },
+  /** The node cannot tell whether the results of live views are current. Clients should connect again, if possible to another node. */
+  notCurrent: { code: 1013, reason: 'results may be outdated: resume' },
   /** The node could not read the events that the client had missed. */
   failed: { code: 1011, reason: 'internal error' },
   /** The key was deleted, or it was an alias and its parent was deleted. */

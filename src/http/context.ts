@@ -3,10 +3,11 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
-import type { RedisRequest } from '../contract/redis-routes.ts'
+import type { LiveRequest, RedisRequest } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
+import type { LiveCommand } from '../services/changes/live-pages.ts'
 import type { Caller } from '../services/core/caller.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { OpenLongString } from '../services/keys/key-values.ts'
@@ -28,6 +29,7 @@ export interface HttpDeps extends Pick<
   /** Null means that the backup location is empty. */
   readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>
+  readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
 }
 
 /** What the listeners of a node share. */

@@ -21,6 +21,7 @@ import { consoleHandlers } from './routes/console.ts'
 import { entityHandlers } from './routes/entities.ts'
 import { eventHandlers } from './routes/events.ts'
 import { dataHandlers } from './routes/key-values.ts'
+import { liveHandlers } from './routes/live.ts'
 import { nodeHandlers } from './routes/node.ts'
 import { redisHandlers } from './routes/redis.ts'
 import { transactionHandlers } from './routes/transactions.ts'
@@ -47,6 +48,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     ...blobHandlers(deps),
     ...transactionHandlers(deps),
     ...redisHandlers(deps, trustedProxies),
+    ...liveHandlers(deps),
     ...entityHandlers(deps),
     ...clusterHandlers(deps),
     ...eventHandlers(deps),

@@ -116,7 +116,7 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   const fields = queryFields(req)
   const values = decoded(queryValues, queryOf(req.url ?? ''), name)
   if (values.length === 0) return [parse(fields)]
-  const countMax = name === 'topic' ? STREAM_FILTERS_MAX.topic : STREAM_FILTERS_MAX.prefix
+  const countMax = STREAM_FILTERS_MAX[name === 'topic' || name === 'command' ? name : 'prefix']
   if (values.length > countMax) {
     throw invalidField(fields, name, `can be repeated at most ${countMax} times`)
   }

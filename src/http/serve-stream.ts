@@ -28,9 +28,9 @@ interface ParsedStream {
 }
 
 /** Throws an error if the request cannot be answered with a stream. */
-export function checkStream(ctx: RequestContext, { config }: HttpDeps): void {
+export function checkStream(ctx: RequestContext, { config }: HttpDeps, needsAccept = true): void {
   if (upgradeOf(ctx) !== undefined) checkHandshake(ctx.req)
-  else if (!wantsEventStream(ctx.req)) throw upgradeRequired()
+  else if (needsAccept && !wantsEventStream(ctx.req)) throw upgradeRequired()
   checkOrigin(ctx.req, config.allowedOrigins)
 }
 

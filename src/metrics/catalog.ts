@@ -250,6 +250,10 @@ export const TENANT_SERIES = seriesTable({
     unit: 'count',
     help: 'Subscribers disconnected by this node because they were too slow.',
   },
+  insi_live_views: {
+    unit: 'count',
+    help: 'Redis commands that clients follow on this node. Each of their connections is also a subscriber.',
+  },
   insi_watchers: { unit: 'count', help: 'Key watchers connected to this node.' },
   insi_key_reads_total: {
     unit: 'requests',

@@ -185,6 +185,7 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
   return {
     insi_event_subscribers: events.hub.count,
     insi_watchers: services.watches.count,
+    insi_live_views: services.liveViews.counts.followed,
     insi_event_applied_total: operations.appliedEventCount,
     insi_event_frames_sent_total: events.hub.counters.sentFrameCount,
     insi_event_subscribers_dropped_total: events.hub.counters.slowSubscriberCount,

@@ -24,6 +24,7 @@ import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { Founder, adoptRestored, freeSpace, openData, restoredNode } from '../recovery/recovery.ts'
 import { openLongString, runRequest } from '../redis/http-requests.ts'
+import { liveCommandsOf } from '../redis/live/sources.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
 import { FormatHold } from '../replication/membership/format-hold.ts'
@@ -208,6 +209,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     openLongString,
     onLocationChecked: (problem) => founding.report(problem),
     runRedis: (request) => runRequest(redisDeps, request),
+    liveCommandsOf: (caller, request) => liveCommandsOf(redisDeps, caller, request),
     log: log.child({ part: 'http' }),
     logLevel: context.logLevel,
     metrics,

@@ -25,8 +25,15 @@ export const openLongString: OpenLongString = (head, fetch) => {
   return (start, end) => readLong(state, new OverlayPages({ fetch, count: () => {}, visit: () => {} }), start, end)
 }
 
-/** Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. */
-export async function runRequest(deps: ConnectionDeps, request: RedisRequest): Promise<void> {
+/**
+ * Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. `begin`
+ * takes the place of the login.
+ */
+export async function runRequest(
+  deps: ConnectionDeps,
+  request: RedisRequest,
+  begin?: (connection: RedisConnection) => void,
+): Promise<void> {
   const { address, isTransaction, receive, signal, token } = request
   const commands = request.commands as readonly (readonly Buffer[])[]
   const out = new ReplyWriter()
@@ -44,7 +51,8 @@ export async function runRequest(deps: ConnectionDeps, request: RedisRequest): P
   const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
   connection.memory.isForRequest = true
   try {
-    await connection.logIn(token)
+    if (begin === undefined) await connection.logIn(token)
+    else begin(connection)
     // The client may have left in the meantime.
     if (socket.destroyed) connection.memory.release()
   } catch (error) {

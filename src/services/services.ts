@@ -60,6 +60,7 @@ import { Scrubber } from './cluster/scrubber.ts'
 import { StateClock } from './core/state-clock.ts'
 import { KeyFeed } from './changes/key-feed.ts'
 import { KeyWaiters } from './changes/key-waiters.ts'
+import { LiveViews } from './changes/live-views.ts'
 import { MissingKeys } from './changes/missing-keys.ts'
 import { StreamSeats } from './events/stream-seats.ts'
 import { WatchService } from './changes/watches.ts'
@@ -260,6 +261,7 @@ export function createServices(given: ServicesDeps) {
     missingKeys,
     keyNotices,
     keyWrites,
+    liveViews: new LiveViews({ ...shared, cacheGroup, events, keyWrites, onLimit }),
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),

@@ -345,6 +345,13 @@ export class RedisConnection {
     this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
   }
 
+  /** For a connection in memory whose caller needs no login. */
+  actFor(caller: Caller): void {
+    this.#enter(caller)
+    this.#setCaller(caller)
+    this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
+  }
+
   /** Counts the connection toward the caller's tenant. If there is no room, it ends the connection and throws. */
   #enter(caller: Caller): void {
     const { services, tenants } = this.deps
@@ -399,7 +406,8 @@ export class RedisConnection {
 
   /** Checks the key again, because it may have been deleted since the last command. */
   authenticated(): Caller | Promise<Caller> {
-    if (this.#token === null) throw new RedisError(NO_AUTH)
+    if (this.#caller === null) throw new RedisError(NO_AUTH)
+    if (this.#token === null) return this.#caller
     const caller = this.deps.services.authenticator.authenticate(this.#token)
     const keep = (checked: Caller): Caller => this.#setCaller(checked)
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
@@ -513,7 +521,7 @@ export class RedisConnection {
   /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
   #admit(argumentCount: number): ReturnType<Admit> {
     // All clients without a key share one account, so they must not use it up.
-    if (this.#token === null && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
+    if (this.#caller === null && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
     else if (!this.memory.addCommand(argumentCount)) {
       const isTooLarge = !this.deps.services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
       const nowMs = this.deps.clock.monotonicMs()

@@ -25,12 +25,12 @@ export class EventFrame {
   /** How many subscribers or watchers have not received it yet. */
   holderCount = 0
   /** Clients that received the frame resume from here. */
-  readonly #position: number | null
+  readonly #position: number | string | null
   #stream: Buffer | undefined
   #message: Buffer | undefined
   #streamMessage: Buffer | undefined
 
-  constructor(eventId: number | null, json: Buffer, position = eventId) {
+  constructor(eventId: number | null, json: Buffer, position: number | string | null = eventId) {
     this.eventId = eventId
     this.json = json
     this.#position = position
@@ -175,7 +175,7 @@ function messageHead(sizeBytes: number): Buffer {
   return head
 }
 
-function streamMessage(position: number | null, json: Buffer): Buffer {
+function streamMessage(position: number | string | null, json: Buffer): Buffer {
   const id = position === null ? '' : `id: ${position}\n`
   return Buffer.concat([Buffer.from(`${id}data: `, 'latin1'), inOneLine(json), Buffer.from('\n\n', 'latin1')])
 }

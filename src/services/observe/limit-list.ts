@@ -98,6 +98,7 @@ const either =
   (failure: Failure): boolean =>
     all.some((one) => one(failure))
 
+const LONG_VIEW = /^ERR the command is too long to follow/
 const UNREAD = /^Too many responses are waiting/
 const isZeroRate = error('', /^ERR the rate limit/)
 
@@ -511,6 +512,30 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.streams.accountBytesMax),
     remedy: 'more memory',
     effect: 'The slowest subscriber is disconnected, and can resume',
+  },
+  liveResult: {
+    reason: 'size',
+    name: 'size limit for the result of a live view',
+    size: () => bytes(FIXED.LIVE_RESULT_BYTES_MAX),
+    remedy: 'none',
+    effect: 'That view gets an error',
+    isCauseOf: error('', /^ERR the result is too large to follow/),
+  },
+  liveCommands: {
+    reason: 'size',
+    name: 'limit on the live views of a connection',
+    size: () => count(FIXED.STREAM_FILTERS_MAX.command),
+    remedy: 'none',
+    effect: '`INVALID_PARAMETER`. The client opens another connection',
+    isCauseOf: error('INVALID_PARAMETER', /^Invalid command parameter: can be repeated/),
+  },
+  liveArguments: {
+    reason: 'size',
+    name: 'limit on the arguments of a live view',
+    size: () => count(FIXED.LIVE_ARGUMENTS_MAX),
+    remedy: 'none',
+    effect: 'That view gets an error',
+    isCauseOf: either(error('', LONG_VIEW), error('COMMAND_FAILED', LONG_VIEW)),
   },
   recentChanges: {
     reason: 'capacity',

@@ -17,6 +17,7 @@ import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { openLongString, runRequest } from '../../../src/redis/http-requests.ts'
+import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
 import type { ClusterAdmin } from '../../../src/services/cluster/cluster.ts'
@@ -140,6 +141,7 @@ export class HttpNode {
       openLongString,
       onLocationChecked: () => {},
       runRedis: (request) => runRequest(this.connectionDeps, request),
+      liveCommandsOf: (caller, request) => liveCommandsOf(this.connectionDeps, caller, request),
       nodeId: 'node0',
       services: this.services,
       metrics: this.metrics,

@@ -1,0 +1,314 @@
+// Live views: reads a source again when one of its keys has changed, once for all pages that follow it.
+//
+// No result is kept. A page only gets the results of linearizable reads that began after it had joined and the view was listening, so it
+// misses no change, and never goes back in time, whichever node it comes from.
+import type { CacheGroup } from '../../cache/cache-group.ts'
+import { delay } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
+import { LIVE_PAUSE_MS, SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import type { Space } from '../../contract/limits.ts'
+import { STREAM_ENDS } from '../../contract/stream-ends.ts'
+import type { StreamEnd } from '../../contract/stream-ends.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { Caller } from '../core/caller.ts'
+import type { Parts } from '../core/parts.ts'
+import type { EventService } from '../events/events.ts'
+import { UnsentFrames } from '../events/frame.ts'
+import type { EventFrame } from '../events/frame.ts'
+import type { AttachSink, EventSink } from '../events/subscriber.ts'
+import { Turns } from '../fairness/turns.ts'
+import type { KeyChange, KeyFeed } from './key-feed.ts'
+import { LivePage } from './live-pages.ts'
+import type { Follower, LiveCommand, LiveSource } from './live-pages.ts'
+
+const CHECK_INTERVAL_MS = 1_000
+/** A node that cannot confirm for this long that it has every write sends its pages away. */
+const UNCONFIRMED_MS_MAX = 3_000
+/** A view pauses for as long as its read took, up to this. */
+const PAUSE_MS_MAX = 1_000
+/** These two are for each tenant. */
+const READS_AT_ONCE_MAX = 8
+const EFFORT_PER_TURN = 100
+/** The views of all nodes together use at most this share of a tenant's rate limit, so that pages cannot stop its backend. */
+const RATE_SHARE = 1 / 2
+
+interface LiveViewsDeps extends Parts<'clock' | 'memory' | 'reader' | 'replicator'> {
+  readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readBarrier'>
+  readonly events: Pick<EventService, 'admit'>
+  readonly keyWrites: KeyFeed
+  readonly onLimit: (entityId: EntityId, limit: 'allUnsentEvents') => void
+}
+
+export class LiveViews {
+  /** The commands that pages follow, and how often one was read. */
+  readonly counts = { followed: 0, read: 0 }
+  readonly #deps: LiveViewsDeps
+  readonly #tenants = new Map<EntityId, TenantViews>()
+  #timer: Timer | undefined
+  #confirmedMs = 0
+  #isConfirming = false
+  #wasBehind = false
+
+  constructor(deps: LiveViewsDeps) {
+    this.#deps = deps
+  }
+
+  /** A page is a subscriber without topics. That gives it a slot and a seat, and ends it when its key or its tenant is gone. */
+  async admit(caller: Caller, commands: readonly LiveCommand[]): Promise<{ attach: AttachSink; cancel(): void }> {
+    const admission = await this.#deps.events.admit(caller, { topics: [], since: null })
+    const attach: AttachSink = (sink) => {
+      let leave = (): void => {}
+      const close = (end: StreamEnd): void => {
+        leave()
+        sink.close(end)
+      }
+      const subscriber = admission.attach({ wants: () => false, send: () => {}, close })
+      if (subscriber === undefined) return undefined
+      const stream = { close: (end: StreamEnd) => subscriber.close(end) }
+      leave = this.#join(caller.entityId, commands, sink, stream.close)
+      return stream
+    }
+    return { attach, cancel: () => admission.cancel() }
+  }
+
+  #join(entityId: EntityId, commands: readonly LiveCommand[], sink: EventSink, close: LivePage['close']): () => void {
+    const { clock } = this.#deps
+    if (this.#tenants.size === 0) {
+      this.#confirmedMs = clock.monotonicMs()
+      this.#timer = clock.every(CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
+    }
+    const tenant = this.#tenants.get(entityId) ?? new TenantViews(this.#deps, entityId, this.counts)
+    this.#tenants.set(entityId, tenant)
+    const page = tenant.add(commands, sink, close)
+    this.counts.followed += commands.length
+    return () => {
+      this.counts.followed -= commands.length
+      tenant.remove(page)
+      if (tenant.pages.size === 0) this.#tenants.delete(entityId)
+      if (this.#tenants.size === 0) this.#timer?.cancel()
+    }
+  }
+
+  #check(): void {
+    const { isBehind } = this.#deps.cacheGroup
+    // Without a copy of the cache, this node does not hear of its changes.
+    if (isBehind || this.#wasBehind) this.#missCache()
+    this.#wasBehind = isBehind
+    for (const tenant of this.#tenants.values()) tenant.check()
+    if (this.#isConfirming) return
+    this.#isConfirming = true
+    void this.#confirm().finally(() => (this.#isConfirming = false))
+  }
+
+  /** To a node that is cut off, it looks as if nothing changed. */
+  async #confirm(): Promise<void> {
+    const { cacheGroup, clock, replicator } = this.#deps
+    try {
+      await replicator.readBarrier()
+      this.#confirmedMs = clock.monotonicMs()
+    } catch {
+      if (clock.monotonicMs() - this.#confirmedMs < UNCONFIRMED_MS_MAX) return
+      for (const { pages } of this.#tenants.values()) for (const page of pages) page.close(STREAM_ENDS.notCurrent)
+      return
+    }
+    const usesCache = this.#tenants.values().some((tenant) => tenant.usesCache)
+    if (usesCache && !cacheGroup.isBehind) await cacheGroup.readBarrier().catch(() => this.#missCache())
+  }
+
+  #missCache(): void {
+    for (const tenant of this.#tenants.values()) tenant.onMissed('cache')
+  }
+}
+
+interface View {
+  readonly source: LiveSource
+  readonly followers: Set<Follower>
+  readonly ending: AbortController
+  /** Increases when its result may have changed. */
+  version: number
+  isDue: boolean
+  isBusy: boolean
+  pausedUntilMs: number
+}
+
+const placesOf = ({ names, number }: LiveSource): string[] => names.map((name) => `${number} ${name}`)
+
+class TenantViews {
+  readonly pages = new Set<LivePage>()
+  readonly #deps: LiveViewsDeps
+  readonly #entityId: EntityId
+  readonly #counts: { read: number }
+  readonly #views = new Map<string, View>()
+  readonly #byPlace = new Map<string, Set<View>>()
+  readonly #turns = new Turns({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
+  readonly #unsent: UnsentFrames
+  readonly #stopListening: () => void
+  #effort = 0
+  #nextTurn: Promise<void> | undefined
+  /** When the rate limit allows the next read. */
+  #allowedMs = -Infinity
+
+  constructor(deps: LiveViewsDeps, entityId: EntityId, counts: { read: number }) {
+    this.#deps = deps
+    this.#entityId = entityId
+    this.#counts = counts
+    this.#unsent = new UnsentFrames(deps.memory.streams.begin({ entityId }, 'lasting'))
+    this.#stopListening = deps.keyWrites.listen(entityId, this)
+  }
+
+  get usesCache(): boolean {
+    return this.#views.values().some(({ source }) => source.space === 'cache')
+  }
+
+  add(commands: readonly LiveCommand[], sink: EventSink, close: LivePage['close']): LivePage {
+    const wake = (): void => {
+      for (const follower of page.followers.flat()) {
+        const view = this.#viewOf(follower.source)
+        view.followers.add(follower)
+        if (follower.version < view.version) this.#wake(view)
+      }
+    }
+    const page = new LivePage(commands, sink, this.#unsent, wake)
+    page.close = close
+    this.pages.add(page)
+    for (const [number, command] of commands.entries()) if ('json' in command) page.refuse(number, command)
+    wake()
+    return page
+  }
+
+  remove(page: LivePage): void {
+    page.isOpen = false
+    page.inFlight.clear()
+    this.pages.delete(page)
+    if (this.pages.size === 0) this.#stopListening()
+    for (const follower of page.followers.flat()) {
+      const view = this.#viewOf(follower.source)
+      view.followers.delete(follower)
+      if (view.followers.size > 0) continue
+      view.ending.abort()
+      this.#views.delete(view.source.id)
+      for (const place of placesOf(view.source)) {
+        const views = this.#byPlace.get(place)
+        if (views?.delete(view) === true && views.size === 0) this.#byPlace.delete(place)
+      }
+    }
+  }
+
+  onChanges(changes: readonly KeyChange[]): void {
+    for (const { name, number } of changes)
+      for (const view of this.#byPlace.get(`${number} ${name}`) ?? []) this.#outdate(view)
+  }
+
+  onMissed(space: Space): void {
+    for (const view of this.#views.values()) if (view.source.space === space) this.#outdate(view)
+  }
+
+  /** Call this once a second. */
+  check(): void {
+    for (const view of this.#views.values()) if (view.source.isTimed || this.#hasMoved(view)) this.#outdate(view)
+  }
+
+  #viewOf(source: LiveSource): View {
+    const known = this.#views.get(source.id)
+    if (known !== undefined) return known
+    const [followers, ending] = [new Set<Follower>(), new AbortController()]
+    const view = { source, followers, ending, version: 1, isDue: false, isBusy: false, pausedUntilMs: -Infinity }
+    this.#views.set(source.id, view)
+    for (const place of placesOf(source)) this.#byPlace.set(place, (this.#byPlace.get(place) ?? new Set()).add(view))
+    return view
+  }
+
+  /** Whether its database has become a cache, or is no longer one. Its pages need other permissions then. */
+  #hasMoved({ source }: View): boolean {
+    return this.#deps.reader.databaseOf(this.#entityId, source.number).space !== source.space
+  }
+
+  #outdate(view: View): void {
+    view.version += 1
+    this.#wake(view)
+  }
+
+  #wake(view: View): void {
+    view.isDue = true
+    if (!view.isBusy) void this.#refresh(view)
+  }
+
+  async #refresh(view: View): Promise<void> {
+    const { clock } = this.#deps
+    view.isBusy = true
+    while (view.isDue && view.followers.size > 0) {
+      const pauseMs = view.pausedUntilMs - clock.monotonicMs()
+      // Also without a pause, so that nothing is read while the state is being changed.
+      await (pauseMs > 0 ? delay(clock, pauseMs) : undefined)
+      await this.#turns.run(this.#entityId, () => this.#serve(view))
+    }
+    view.isBusy = false
+  }
+
+  /** Reads for the followers that are behind and have room. Those of a stream can be at different positions. */
+  async #serve(view: View): Promise<void> {
+    const { clock } = this.#deps
+    const { ending, followers, source, version } = view
+    view.isDue = false
+    const ready = followers.values().filter((one) => one.version < version && one.page.hasRoomFor(one))
+    for (const [position, group] of Map.groupBy(ready, (one) => one.position)) {
+      if (!group.some(({ page }) => page.isOpen)) continue
+      await this.#untilAllowed()
+      await this.#spend(1)
+      const startMs = clock.monotonicMs()
+      this.#counts.read += 1
+      const result = await source.read(position, this.#spend, ending.signal).catch(() => null)
+      const pauseMs = Math.min(Math.max(LIVE_PAUSE_MS, clock.monotonicMs() - startMs), PAUSE_MS_MAX)
+      if (result === null || this.#hasMoved(view)) {
+        for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
+        continue
+      }
+      const hasMore = result.progress?.hasMore === true
+      const frames = new Map<string, EventFrame>()
+      for (const follower of group) {
+        const turn = this.#spend(1 + (result.json.length >> 14))
+        if (turn !== undefined) await turn
+        if (!follower.page.isOpen) continue
+        follower.version = hasMore ? 0 : version
+        follower.page.deliver(follower, result, frames)
+        this.#freeMemory()
+      }
+      view.isDue ||= hasMore
+      view.pausedUntilMs = clock.monotonicMs() + (hasMore ? 0 : pauseMs)
+    }
+  }
+
+  #untilAllowed(): Promise<void> | undefined {
+    const { clock, reader, replicator } = this.#deps
+    const perSecond = reader.entity(this.#entityId)?.limits.dataRequestsPerSecond ?? 0
+    if (perSecond === 0) return undefined
+    const nowMs = clock.monotonicMs()
+    const waitMs = this.#allowedMs - nowMs
+    const gapMs = (1_000 * replicator.channel.memberCount) / (RATE_SHARE * perSecond)
+    this.#allowedMs = Math.max(this.#allowedMs, nowMs - 1_000) + gapMs
+    return waitMs > 0 ? delay(clock, waitMs) : undefined
+  }
+
+  readonly #spend = (effort: number): Promise<void> | undefined => {
+    this.#nextTurn ??= new Promise((resolve) => {
+      this.#deps.replicator.channel.schedule(() => {
+        this.#effort = 0
+        this.#nextTurn = undefined
+        resolve()
+      })
+    })
+    if (this.#effort >= EFFORT_PER_TURN) return this.#nextTurn.then(() => this.#spend(effort))
+    this.#effort += effort
+    return undefined
+  }
+
+  #freeMemory(): void {
+    while (this.#unsent.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX && this.pages.size > 0) {
+      this.#deps.onLimit(this.#entityId, 'allUnsentEvents')
+      this.pages
+        .values()
+        .reduce((most, one) => (one.inFlight.sizeBytes > most.inFlight.sizeBytes ? one : most))
+        .close(STREAM_ENDS.tooSlow)
+    }
+  }
+}
