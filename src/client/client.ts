@@ -9,6 +9,8 @@ import type { ClientError } from './errors.ts'
 import { Events } from './events.ts'
 import { KeyValueStore } from './key-values.ts'
 import { Keys } from './keys.ts'
+import { LiveCommands } from './live-commands.ts'
+import type { LiveOptions } from './live-commands.ts'
 import { acquireLock } from './lock.ts'
 import type { Lock, LockOptions } from './lock.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
@@ -39,11 +41,13 @@ export class InsiClient {
   /** Requires the root key. */
   readonly entities: Entities
   readonly #http: HttpClient
+  readonly #live: LiveCommands
 
   /** Connects on the first call. Throws INVALID_ARGUMENT for invalid options. */
   constructor(options: ClientOptions | HttpClient) {
     const http = options instanceof HttpClient ? options : new HttpClient(options)
     this.#http = http
+    this.#live = new LiveCommands(http)
     this.values = new Values(http)
     this.cache = new KeyValueStore(http, CACHE)
     this.blobs = new Blobs(http)
@@ -82,6 +86,15 @@ export class InsiClient {
     requireArgument(typeof commands === 'object', "a command must be an array, such as redis(['HGETALL', 'user:1'])")
     if (commands.every((one) => Array.isArray(one))) return runRedis(this.#http, commands, options)
     return runOneRedis(this.#http, commands as RedisCommand, options)
+  }
+
+  /**
+   * Follows a Redis command that only reads: `for await (const user of insi.live(['HGETALL', 'user:1']))`. Yields the result at once, and again
+   * when it has changed. A slow loop skips results. XREAD yields StreamEntries, with every entry once. Throws COMMAND_FAILED with the error of
+   * Redis, or PERMISSION_DENIED.
+   */
+  live<Result = unknown>(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<Result, void> {
+    return this.#live.follow(command, options)
   }
 
   /** Creates a client for another API key that uses the same connections. Closing one client closes both. */

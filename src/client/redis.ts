@@ -24,6 +24,14 @@ export interface RedisOptions extends CallOptions {
   readonly as?: 'bytes' | undefined
 }
 
+/** A command as the API takes it. */
+export const wordsOf = (args: RedisCommand): unknown[] =>
+  args.map((one) =>
+    one instanceof Uint8Array || (typeof one === 'string' && one.length > TEXT_CHARS_MAX && one.isWellFormed())
+      ? { base64: base64Of(one) }
+      : requireFinite('an argument', one),
+  )
+
 /** Returns a reply or an error for each command. */
 export async function runRedis(
   http: HttpClient,
@@ -33,13 +41,7 @@ export async function runRedis(
   const { as, atomic, db, ...others } = checked(options, 'as', 'atomic', 'db')
   if (commands.length === 0) return []
   const all = db === undefined ? commands : [['SELECT', db], ...commands]
-  const words = all.map((args) =>
-    args.map((one) =>
-      one instanceof Uint8Array || (typeof one === 'string' && one.length > TEXT_CHARS_MAX && one.isWellFormed())
-        ? { base64: base64Of(one) }
-        : requireFinite('an argument', one),
-    ),
-  )
+  const words = all.map(wordsOf)
   const route = atomic === true ? REDIS.transaction : REDIS.pipeline
   const replyOf = (json: unknown): RedisReply | ClientError => {
     if (Array.isArray(json)) return json.map(replyOf) as RedisReply

@@ -837,6 +837,11 @@ insi-client:
       argument 1: RedisCommand
       argument 2: as RedisOptions
       returns: Promise<RedisReply>
+    live:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as LiveOptions
+      returns: AsyncGenerator<Result, void, any>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -1594,6 +1599,22 @@ insi-client:
       - string
     sizeBytes?: number
     members?: number
+  LiveOptions:
+    db?: number
+    raw?: boolean
+    signal?: AbortSignal
+    waitForReady?: boolean
+    onConnection?:
+      required arguments: '1'
+      argument 1: boolean
+      returns: void
+  StreamEntries:
+    key: string | Uint8Array<ArrayBufferLike>
+    entries:
+      ReadonlyArray of:
+        id: string
+        fields: Readonly<Record<string, string | Uint8Array<ArrayBufferLike>>>
+    gap: boolean
   LiveView:
     entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "string" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; }>>'
     changes:
@@ -1909,6 +1930,8 @@ insi/client:
   EntriesPage: as in insi-client
   StoredEntry: as in insi-client
   StoredValue: as in insi-client
+  LiveOptions: as in insi-client
+  StreamEntries: as in insi-client
   LiveView: as in insi-client
   Lock: as in insi-client
   LockOptions: as in insi-client
@@ -2632,6 +2655,11 @@ insi/client:
       argument 1: RedisCommand
       argument 2: as RedisOptions
       returns: Promise<RedisReply>
+    live:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as LiveOptions
+      returns: AsyncGenerator<Result, void, any>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -2702,6 +2730,11 @@ insi/client:
       argument 1: RedisCommand
       argument 2: as RedisOptions
       returns: Promise<RedisReply>
+    live:
+      required arguments: '1'
+      argument 1: RedisCommand
+      argument 2: as LiveOptions
+      returns: AsyncGenerator<Result, void, any>
     close:
       required arguments: '0'
       returns: void

@@ -1481,6 +1481,29 @@ routes:
       - INVALID_FIELD
       - BODY_TOO_LARGE
       - COMMAND_FAILED
+  redis.live:
+    path: /db/api/v1/redis/live
+    methods:
+      - GET
+    listener: public
+    API key: any
+    permissions: read
+    required fields: command
+    fields:
+      command: string
+      db: integer
+      raw: boolean
+      since: string
+    defaults:
+      db: '0'
+    status: '101'
+    response: not JSON
+    errors:
+      - COMMAND_FAILED
+      - UPGRADE_REQUIRED
+      - ORIGIN_NOT_ALLOWED
+      - SUBSCRIBER_LIMIT_EXCEEDED
+      - TOO_MANY_CONNECTIONS
   event.publish:
     path: /db/api/v1/events
     methods:

@@ -339,6 +339,9 @@ metrics:
   insi_event_subscribers_dropped_total:
     type: counter
     unit: count
+  insi_live_views:
+    type: gauge
+    unit: count
   insi_watchers:
     type: gauge
     unit: count

@@ -333,6 +333,14 @@ insic:
         --db:
           type: integer
           default: '0'
+    live:
+      requires: <command>
+      accepts:
+        - '[argument...]'
+      flags:
+        --db:
+          type: integer
+          default: '0'
     lock:
       requires: <name> <command>
       accepts:

@@ -364,6 +364,22 @@ export const REDIS_COMMANDS = commandsOf('key', {
     },
     load: async () => (await import('../actions/redis.ts')).redis,
   },
+  live: {
+    summary: 'Print the result of a Redis command at once, and again whenever it changes.',
+    details:
+      'Prints one line of JSON for each result, until you press Ctrl-C. The command must only read the keys that it names. XREAD prints every entry of a stream once. See docs/LIVE.md.',
+    args: [
+      parameter('<command>', 'The name of the command.'),
+      parameter('[argument...]', 'Its arguments.', { content: 'private' }),
+    ],
+    flagsAround: 'before',
+    flags: [flag('--db <n>', 'The database, from 0 to 15.', { type: 'integer', defaultText: '0' })],
+    examples: {
+      'insic live ZRANGE board 0 9 REV WITHSCORES': 'prints the top ten whenever they change',
+      'insic live XREAD STREAMS orders 0': 'prints all entries of a stream, and then each new one',
+    },
+    load: async () => (await import('../actions/live.ts')).live,
+  },
 })
 
 export const LOCK_COMMANDS = commandsOf('key', {

@@ -39,7 +39,7 @@ export const CLOSED_BY_CLIENT: StreamEnd = { code: 1000, reason: '' }
 const LOST: StreamEnd = { code: 1006, reason: '' }
 
 /** Distinguishes this client from a browser's EventSource, which cannot handle any status but 200. */
-const ACCEPT = 'text/event-stream, application/json'
+export const STREAM_ACCEPT = 'text/event-stream, application/json'
 
 /** Opens a stream on the first node that accepts it. Rejects with the server's error, or with UNREACHABLE. */
 export async function openStream<Frame>(
@@ -47,7 +47,7 @@ export async function openStream<Frame>(
   since: number | undefined,
   closing: AbortSignal,
 ): Promise<Connection<Frame>> {
-  const messages = parse(await source.request(since, { signal: closing, accept: ACCEPT }), source)
+  const messages = messagesOf(await source.request(since, { signal: closing, accept: STREAM_ACCEPT }), source)
   for (;;) {
     const first = await messages.next()
     if (first.done === true)
@@ -56,9 +56,9 @@ export async function openStream<Frame>(
   }
 }
 
-async function* parse<Frame>(
+export async function* messagesOf<Frame>(
   body: AsyncIterable<Uint8Array>,
-  source: StreamSource<Frame>,
+  source: Omit<StreamSource<Frame>, 'request'>,
 ): AsyncGenerator<StreamMessage<Frame>, StreamEnd> {
   const blocks = blocksOf(body)
   for (;;) {
@@ -77,7 +77,7 @@ async function* parse<Frame>(
   }
 }
 
-function frameOf<Frame>(data: string, { reviver, shape }: StreamSource<Frame>): Frame | undefined {
+function frameOf<Frame>(data: string, { reviver, shape }: Omit<StreamSource<Frame>, 'request'>): Frame | undefined {
   try {
     return shape.fromWire(JSON.parse(data, reviver), data)
   } catch (error) {

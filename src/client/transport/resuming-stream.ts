@@ -136,22 +136,13 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
         this.#connection = connection
         return first
       } catch (error) {
-        if ((isFinal(error) && !this.#isTemporary(error)) || clock.monotonicMs() >= deadlineMs) {
+        if ((isFinal(error) && !isTemporary(this.http, error)) || clock.monotonicMs() >= deadlineMs) {
           this.#ending.resolve(ending)
           throw error
         }
         lastError = error
       }
     }
-  }
-
-  /**
-   * Whether a stream that was accepted before may be accepted again without a change to the application. For example, the lost connection's
-   * slot becomes free after a few seconds, the computer returns to a permitted network, or a function returns a newer token.
-   */
-  #isTemporary(error: unknown): boolean {
-    if (!(error instanceof ClientError)) return false
-    return isNodeSpecific(error) || (error.code === 'AUTHENTICATION_FAILED' && typeof this.http.apiKey === 'function')
   }
 
   /** Waits before the next attempt, at least as long as the server asked for. */
@@ -163,8 +154,17 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
 }
 
 /** A proxy may give any answer while no node is ready, so only Insi's own answers are final. */
-function isFinal(error: unknown): boolean {
+export function isFinal(error: unknown): boolean {
   if (!(error instanceof ClientError)) return true
   const { isApiAnswer, status } = error.facts
   return (isApiAnswer === true || status === undefined) && retryAdvice(error, { isRepeatable: true }) === 'never'
+}
+
+/**
+ * Whether a stream that was accepted before may be accepted again without a change to the application. For example, the lost connection's
+ * slot becomes free after a few seconds, the computer returns to a permitted network, or a function returns a newer token.
+ */
+export function isTemporary(http: HttpClient, error: unknown): boolean {
+  if (!(error instanceof ClientError)) return false
+  return isNodeSpecific(error) || (error.code === 'AUTHENTICATION_FAILED' && typeof http.apiKey === 'function')
 }

@@ -16,6 +16,7 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'blob.get': 'blob download',
   'redis.command': 'redis',
   'redis.pipeline': 'redis',
+  'redis.live': 'live',
   'redis.transaction': 'redis',
   'key.create': 'key add',
   'alias.set': 'alias add',

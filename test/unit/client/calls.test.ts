@@ -47,6 +47,8 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(`${API}/keys/signing-key`)
   // Tested in test/redis/over-http.test.ts.
   elsewhere.push('/', '/pipeline', '/multi-exec')
+  // Tested in test/redis/keys/live.long.test.ts.
+  elsewhere.push(`${API}/redis/live`)
   // Tested in test/http/entity-restore.long.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)
   // Only the console signs in. See test/browser/console.test.ts.

@@ -1,0 +1,333 @@
+// Live views of Redis commands: over plain HTTP, with the client and with insic.
+import { once } from 'node:events'
+import { get } from 'node:http'
+import type { IncomingMessage } from 'node:http'
+import { connect } from '../../../src/client/client.ts'
+import type { InsiClient } from '../../../src/client/client.ts'
+import type { LiveOptions, StreamEntries } from '../../../src/client/live-commands.ts'
+import type { RedisCommand } from '../../../src/client/redis.ts'
+import { LIVE_RESULT_BYTES_MAX } from '../../../src/contract/limits.ts'
+import { eventually } from '../../support/eventually.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { run } from '../../unit/cli/run.ts'
+
+const PATH = '/db/api/v1/redis/live'
+let node: HttpNode
+let url: string
+let token: string
+let insi: InsiClient
+let ending: AbortController
+beforeAll(async () => {
+  node = await HttpNode.start()
+  node.services.purgeDriver.start()
+  url = `http://127.0.0.1:${node.port('public')}`
+})
+afterAll(() => node.stop())
+beforeEach(async () => {
+  token = await node.createKey()
+  insi = connect(url, token)
+  ending = new AbortController()
+})
+afterEach(async () => {
+  ending.abort()
+  insi.close()
+  await until(() => expect([node.services.liveViews.counts.followed, node.services.events.hub.count]).toEqual([0, 0]))
+})
+
+const until = (check: () => unknown) => eventually('it holds', () => (check(), true), { pollMs: 5 })
+
+function follow<Result>(command: RedisCommand, options: LiveOptions = {}, client = insi) {
+  const results = client.live<Result>(command, { signal: ending.signal, ...options })
+  return async () => (await results.next()).value as Result
+}
+
+/** Sends the query as it is typed, without an Accept header. */
+async function page(query: string, key = token, headers = {}) {
+  const options = { path: `${PATH}?${query}`, headers: { authorization: key, ...headers }, signal: ending.signal }
+  const [response] = (await once(get(url, options).on('error', Boolean), 'response')) as [IncomingMessage]
+  let text = ''
+  response.on('data', (chunk: Buffer) => (text += String(chunk))).on('error', Boolean)
+  const all = (name: string) => Array.from(text.matchAll(new RegExp(`^${name}: (.*)\n`, 'gm')), ([, line = '']) => line)
+  const frames = () => all('data').map((line) => JSON.parse(line) as Record<string, unknown>)
+  return { response, frames, ids: () => all('id'), results: () => frames().map(({ result }) => result) }
+}
+
+test('a plain request gets the result at once, and again only when it has changed', async () => {
+  const { frames, results } = await page('command=["GET","a"]&command=["GET","b"]')
+  await until(() => expect(results()).toEqual([null, null]))
+  await insi.redis(['SET', 'a', 1])
+  await until(() => expect(frames()[2]).toEqual({ view: 0, result: '1' }))
+  const { read } = node.services.liveViews.counts
+  await insi.redis(['SET', 'a', 1])
+  await until(() => expect(node.services.liveViews.counts.read).toBe(read + 1))
+  await insi.redis(['SET', 'b', 2])
+  await until(() => expect(results()).toEqual([null, null, '1', '2']))
+})
+
+test('results have the shapes that people expect', async () => {
+  const bytes = Uint8Array.of(255)
+  await insi.redis([
+    ['HSET', 'h', '__proto__', 'x', 'base64', 'y', 'fields', bytes, bytes, 'z'],
+    ['ZADD', 'z', '-inf', 'low', 1.5, bytes, 'inf', 'high'],
+    ['XADD', 's', '1-1', 'base64', 'v'],
+    ['SET', 'bits', Uint8Array.of(127, 255, 255, 255, 255, 255, 255, 255)],
+  ])
+  const scores = [
+    { member: 'low', score: -Infinity },
+    { member: bytes, score: 1.5 },
+    { member: 'high', score: Infinity },
+  ]
+  const cases: [RedisCommand, unknown][] = [
+    [['HGETALL', 'none'], {}],
+    [['ZRANGE', 'z', 0, -1, 'WITHSCORES'], scores],
+    [['ZUNION', 1, 'z', 'WITHSCORES'], scores],
+    [['ZRANGE', 'z', 0, 0], ['low']],
+    [
+      ['ZMSCORE', 'z', 'high', 'none'],
+      [Infinity, null],
+    ],
+    [['ZRANK', 'z', bytes, 'WITHSCORE'], { rank: 1, score: 1.5 }],
+    [['XRANGE', 's', '-', '+'], [{ id: '1-1', fields: { base64: 'v' } }]],
+    [['BITFIELD_RO', 'bits', 'GET', 'i64', 0], ['9223372036854775807']],
+    [['SORT_RO', 'none'], []],
+    [['TYPE', 'h'], 'hash'],
+  ]
+  expect(await Promise.all(cases.map(([command]) => follow(command)()))).toEqual(cases.map(([, result]) => result))
+  const fields = [
+    ['__proto__', 'x'],
+    ['base64', 'y'],
+    ['fields', bytes],
+    [String.raw`\xff`, 'z'],
+  ]
+  expect(Object.entries(await follow<object>(['HGETALL', 'h'])())).toEqual(fields)
+  for (const command of [
+    ['HGETALL', 'h'],
+    ['ZRANGE', 'z', 0, -1, 'WITHSCORES'],
+    ['XRANGE', 's', '-', '+'],
+  ])
+    expect(await follow(command, { raw: true })()).toEqual(await insi.redis(command))
+})
+
+describe.each([0, 1, 2])('in database %d', (db) => {
+  test.each<[string, RedisCommand, unknown]>([
+    ['the key expires', ['PEXPIRE', 'h', 30], {}],
+    ['a field expires', ['HPEXPIRE', 'h', 30, 'FIELDS', 1, 'a'], { b: '2' }],
+    ['a flush', ['FLUSHDB'], {}],
+    ['a script', ['EVAL', "redis.call('RENAME', 'h', 'other')", 0], {}],
+  ])('the result is current after %s', async (_name, change, result) => {
+    await insi.redis(['HSET', 'h', 'a', 1, 'b', 2], { db })
+    const next = follow(['HGETALL', 'h'], { db })
+    expect(await next()).toEqual({ a: '1', b: '2' })
+    await insi.redis(change, { db })
+    expect(await next()).toEqual(result)
+  })
+})
+
+test('a view notices a snapshot, and a TTL counts down', async () => {
+  await insi.redis(['SET', 'a', 1, 'EX', 1000])
+  const next = follow<number>(['PTTL', 'a'])
+  expect(await next()).toBeGreaterThan(await next())
+  ending.abort()
+  ending = new AbortController()
+  await follow(['GET', 'a'])()
+  const { read } = node.services.liveViews.counts
+  node.services.changes.onApplied([{ type: 'installed', index: node.state.reader.appliedIndex }])
+  await until(() => expect(node.services.liveViews.counts.read).toBeGreaterThan(read))
+})
+
+test('fifty views share a connection, come and go, and an error ends only its own', async () => {
+  const views = Array.from({ length: 50 }, (_, at) => follow(['ZRANGE', `board:${at}`, 0, 9, 'REV', 'WITHSCORES']))
+  await Promise.all(views.map((next) => next()))
+  expect([node.services.liveViews.counts.followed, node.services.events.hub.count]).toEqual([50, 1])
+  for await (const value of insi.live(['GET', 'late'])) if (value === null) break
+  await insi.redis([
+    ['SET', 'board:0', 'text'],
+    ['ZADD', 'board:49', 1, 'ann'],
+  ])
+  await expect(views[0]?.()).rejects.toMatchObject({
+    code: 'COMMAND_FAILED',
+    message: expect.stringMatching(/^WRONGTYPE/),
+  })
+  expect(await views[49]?.()).toEqual([{ member: 'ann', score: 1 }])
+  await until(() => expect([node.services.liveViews.counts.followed, node.services.events.hub.count]).toEqual([49, 1]))
+})
+
+test('views that do not fit into one URL get more connections', async () => {
+  await Promise.all(['a', 'b', 'c'].map((name) => follow(['GET', name.repeat(3_000)])()))
+  expect(node.services.events.hub.count).toBe(2)
+})
+
+test('what does more than read named keys is refused, and does not run', async () => {
+  const commands = [
+    ['SET', 'a', 1],
+    ['KEYS', '*'],
+    ['WATCH', 'a'],
+    ['EVAL_RO', 'return 1', 0],
+    ['SORT_RO', 'a', 'GET', '*'],
+    ['GET'],
+    ['NOPE'],
+    ['XREAD', 'STREAMS', 's', '>'],
+    ['ZUNION', 5, 'a'],
+  ]
+  const outcomes = await Promise.allSettled(commands.map((command) => follow(command)()))
+  expect(outcomes).toMatchObject(commands.map(() => ({ reason: { code: 'COMMAND_FAILED' } })))
+  expect(await insi.redis(['GET', 'a'])).toBeNull()
+  for (const query of [
+    '',
+    'command=GET',
+    'command=["PING"]',
+    'command=["GET","a"]&db=16',
+    'command=["GET","a"]&since=x',
+  ])
+    expect((await page(query)).response.statusCode).toBe(400)
+})
+
+test('pages with their own tokens share the reads, but only of what each may read', async () => {
+  const tokenFor = (...keyPrefixes: string[]) => insi.keys.createToken({ permissions: ['read'], keyPrefixes })
+  const query = 'command=["MGET","a","b"]'
+  const tokens = await Promise.all(Array.from({ length: 20 }, (_, at) => tokenFor('a', 'b', `user:${at}`)))
+  const pages = await Promise.all(tokens.map((one) => page(query, one)))
+  await until(() => pages.forEach(({ results }) => expect(results()).toHaveLength(1)))
+  expect((await page(query, await tokenFor('a'))).response.statusCode).toBe(403)
+  const limited = await page(`${query}&command=["SUNION","a2","b"]&command=["EXISTS","a2"]`, await tokenFor('a'))
+  await until(() => expect(limited.frames()).toHaveLength(3))
+  const { read } = node.services.liveViews.counts
+  await insi.redis(['SET', 'b', 'secret'])
+  await until(() => pages.forEach(({ results }) => expect(results()[1]).toEqual([null, 'secret'])))
+  expect(node.services.liveViews.counts.read).toBe(read + 1)
+  const refusal = { error_type: 'PERMISSION_DENIED' }
+  expect(limited.frames()).toMatchObject([refusal, refusal, { view: 2, result: 0 }])
+  const other = await page(query, await node.createKey())
+  await until(() => expect(other.results()).toEqual([[null, null]]))
+})
+
+test('a deleted key and an expired token end their pages, and the others continue', async () => {
+  const { id, key } = await insi.keys.create('first', { permissions: ['read'] })
+  const deleted = await page('command=["GET","a"]', key)
+  const brief = await page('command=["GET","a"]', await insi.keys.createToken({ permissions: ['read'], ttlMs: 2_000 }))
+  const next = follow(['GET', 'a'])
+  await next()
+  await insi.keys.delete(id)
+  await insi.redis(['SET', 'a', 1])
+  expect(await next()).toBe('1')
+  await until(() => expect(deleted.frames().at(-1)).toEqual({ code: 4401, reason: 'key deleted' }))
+  expect(deleted.results()).not.toContain('1')
+  await until(() => expect(brief.frames().at(-1)).toEqual({ code: 4401, reason: 'token expired' }))
+})
+
+test('when a database becomes a cache, its views are authorized again', async () => {
+  await insi.redis(['SET', 'a', 'durable'], { db: 2 })
+  const client = insi.withKey(await insi.keys.createToken({ permissions: ['read'], spaces: ['value'] }))
+  const [own, limited] = [follow(['GET', 'a'], { db: 2 }), follow(['GET', 'a'], { db: 2 }, client)]
+  expect([await own(), await limited()]).toEqual(['durable', 'durable'])
+  await insi.redis(['DEL', 'a'], { db: 2 })
+  expect([await own(), await limited()]).toEqual([null, null])
+  await insi.settings.set({ cacheDatabases: [1, 2] })
+  await insi.redis(['SET', 'a', 'cached'], { db: 2 })
+  expect(await own()).toBe('cached')
+  await expect(limited()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+})
+
+test('a connection counts as a subscriber, and a result has a size limit', async () => {
+  const body = { api_key: token, limits: { subscribers: 1 } }
+  await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  await insi.redis(['SETRANGE', 'long', LIVE_RESULT_BYTES_MAX, 'x'])
+  const { frames } = await page('command=["GET","long"]')
+  await expect(follow(['GET', 'a'])()).rejects.toMatchObject({ code: 'SUBSCRIBER_LIMIT_EXCEEDED' })
+  await until(() => expect(frames()).toMatchObject([{ error: expect.stringContaining('too large') }]))
+  await insi.redis(['SET', 'long', 'short'])
+  await until(() => expect(frames()[1]).toEqual({ view: 0, result: 'short' }))
+})
+
+test('a page that does not read skips results, delays no other, and ends with the current one', async () => {
+  const slow = await page('command=["GET","a"]')
+  slow.response.pause()
+  const next = follow<string>(['GET', 'a'])
+  await next()
+  const count = 10
+  for (let at = 0; at < count; at += 1) {
+    await insi.redis(['SETRANGE', 'a', 500_000, String(at)])
+    expect((await next()).at(-1)).toBe(String(at))
+  }
+  await insi.redis(['SET', 'a', 'last'])
+  slow.response.resume()
+  await until(() => expect(slow.results().at(-1)).toBe('last'))
+  expect(slow.results().length).toBeLessThan(count)
+})
+
+test('insic prints a line for each result', async () => {
+  await insi.redis(['ZADD', 'z', 'inf', 'ann'])
+  const environment = { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: new URL(url).host }
+  const running = run(['live', 'ZRANGE', 'z', '0', '-1', 'WITHSCORES'], environment)
+  const { read } = node.services.liveViews.counts
+  await until(() => expect(node.services.liveViews.counts.read).toBeGreaterThan(read))
+  await follow(['ZRANGE', 'z', 0, -1, 'WITHSCORES'])()
+  await insi.events.purge()
+  expect(await running).toEqual({ code: 0, stdout: '[{"member":"ann","score":1e999}]\n', stderr: '' })
+})
+
+describe('a stream', () => {
+  const add = (from: number, to: number, key = 's') =>
+    insi.redis(Array.from({ length: to - from + 1 }, (_, at) => ['XADD', key, `${from + at}-0`, 'n', from + at]))
+  const numbersOf = ({ entries }: StreamEntries) => entries.map(({ fields }) => Number(fields['n']))
+
+  test('has every entry once and in order, while views come and go and the loop is slow', async () => {
+    await add(1, 1_200)
+    const next = follow<StreamEntries>(['XREAD', 'BLOCK', 0, 'STREAMS', 's', 0])
+    const all = [await next()]
+    for (let at = 1_201; at <= 1_240; at += 1) {
+      await add(at, at)
+      await follow(['GET', at])()
+    }
+    while (all.at(-1)?.entries.at(-1)?.id !== '1240-0') all.push(await next())
+    expect(all.flatMap(numbersOf)).toEqual(Array.from({ length: 1_240 }, (_, at) => at + 1))
+    expect(all.filter(({ gap }) => gap)).toEqual([])
+  })
+
+  test.each<[string, RedisCommand[], number[], boolean]>([
+    ['nothing is trimmed', [], [4, 5, 6], false],
+    ['only what it has is trimmed', [['XTRIM', 's', 'MAXLEN', 3]], [4, 5, 6], false],
+    ['one more is trimmed', [['XTRIM', 's', 'MAXLEN', 2]], [5, 6], true],
+    ['all are trimmed', [['XTRIM', 's', 'MAXLEN', 0]], [], true],
+    ['it is deleted', [['DEL', 's']], [], true],
+    [
+      'it is replaced',
+      [
+        ['DEL', 's'],
+        ['XADD', 's', '9-0', 'n', 9],
+      ],
+      [9],
+      true,
+    ],
+  ])('continues after Last-Event-ID if %s', async (_name, changes, numbers, gap) => {
+    await add(1, 3)
+    const query = 'command=["GET","a"]&command=["XREAD","STREAMS","other","s","$","$"]'
+    const first = await page(query)
+    await until(() => expect(first.frames()).toHaveLength(3))
+    first.response.destroy()
+    await add(4, 6)
+    await insi.redis(changes)
+    const second = await page(query, token, { 'last-event-id': first.ids().at(-1) })
+    await until(() => expect(second.frames()).toHaveLength(2))
+    const result = second.frames().find(({ view }) => view === 1)?.['result'] as StreamEntries
+    expect([result.key, numbersOf(result), result.gap]).toEqual(['s', numbers, gap])
+  })
+
+  test('that is deleted and created again begins anew', async () => {
+    await add(5, 6)
+    const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '+'])
+    expect(await next()).toEqual({ key: 's', entries: [{ id: '6-0', fields: { n: '6' } }], gap: false })
+    await insi.redis(['DEL', 's'])
+    expect((await next()).gap).toBe(true)
+    await add(1, 1)
+    expect(numbersOf(await next())).toEqual([1])
+  })
+
+  test('of large entries arrives in smaller parts', async () => {
+    for (let at = 0; at < 6; at += 1) await insi.redis(['XADD', 's', '*', 'n', at, 'text', 'x'.repeat(800_000)])
+    const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', 0])
+    const numbers: number[] = []
+    while (numbers.length < 6) numbers.push(...numbersOf(await next()))
+    expect(numbers).toEqual([0, 1, 2, 3, 4, 5])
+  })
+})
