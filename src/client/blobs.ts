@@ -20,7 +20,23 @@ import type { FileBody, StreamBody, Answer } from './transport/transport.ts'
 import { FileWatch } from './watch.ts'
 import type { WatchOptions } from './watch.ts'
 
-export interface UploadOptions extends CallOptions {
+/** The headers that downloads of a file get. */
+interface FileHeaders {
+  /** For example, `attachment; filename="Invoice.pdf"`. */
+  readonly contentDisposition?: string | undefined
+  /** For example, `max-age=3600`. `public` only applies to links. */
+  readonly cacheControl?: string | undefined
+  readonly contentLanguage?: string | undefined
+}
+
+interface MoveOptions extends CallOptions {
+  /** Whether to replace an existing blob. Default true. */
+  readonly overwrite?: boolean
+}
+
+const HEADERS = ['contentDisposition', 'cacheControl', 'contentLanguage'] as const
+
+export interface UploadOptions extends CallOptions, FileHeaders {
   /** Whether to replace an existing blob. Default true. */
   readonly overwrite?: boolean
   /** The media type. Default: the type of the content, or the one that the server detects. */
@@ -33,7 +49,7 @@ export interface UploadOptions extends CallOptions {
   readonly onProgress?: (receivedBytes: number) => void
 }
 
-export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload', 'onProgress'] as const
+export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload', 'onProgress', ...HEADERS] as const
 
 /** A file from a browser or a server. Streams can have any size. */
 export type FileContent =
@@ -48,6 +64,8 @@ export type FileContent =
 
 /** Smaller files are sent in one request, which must arrive within two minutes, even on a slow connection. */
 const RESUMABLE_BYTES_MIN = 1024 * 1024
+/** Copying a larger file may take longer than an idempotency key lasts. */
+const REPEATED_COPY_BYTES_MAX = 2 ** 30
 const ATTEMPTS_MAX = 100
 /** fetch does not report progress, so a file is sent in parts if that is needed. */
 const PROGRESS_STEPS = 20
@@ -67,18 +85,26 @@ export class Blobs extends Resource {
    * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds, at most a day. Without that, it works for 60 to
    * 75 minutes, and stays the same for 15 minutes, so that browsers can use their cache. If this
    * client has a token instead of an API key, the link expires with it, and never allows more than reading. A token that is about
-   * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one.
+   * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one. With `download`, browsers save the file
+   * instead of showing it. `filename` is the name that it gets.
    */
-  async url(key: string, options: { readonly expiresIn?: number } = {}): Promise<string> {
+  async url(
+    key: string,
+    options: { readonly expiresIn?: number; readonly download?: boolean; readonly filename?: string } = {},
+  ): Promise<string> {
     requireKey(key)
-    requireKnown(options, ['expiresIn'])
-    const { expiresIn } = options
+    requireKnown(options, ['expiresIn', 'download', 'filename'])
+    const { expiresIn, ...asked } = options
     const { http } = this
     let token = await http.token()
     if (!SIGNED_TOKEN.test(token)) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
-      return http.linkTo(BLOBS.get, { key }, await tokenOf(http, { ...rights, ttlMs }, expiresIn === undefined))
+      return http.linkTo(
+        BLOBS.get,
+        { key, ...asked },
+        await tokenOf(http, { ...rights, ttlMs }, expiresIn === undefined),
+      )
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
     const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()
@@ -90,7 +116,7 @@ export class Blobs extends Resource {
     }
     const claims = claimsOf(token)
     const onlyReads = (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read')
-    return http.linkTo(BLOBS.get, { key }, onlyReads ? token : await linkTokenOf(token, key))
+    return http.linkTo(BLOBS.get, { key, ...asked }, onlyReads ? token : await linkTokenOf(token, key))
   }
 
   /**
@@ -99,6 +125,9 @@ export class Blobs extends Resource {
    */
   async set(key: string, content: FileContent, uploadOptions: UploadOptions = {}): Promise<number> {
     const {
+      cacheControl,
+      contentDisposition,
+      contentLanguage,
       contentType,
       onProgress,
       overwrite = true,
@@ -112,8 +141,9 @@ export class Blobs extends Resource {
     const type = contentType ?? (content as Partial<Blob>).type
     const sent = { timeoutMs: BLOB_TIMEOUT_MS_DEFAULT, ...options, contentType: type || BINARY }
     const file = bodyOf(content, size)
+    const headers = { cacheControl, contentDisposition, contentLanguage }
     if (!('slice' in file) || file.size < RESUMABLE_BYTES_MIN) {
-      return (await this.http.ask(BLOBS.set, { key, overwrite }, { ...sent, content: file })).revision
+      return (await this.http.ask(BLOBS.set, { key, overwrite, ...headers }, { ...sent, content: file })).revision
     }
     const target = { key, overwrite, upload: upload ?? newIdempotencyKey(this.http.clock.nowMs()) }
     const whole = { ...target, size: file.size }
@@ -123,7 +153,7 @@ export class Blobs extends Resource {
         const { receivedBytes: offset } = await this.http.ask(BLOBS.received, whole, options)
         onProgress?.(offset)
         if (offset === file.size) break
-        const part = { ...whole, offset }
+        const part = { ...whole, offset, ...headers }
         await this.http
           .ask(BLOBS.append, part, { ...sent, content: file.slice(offset, offset + partBytes) })
           .catch((error: unknown) => {
@@ -136,6 +166,30 @@ export class Blobs extends Resource {
       if (options.signal?.aborted === true && upload === undefined) this.http.ask(BLOBS.cancel, target).catch(() => {})
       throw error
     }
+  }
+
+  /** Gives a file another key, in one step, and returns the revision. KEY_NOT_FOUND, or BLOB_EXISTS if `overwrite` is false. */
+  async move(key: string, target: string, options: MoveOptions = {}): Promise<number> {
+    for (const one of [key, target]) requireKey(one)
+    const { overwrite = true, ...others } = checked(options, 'overwrite')
+    return (await this.http.ask(BLOBS.move, { key, target, overwrite }, others)).revision
+  }
+
+  /** Like `move`, but keeps the original. The copy has the same headers, except for those in `options`. */
+  async copy(key: string, target: string, options: MoveOptions & FileHeaders = {}): Promise<number> {
+    for (const one of [key, target]) requireKey(one)
+    const {
+      cacheControl,
+      contentDisposition,
+      contentLanguage,
+      overwrite = true,
+      ...others
+    } = checked(options, 'overwrite', ...HEADERS)
+    const [file] = (await this.entries(`${key}*`, { ...others, limit: 1 })).blobs
+    const isSlow = file?.key === key && file.size > REPEATED_COPY_BYTES_MAX
+    const route = isSlow ? { ...BLOBS.copy, unreplicated: true as const } : BLOBS.copy
+    const input = { key, target, overwrite, cacheControl, contentDisposition, contentLanguage }
+    return (await this.http.ask(route, input, { timeoutMs: BLOB_TIMEOUT_MS_DEFAULT, ...others })).revision
   }
 
   /** Returns the revision of the deletion. KEY_NOT_FOUND. */
@@ -202,12 +256,15 @@ export class StoredFile implements AsyncIterable<Uint8Array> {
   readonly type: string
   /** In bytes. */
   readonly size: number
+  /** The headers of the download, with names in lower case. */
+  readonly headers: Answer['headers']
   readonly #chunks: AsyncIterable<Uint8Array>
   #stream: ReadableStream<Uint8Array<ArrayBuffer>> | undefined
 
   constructor(chunks: AsyncIterable<Uint8Array>, headers: Answer['headers']) {
     this.type = String(headers['content-type'] ?? '')
     this.size = Number(headers['content-length'])
+    this.headers = headers
     this.#chunks = chunks
   }
 

@@ -44,6 +44,8 @@ export interface ContentHead {
   /** The blob that it belongs to. */
   readonly entityId: number
   readonly contentType: string
+  /** If there are any, they follow the type after a zero byte. */
+  readonly headers: string
   readonly key: Uint8Array
 }
 
@@ -53,7 +55,8 @@ const SIZE_BYTES_EXPECTED = 256
 
 export function encodeContentHead(head: ContentHead): Buffer {
   const writer = new ByteWriter(SIZE_BYTES_EXPECTED).raw(head.contentId).raw(head.sha256).uint48(head.sizeBytes)
-  writer.uint32(head.entityId).text(head.contentType).raw(head.key)
+  const description = head.headers === '' ? head.contentType : `${head.contentType}\0${head.headers}`
+  writer.uint32(head.entityId).text(description).raw(head.key)
   return encodeFrame(FRAME_TYPES.content, writer.finish()).bytes
 }
 
@@ -65,8 +68,9 @@ export function decodeContentHead(payload: Buffer): ContentHead {
   try {
     const reader = new ByteReader(payload)
     const content = { contentId: reader.raw(CONTENT_ID_BYTES), sha256: reader.raw(SHA256_BYTES) }
-    const blob = { sizeBytes: reader.uint48(), entityId: reader.uint32(), contentType: reader.text() }
-    return { ...content, ...blob, key: reader.rest() }
+    const blob = { sizeBytes: reader.uint48(), entityId: reader.uint32() }
+    const [contentType = '', headers = ''] = reader.text().split('\0')
+    return { ...content, ...blob, contentType, headers, key: reader.rest() }
   } catch (error) {
     if (error instanceof MalformedBytes) throw snapshotCorrupt('a frame has the wrong layout')
     throw error

@@ -18,6 +18,12 @@ const UPLOAD = requiredField(
   'name',
   'Identifies the upload: 1 to 128 characters that you choose, such as a UUID.',
 )
+const HEADERS = [
+  optionalField('content_disposition', 'text', 'The `Content-Disposition` of downloads. See "Headers of files".'),
+  optionalField('cache_control', 'text', 'The `Cache-Control` of downloads.'),
+  optionalField('content_language', 'text', 'The `Content-Language` of downloads.'),
+] as const
+const TARGET = { ...requiredField('target', 'key', 'The new key.'), needs: ['write'] } as const
 const RECEIVED = object({ receivedBytes: count(16_777_216) })
 
 /** The errors of every request that turns a file into a blob. */
@@ -53,6 +59,7 @@ export const BLOBS = {
     fields: [
       { ...KEY, required: false, meaning: 'The key, 1 byte to 32 KiB. A form can send it as a field instead.' },
       OVERWRITE,
+      ...HEADERS,
     ],
     header: REVISION_HEADER,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
@@ -61,7 +68,11 @@ export const BLOBS = {
   get: route('read', group('blob', 'read'), {
     name: 'blob.get',
     path: '/blob/get',
-    fields: [KEY],
+    fields: [
+      KEY,
+      optionalField('download', 'boolean', 'If true, browsers save the file instead of showing it.'),
+      optionalField('filename', 'text', 'The name under which browsers save the file.'),
+    ],
     linkable: true,
     answer: 'the file',
     produces: BINARY_CONTENT_TYPE,
@@ -81,6 +92,7 @@ export const BLOBS = {
       requiredField('offset', 'size', 'Where in the file the body starts.'),
       requiredField('size', 'size', 'The size of the whole file.'),
       OVERWRITE,
+      ...HEADERS,
     ],
     output: RECEIVED,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
@@ -139,6 +151,28 @@ export const BLOBS = {
     errors: ['KEY_NOT_FOUND'],
     meaning:
       'Removes the unfinished uploads to a key, or only one of them. A client that is still sending starts again.',
+  }),
+  copy: route('write', group('blob', 'write'), {
+    name: 'blob.copy',
+    path: '/blob/copy',
+    needs: ['read', 'write'],
+    isExact: true,
+    countedAs: 'blob.set',
+    fields: [{ ...KEY, needs: ['read'] }, TARGET, OVERWRITE, ...HEADERS],
+    header: REVISION_HEADER,
+    errors: ['KEY_NOT_FOUND', 'BLOB_UNAVAILABLE', ...COMMIT_ERRORS],
+    meaning: 'Copies a file with its type and its headers. See "Move and copy files".',
+  }),
+  move: route('write', group('blob', 'write'), {
+    name: 'blob.move',
+    path: '/blob/move',
+    needs: ['read', 'write'],
+    isExact: true,
+    countedAs: 'blob.commit',
+    fields: [KEY, TARGET, OVERWRITE],
+    header: REVISION_HEADER,
+    errors: ['KEY_NOT_FOUND', 'BLOB_EXISTS', 'BLOB_CHANGED', 'DISK_LIMIT_EXCEEDED', 'DISK_FULL', 'UPGRADE_PENDING'],
+    meaning: 'Gives a file another key, in one step. See "Move and copy files".',
   }),
   delete: route('write', group('blob', 'write'), {
     name: 'blob.delete',

@@ -211,6 +211,8 @@ const BODIES: Readonly<Record<string, string>> = {
   txn: 'Transaction',
   'event.publish': 'Event',
   'blob.commit': 'Upload',
+  'blob.copy': 'BlobCopy',
+  'blob.move': 'BlobMove',
   'blob.delete': 'ExistingBlob',
   'blob.deleteRange': 'BlobRange',
   'alias.delete': 'ExistingAlias',

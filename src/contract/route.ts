@@ -33,6 +33,8 @@ export interface RequestField {
   /** The shape of a field that is an object. */
   readonly shape?: Shape
   readonly required: boolean
+  /** For a key: the permissions that are needed for it, if these are only some of those of the route. */
+  readonly needs?: readonly Permission[]
   /** Can appear several times in a query. */
   readonly isRepeatable?: true
   readonly meaning: string

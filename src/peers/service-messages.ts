@@ -1,6 +1,6 @@
 // Requests between the services of different nodes, and their binary format. They bypass the log, because they are only useful for a moment,
 // and any of them can be lost. Replication only transports them, over its existing connections.
-import { boolean, bytes, choice, double, list, nullable, string, struct, uint } from '../base/binary-fields.ts'
+import { added, boolean, bytes, choice, double, list, nullable, string, struct, uint } from '../base/binary-fields.ts'
 import type { TaggedValue, ValueOf } from '../base/binary-fields.ts'
 
 const rateSubject = struct({
@@ -33,6 +33,8 @@ const readyContent = struct({
   /** Guessed from the content. */
   contentType: string,
   deadlineMs: uint,
+  /** Those of the first part of an upload. */
+  headers: added(string, ''),
 })
 
 const unfinishedUpload = struct({

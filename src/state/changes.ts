@@ -37,10 +37,10 @@ export type Change =
       readonly scopeUuid: string
       readonly key: Buffer
       readonly revision: number
-      /** Null if the blob was deleted. */
+      /** Null if the blob was deleted or moved away. */
       readonly blob: BlobRecord | null
       readonly contentId: Uint8Array | null
-      /** The content that was deleted or replaced. */
+      /** The content that was deleted or replaced. Null if the blob was moved away. */
       readonly previousId: Uint8Array | null
     }
   /** For keyspace notifications. See key-events.ts. */

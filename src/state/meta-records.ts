@@ -34,6 +34,8 @@ const COLLECTIONS_VERSION = 3
 const LARGE_VERSION = 4
 /** The same with TTLs of hash fields. */
 const FIELD_TTLS_VERSION = 5
+/** The same with headers of blobs. */
+const BLOB_HEADERS_VERSION = 6
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -55,6 +57,8 @@ export interface AppliedPoint {
   readonly hasLargeCommits: boolean
   /** Whether the fields of hashes may have TTLs. Implies `hasLargeCommits`. */
   readonly hasFieldTtls: boolean
+  /** Whether blobs may have headers, or have been moved. Implies `hasFieldTtls`. */
+  readonly hasBlobHeaders: boolean
 }
 
 /** The state before the first entry. */
@@ -69,9 +73,11 @@ export const INITIAL_POINT: AppliedPoint = {
   hasCollections: false,
   hasLargeCommits: false,
   hasFieldTtls: false,
+  hasBlobHeaders: false,
 }
 
-function versionOf({ hasCollections, hasFieldTtls, hasLargeCommits }: AppliedPoint): number {
+function versionOf({ hasBlobHeaders, hasCollections, hasFieldTtls, hasLargeCommits }: AppliedPoint): number {
+  if (hasBlobHeaders) return BLOB_HEADERS_VERSION
   if (hasFieldTtls) return FIELD_TTLS_VERSION
   return hasLargeCommits ? LARGE_VERSION : hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION
 }
@@ -104,9 +110,9 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > FIELD_TTLS_VERSION) {
+  if (version < 1 || version > BLOB_HEADERS_VERSION) {
     throw unreadableState(
-      `format version ${version}, but this release only supports versions up to ${FIELD_TTLS_VERSION}`,
+      `format version ${version}, but this release only supports versions up to ${BLOB_HEADERS_VERSION}`,
     )
   }
   const index = reader.uint48()
@@ -121,6 +127,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     hasCollections: version >= COLLECTIONS_VERSION,
     hasLargeCommits: version >= LARGE_VERSION,
     hasFieldTtls: version >= FIELD_TTLS_VERSION,
+    hasBlobHeaders: version >= BLOB_HEADERS_VERSION,
   }
 }
 

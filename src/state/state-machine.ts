@@ -225,9 +225,10 @@ export class StateMachine {
   protected async applyBatch(entries: readonly Entry[], isCacheFull = false): Promise<(CommandResult | undefined)[]> {
     const { store, tables, applied, checkpoints } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
-    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls } = applied
+    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls, hasBlobHeaders } =
+      applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls }
+    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls, hasBlobHeaders }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
@@ -273,6 +274,7 @@ export class StateMachine {
       hasCollections: tx.hasCollections,
       hasLargeCommits: tx.hasLargeCommits,
       hasFieldTtls: tx.hasFieldTtls,
+      hasBlobHeaders: tx.hasBlobHeaders,
     }
     const ops = writes.ops()
     ops.push({ type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) })

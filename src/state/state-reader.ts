@@ -11,7 +11,7 @@ import { prefixOf, valueLost } from './apply/records.ts'
 import { ownExpiryOf, summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import { FIELD_TTLS_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
+import { BLOB_HEADERS_VERSION, FIELD_TTLS_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
@@ -146,6 +146,7 @@ export class StateReader {
 
   /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
+    if (this.#current().applied.hasBlobHeaders) return commandVersion >= BLOB_HEADERS_VERSION
     if (this.hasFieldTtls || this.cache.hasFieldTtls) return commandVersion >= FIELD_TTLS_VERSION
     return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
   }

@@ -145,6 +145,8 @@ async function writeData(caller: Caller): Promise<void> {
   }
 }
 
+const MOVED_FILE = '/blob/get?key=files/moved.txt'
+
 /** Newer releases have these, older ones do not. */
 async function writeFile(cluster: ProcessCluster, token: string): Promise<void> {
   const answer = await fetch(`${cluster.publicUrl('node0')}${API}/blob/set?key=files/a.txt`, {
@@ -153,6 +155,9 @@ async function writeFile(cluster: ProcessCluster, token: string): Promise<void> 
     body: 'the content of a file',
   })
   if (answer.status !== 200 && answer.status !== 404) throw new Error(`the upload returned ${answer.status}`)
+  const tenant = new Caller(cluster, token)
+  await tenant.send('/blob/copy', { key: 'files/a.txt', target: 'files/b.txt', content_disposition: 'attachment' })
+  await tenant.send('/blob/move', { key: 'files/b.txt', target: 'files/moved.txt' })
 }
 
 /** Redis commands have their own kinds of log entries. Scripts and changes to collections also leave receipts of the executor. */
@@ -243,7 +248,7 @@ export async function readContent(cluster: ProcessCluster, tokens: readonly stri
     ask(token, '/iterate/entries?limit=1000', '/cache/iterate/entries?limit=1000', '/count', '/cache/count', '/limits')
     ask(token, '/blob/iterate/prefix', '/blob/get?key=files/a.txt', '/events/subscribe?topic=%3E&since=0')
   }
-  ask(tenant, '/alias/list', '/keys/list', '/settings')
+  ask(tenant, '/alias/list', '/keys/list', '/settings', MOVED_FILE)
   for (const database of DATABASES) {
     ask(
       tenant,
@@ -277,6 +282,7 @@ export async function read(
   const answer = await cluster.call('node0', API + target, { token, private: isPrivate })
   if (answer.status === 404) return undefined
   if (answer.status !== 200) throw new Error(`${target} returned ${answer.status}: ${answer.text}`)
+  if (target === MOVED_FILE) return [answer.headers['content-disposition'], answer.text]
   if (target.startsWith('/blob/get')) return answer.text
   return JSON.parse(answer.text, (name, value: unknown) => (CHANGING.has(name) ? undefined : value))
 }

@@ -1,4 +1,4 @@
-// Uploads blobs while nodes crash, pause and lose their disks. In the end, every acknowledged blob is intact on every node, and nothing
+// Uploads, moves and copies blobs while nodes crash, pause and lose their disks. In the end, every acknowledged blob is intact on every node, and nothing
 // else is left.
 import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
@@ -52,6 +52,7 @@ class BlobRun {
     sent.then(
       () => {
         this.acknowledged.set(String(key), content)
+        void this.#place(key, content).catch(() => {})
         const isStored = ({ disk }: SimNode): boolean =>
           [...disk.blobFiles.contents.values()].some((one) => one.length === content.length && one.equals(content))
         // A node can lose its disk after it has confirmed an upload.
@@ -59,6 +60,17 @@ class BlobRun {
       },
       () => {},
     )
+  }
+
+  /** Other nodes may still be copying the content. The new key comes first, so that a search of all blobs can miss both. */
+  async #place(key: Buffer, content: Buffer): Promise<void> {
+    const blobs = this.#random.pick(this.cluster.nodes).services?.blobs
+    const operation = this.#random.pick(['move', 'copy', null, null] as const)
+    if (blobs === undefined || operation === null) return
+    const target = `a${String(key)}`
+    if (operation === 'move') this.acknowledged.delete(String(key))
+    await blobs[operation](ROOT_CALLER, key, { key: Buffer.from(target), expected: 'nothing' })
+    this.acknowledged.set(target, content)
   }
 
   #atOnce(services: Services, key: Buffer, pieces: readonly Buffer[]): Promise<number> {

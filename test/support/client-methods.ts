@@ -155,6 +155,8 @@ export const METHODS: Readonly<Record<string, Method>> = {
     },
     [2, 3, 1024 * 1024],
   ],
+  'Blobs.copy': [({ insi, key, options }) => isNumber(insi.blobs.copy(key, `${key}2`, options)), true],
+  'Blobs.move': [({ insi, key, options }) => isNumber(insi.blobs.move(key, `${key}2`, options)), true],
   'Blobs.delete': [({ insi, key, options }) => isNumber(insi.blobs.delete(key, options)), true],
   'Blobs.deleteRange': [async ({ insi, key, options }) => (await insi.blobs.deleteRange(key, options)).done, true],
   'Blobs.entries': [async ({ insi, key, options }) => (await insi.blobs.entries(key, options)).blobs[0]?.size, 1],

@@ -204,7 +204,14 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     contentId: text,
     receivedBytes: uint,
     content: fc.option(
-      fc.record({ contentId: bytes, sha256: bytes, sizeBytes: uint, contentType: text, deadlineMs: uint }),
+      fc.record({
+        contentId: bytes,
+        sha256: bytes,
+        sizeBytes: uint,
+        contentType: text,
+        deadlineMs: uint,
+        headers: text,
+      }),
       { nil: null },
     ),
   }),

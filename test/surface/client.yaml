@@ -1307,12 +1307,35 @@ insi-client:
       argument 1: string
       argument 2:
         expiresIn?: number
+        download?: boolean
+        filename?: string
       returns: Promise<string>
     set:
       required arguments: '2'
       argument 1: string
       argument 2: as FileContent
       argument 3: as UploadOptions
+      returns: Promise<number>
+    move:
+      required arguments: '2'
+      argument 1: string
+      argument 2: string
+      argument 3:
+        overwrite?: boolean
+        signal?: AbortSignal
+        timeoutMs?: number
+      returns: Promise<number>
+    copy:
+      required arguments: '2'
+      argument 1: string
+      argument 2: string
+      argument 3:
+        overwrite?: boolean
+        signal?: AbortSignal
+        timeoutMs?: number
+        contentDisposition?: string
+        cacheControl?: string
+        contentLanguage?: string
       returns: Promise<number>
     delete:
       required arguments: '1'
@@ -1378,9 +1401,13 @@ insi-client:
       returns: void
     signal?: AbortSignal
     timeoutMs?: number
+    contentDisposition?: string
+    cacheControl?: string
+    contentLanguage?: string
   StoredFile:
     type: string
     size: number
+    headers: Readonly<Record<string, string | string[] | undefined>>
     stream: ReadableStream<Uint8Array<ArrayBuffer>>
     blob:
       required arguments: '0'

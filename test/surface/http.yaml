@@ -711,6 +711,9 @@ routes:
     fields:
       key: string
       overwrite: boolean
+      content_disposition: string
+      cache_control: string
+      content_language: string
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -734,6 +737,8 @@ routes:
     required fields: key
     fields:
       key: string
+      download: boolean
+      filename: string
     status: '200'
     response: not JSON
     errors:
@@ -755,6 +760,9 @@ routes:
       offset: integer
       size: integer
       overwrite: boolean
+      content_disposition: string
+      cache_control: string
+      content_language: string
     status: '200'
     response:
       received_bytes: integer
@@ -846,6 +854,57 @@ routes:
     response: empty
     errors:
       - KEY_NOT_FOUND
+  blob.copy:
+    path: /db/api/v1/blob/copy
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: read, write
+    required fields: key, target
+    fields:
+      key: string
+      target: string
+      overwrite: boolean
+      content_disposition: string
+      cache_control: string
+      content_language: string
+    Idempotency-Key: accepted
+    status: '200'
+    header: X-Insi-Revision
+    response: empty
+    errors:
+      - KEY_NOT_FOUND
+      - BLOB_UNAVAILABLE
+      - BLOB_EXISTS
+      - BLOB_CHANGED
+      - BLOB_JUST_DELETED
+      - DISK_LIMIT_EXCEEDED
+      - DISK_FULL
+      - UPLOAD_EXPIRED
+  blob.move:
+    path: /db/api/v1/blob/move
+    methods:
+      - POST
+    listener: public
+    API key: any
+    permissions: read, write
+    required fields: key, target
+    fields:
+      key: string
+      target: string
+      overwrite: boolean
+    Idempotency-Key: accepted
+    status: '200'
+    header: X-Insi-Revision
+    response: empty
+    errors:
+      - KEY_NOT_FOUND
+      - BLOB_EXISTS
+      - BLOB_CHANGED
+      - DISK_LIMIT_EXCEEDED
+      - DISK_FULL
+      - UPGRADE_PENDING
   blob.delete:
     path: /db/api/v1/blob/delete
     methods:

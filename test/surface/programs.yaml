@@ -285,6 +285,9 @@ insic:
       requires: <key> <file>
       flags:
         --overwrite: no value
+        --content-disposition: text
+        --cache-control: text
+        --content-language: text
     blob uploads:
       requires: nothing
       accepts:
@@ -295,6 +298,17 @@ insic:
         - '[upload]'
     blob download:
       requires: <key> <out>
+    blob copy:
+      requires: <key> <target>
+      flags:
+        --overwrite: no value
+        --content-disposition: text
+        --cache-control: text
+        --content-language: text
+    blob move:
+      requires: <key> <target>
+      flags:
+        --overwrite: no value
     blob delete:
       requires: <key>
     blob delete-range:

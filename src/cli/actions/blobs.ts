@@ -28,19 +28,48 @@ export async function upload(context: CommandContext): Promise<void> {
   const [key, file] = [argument(context, 0), argument(context, 1)]
   const overwrite = context.flags.overwrite === true
   const type = mediaTypeOf(file)
+  const headers = headersOf(context)
   const blobs = new Blobs(context.http())
   const found = file === STDIO ? null : await statOf(file)
   // The size of a pipe is not known, and files in /proc pretend to be empty.
   if (found?.isFile() !== true || found.size === 0) {
     const stream = { ...onceOf(context, file), type }
-    await blobs.set(key, stream, { overwrite })
+    await blobs.set(key, stream, { overwrite, ...headers })
     return succeed(context)
   }
   // Running the same command again resumes an interrupted upload, unless the file has changed.
-  const identity = [key, path.resolve(file), found.size, found.mtimeMs, found.ino]
+  const identity = [
+    key,
+    path.resolve(file),
+    found.size,
+    found.mtimeMs,
+    found.ino,
+    ...Object.entries(headers).filter(([, value]) => value !== undefined),
+  ]
   const upload = createHash('sha256').update(JSON.stringify(identity)).digest('hex')
   const content = { ...contentOf(context, file, found.size), type }
-  await blobs.set(key, content, { overwrite, upload })
+  await blobs.set(key, content, { overwrite, upload, ...headers })
+  succeed(context)
+}
+
+function headersOf({ flags }: CommandContext) {
+  const [contentDisposition, cacheControl, contentLanguage] = [
+    'content-disposition',
+    'cache-control',
+    'content-language',
+  ].map((name) => flags[name]?.toString())
+  return { contentDisposition, cacheControl, contentLanguage }
+}
+
+export async function copy(context: CommandContext): Promise<void> {
+  const options = { overwrite: context.flags.overwrite === true, ...headersOf(context) }
+  await new Blobs(context.http()).copy(argument(context, 0), argument(context, 1), options)
+  succeed(context)
+}
+
+export async function move(context: CommandContext): Promise<void> {
+  const options = { overwrite: context.flags.overwrite === true }
+  await new Blobs(context.http()).move(argument(context, 0), argument(context, 1), options)
   succeed(context)
 }
 

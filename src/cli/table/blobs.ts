@@ -4,11 +4,20 @@ import type { Run } from '../command.ts'
 import { flag } from '../flags.ts'
 
 const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
+const TARGET = parameter('<target>', 'The new key.')
+const OVERWRITE = flag('--overwrite', 'Replace the blob if the key exists.')
+const HEADERS = [
+  flag('--content-disposition <header>', 'The Content-Disposition of downloads, such as attachment.'),
+  flag('--cache-control <header>', 'The Cache-Control of downloads, such as max-age=3600.'),
+  flag('--content-language <header>', 'The Content-Language of downloads, such as de.'),
+]
 
 const blobCommand =
   (
     name:
       | 'cancel'
+      | 'copy'
+      | 'move'
       | 'remove'
       | 'deleteRange'
       | 'download'
@@ -27,7 +36,7 @@ export const BLOB_COMMANDS = commandsOf('key', {
     summary: 'Upload a file.',
     details: 'If a large upload is interrupted, run the same command again within 15 minutes to continue it.',
     args: [BLOB_KEY, parameter('<file>', 'The file to upload, or - for stdin.', { content: 'path' })],
-    flags: [flag('--overwrite', 'Replace the blob if the key exists.')],
+    flags: [OVERWRITE, ...HEADERS],
     flagsAround: true,
     examples: {
       'insic blob upload photos/1 photo.jpg': 'exits with 1 if the key already exists',
@@ -62,6 +71,23 @@ export const BLOB_COMMANDS = commandsOf('key', {
     failure: 'GetBlob failed',
     examples: { 'insic blob download photos/1 copy.jpg': 'prints OK' },
     load: blobCommand('download'),
+  },
+  'blob copy': {
+    summary: 'Copy a blob without downloading it.',
+    details: 'The copy has the same type and headers, except for those that you set.',
+    args: [BLOB_KEY, TARGET],
+    flags: [OVERWRITE, ...HEADERS],
+    flagsAround: true,
+    examples: { 'insic blob copy photos/1 photos/2': 'exits with 1 if photos/2 already exists' },
+    load: blobCommand('copy'),
+  },
+  'blob move': {
+    summary: 'Give a blob another key.',
+    args: [BLOB_KEY, TARGET],
+    flags: [OVERWRITE],
+    flagsAround: true,
+    examples: { 'insic blob move tmp/1 photos/1 --overwrite': 'replaces photos/1 in one step' },
+    load: blobCommand('move'),
   },
   'blob delete': {
     summary: 'Delete a blob.',

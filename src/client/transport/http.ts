@@ -165,7 +165,8 @@ export class HttpClient {
   /** A URL that works without a header, for a route that accepts a signed token in the query. */
   linkTo<Of extends Route>(route: Of, input: InputOf<Of>, token: string): string {
     const url = endpointUrl(this.#endpoints.inOrder()[0], route)
-    for (const [name, value] of Object.entries({ ...input, token })) url.searchParams.set(name, value)
+    for (const [name, value] of Object.entries({ ...input, token }))
+      if (value !== undefined) url.searchParams.set(name, value)
     return url.href
   }
 

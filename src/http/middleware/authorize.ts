@@ -29,7 +29,8 @@ function check(ctx: RequestContext, caller: Caller, route: Route): void {
     // Streams can have several topics or prefixes.
     if (stream === true) eachValue(ctx, field.name, (one) => checkField(access, one, field, scope))
     else if (field.type === 'variants') checkVariants(caller, source, field)
-    else checkField(access, source, field, scope)
+    else if (field.needs === undefined) checkField(access, source, field, scope)
+    else checkField(requireAccess(caller, { needs: field.needs, space: route.space }), source, field, scope)
   }
 }
 

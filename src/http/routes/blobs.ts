@@ -4,16 +4,19 @@ import { InsiError } from '../../base/errors.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import { plainName } from '../../contract/restriction-names.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireUpload } from '../../services/authorization/grants.ts'
 import type { KnownFile } from '../../services/authorization/grants.ts'
-import type { BlobService } from '../../services/blobs/blobs.ts'
 import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import { fileHeaders, sendEmpty, sendJson } from '../answers.ts'
-import { contentHeaders, fileAnswer, typeOf, typeOfBody } from '../blob-headers.ts'
+import { contentHeaders, fileAnswer, typeOf, typeOfBody } from '../blobs/blob-headers.ts'
+import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
+import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { booleanField, consistencyOf, keyBytes, keyField } from '../field-types.ts'
+import { booleanField, consistencyOf, keyBytes, keyField, textField } from '../field-types.ts'
 import { requireEffects, requireNoIgnored } from '../ignored-restrictions.ts'
 import { parseInput } from '../input.ts'
 import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
@@ -30,7 +33,6 @@ import {
 } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler, writerOf } from '../route-handler.ts'
-import { readForm } from '../upload-form.ts'
 import { checkCursor, keysHandler } from './key-lists.ts'
 import { checkRange } from './key-values.ts'
 
@@ -61,6 +63,10 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
+    ...placing(BLOBS.copy, (caller, key, place, fields) =>
+      blobs.copy(caller, key, place, (before) => headersToKeep((name) => textField(fields, name), {}, before)),
+    ),
+    ...placing(BLOBS.move, (caller, key, place) => blobs.move(caller, key, place)),
     ...routeHandler(BLOBS.uploads, async ({ prefix }, { caller }) => {
       const uploads = await blobs.staged.unfinished(caller.entityId, prefix)
       return uploads.map((one) => {
@@ -69,7 +75,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       })
     }),
     ...routeHandler(BLOBS.cancel, ({ key, upload }, { caller }) => blobs.staged.cancel(caller.entityId, key, upload)),
-    [BLOBS.get.name]: (ctx) => download(ctx, blobs),
+    [BLOBS.get.name]: (ctx) => download(ctx, deps),
     [BLOBS.delete.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.delete)
       const fields = bodyFields(ctx, payloadWords('blob delete'))
@@ -101,6 +107,33 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       return { groups, next: next?.toString() ?? null }
     }),
   }
+}
+
+type Place = Pick<UploadTarget, 'expected' | 'key'>
+
+/** The handler of a route that puts a blob under another key. Conditions apply to that key. */
+function placing(
+  route: typeof BLOBS.copy | typeof BLOBS.move,
+  work: (caller: Caller, key: Buffer, place: Place, fields: Fields) => Promise<number>,
+): Handlers {
+  return {
+    [route.name]: async (ctx) => {
+      const caller = writerOf(ctx, route)
+      const fields = bodyFields(ctx, REQUEST_WORDS)
+      requireNoIgnored(ctx, fields, route)
+      const { key, overwrite, target } = parseInput(fields, route)
+      const place = { key: target, expected: expectedOf(ctx, target, overwrite) }
+      const revision = await withConditions(ctx, () => work(caller, key, place, fields))
+      sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
+    },
+  }
+}
+
+/** The headers that an upload asks to keep. A form can also have them under their own names, as for S3. */
+function headersOf({ req }: RequestContext, form: ReadonlyMap<string, string> = new Map()): string {
+  const inForm = (name: string): string | undefined =>
+    [...form].find(([one]) => plainName(one) === plainName(name))?.[1]
+  return headersToKeep((name) => inForm(name) ?? queryText(req, name), req.headers)
 }
 
 async function upload(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
@@ -137,6 +170,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
     offset,
     size,
     contentType,
+    headers: headersOf(ctx),
     target: { key, expected: expectedOf(ctx, key, overwrite) },
     chunks: req.iterator({ destroyOnReturn: false }),
     interrupt: () => void req.destroy(),
@@ -159,7 +193,7 @@ async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number
       "Could not parse multipart form: request Content-Type isn't multipart/form-data, and there is no key in the query",
     )
   }
-  const target = { ...targetOf(ctx, text), contentType: typeOfBody(req.headers, text) }
+  const target = { ...targetOf(ctx, text), contentType: typeOfBody(req.headers, text), headers: headersOf(ctx) }
   const sizeBytes = Number(req.headers['content-length'] ?? 0)
   requireUpload(callerOf(ctx), { ...target, sizeBytes })
   await one.check(target)
@@ -187,7 +221,11 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
     await one.receive(file.passed(stream))
   })
   const key = fields.get('key') ?? keyInQuery
-  const target = { ...targetOf(ctx, key, fields), contentType: typeOf(type, name, key) }
+  const target = {
+    ...targetOf(ctx, key, fields),
+    contentType: typeOf(type, name, key),
+    headers: headersOf(ctx, fields),
+  }
   requireUpload(callerOf(ctx), { ...target, sizeBytes: file?.sizeBytes ?? 0 })
   return one.commit(target)
 }
@@ -263,15 +301,19 @@ function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): Uplo
   return Buffer.from(sha256, 'hex')
 }
 
-async function download(ctx: RequestContext, blobs: BlobService): Promise<void> {
+async function download(ctx: RequestContext, deps: HttpDeps): Promise<void> {
+  const { blobs, clock } = deps.services
   const fields = readFields(ctx)
   const key = keyField(fields)
+  const asked = { isDownload: booleanField(fields, 'download'), name: textField(fields, 'filename') ?? '' }
   const blob = await blobs.find(callerOf(ctx), key, consistencyOf(ctx, fields))
   const { sizeBytes, uploadedAtMs } = blob
   const etag = `"${Buffer.from(blob.sha256).toString('hex')}"`
   const answer = fileAnswer(ctx.req.headers, { etag, sizeBytes, modifiedMs: uploadedAtMs })
   const headers = [...fileHeaders(ctx), 'ETag', etag, 'Last-Modified', new Date(uploadedAtMs).toUTCString()]
-  headers.push('Accept-Ranges', 'bytes', 'Cache-Control', 'private, no-cache')
+  const { endsAtMs } = callerOf(ctx)
+  const isLink = ctx.req.headers.authorization === undefined && endsAtMs !== null
+  headers.push('Accept-Ranges', 'bytes', ...cacheHeaders(blob.headers, isLink ? endsAtMs - clock.monotonicMs() : null))
   if (answer.status === 412) throw insiError('BLOB_CHANGED')
   if (answer.status === 416) {
     ctx.res.setHeader('Content-Range', `bytes */${sizeBytes}`)
@@ -282,7 +324,7 @@ async function download(ctx: RequestContext, blobs: BlobService): Promise<void> 
     return
   }
   const { end, start, status } = answer
-  headers.push('Content-Length', String(end - start), ...contentHeaders(blob))
+  headers.push('Content-Length', String(end - start), ...contentHeaders(blob), ...presentationHeaders(blob, asked))
   if (status === 206) headers.push('Content-Range', `bytes ${start}-${end - 1}/${sizeBytes}`)
   if (ctx.req.method === 'HEAD') {
     ctx.res.writeHead(status, headers).end()
@@ -293,5 +335,5 @@ async function download(ctx: RequestContext, blobs: BlobService): Promise<void> 
     // If the content ends early, breaking the connection is the only way to tell the client.
     await pipeline(chunks, ctx.res).catch(() => ctx.res.destroy())
   })
-  if (!isSent) await download(ctx, blobs)
+  if (!isSent) await download(ctx, deps)
 }

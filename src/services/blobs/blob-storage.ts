@@ -96,7 +96,7 @@ interface OwnedBlob {
   readonly blob: StoredBlob
 }
 
-/** Includes blobs of entities that are being deleted. Blobs that are created in the meantime may be missing. */
+/** Includes blobs of entities that are being deleted. Blobs that are created or moved in the meantime may be missing. */
 export async function* allBlobs(reader: StateReader): AsyncGenerator<OwnedBlob> {
   const root = reader.entity(ROOT_ENTITY_ID)
   const entities = reader.listEntities(0, Number.POSITIVE_INFINITY)
@@ -110,7 +110,7 @@ export async function* allBlobs(reader: StateReader): AsyncGenerator<OwnedBlob> 
   }
 }
 
-/** False if the blob has been replaced or deleted in the meantime. */
+/** False if the blob has been replaced, moved or deleted in the meantime. */
 export function isCurrent(
   reader: StateReader,
   entityId: EntityId,

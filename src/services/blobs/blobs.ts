@@ -14,6 +14,7 @@ import type { BlobExpectation } from '../../state/commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
+import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import { Turns } from '../fairness/turns.ts'
@@ -30,8 +31,8 @@ import { ContentRepair, keepScrubbing } from './content-repair.ts'
 import { StagedUploads } from './staged-uploads.ts'
 import type { FilePart } from './staged-uploads.ts'
 import { Transfers } from './transfers.ts'
-import { isRepeatedUpload, repeatedUpload, Upload } from './upload.ts'
-import type { BlobDeps, FileUpload } from './upload.ts'
+import { isRepeatedUpload, NO_CONTENT, putBlob, repeatedUpload, Upload } from './upload.ts'
+import type { BlobDeps, FileUpload, UploadTarget } from './upload.ts'
 
 /** Files that a range deletion deletes at the same time, and steps per request. */
 const DELETE_RANGE_FILES_PER_STEP = 100
@@ -48,6 +49,8 @@ export class BlobService {
   readonly #pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
   /** Many range deletions of one entity must not fill the queue of writes. */
   readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  /** Content whose blob is being searched for. A search misses a blob that is moved in the meantime. */
+  readonly #searches = new Set<{ readonly contentId: Buffer; isFound: boolean }>()
 
   constructor(node: BlobNode & Parts<'memory'>) {
     const transfers = new Transfers(node.memory.transfers)
@@ -75,6 +78,12 @@ export class BlobService {
 
   onApplied(changes: readonly Change[]): void {
     this.#deps.keeper.onApplied(changes)
+    for (const search of this.#searches) {
+      search.isFound ||= changes.some(
+        (one) =>
+          one.type === 'installed' || (one.type === 'blob' && one.contentId && search.contentId.equals(one.contentId)),
+      )
+    }
   }
 
   /** Number of blobs whose content is known to be missing on this node. */
@@ -231,10 +240,21 @@ export class BlobService {
       yield* this.#chunksOf(content, 0, sizeBytes)
     } catch (error) {
       if (!(error instanceof SourceFailed)) throw error
-      if (!error.isUnsure) return
-      await this.#deps.replicator.readBarrier()
-      for await (const { blob } of allBlobs(this.#deps.reader))
-        if (content.contentId.equals(blob.contentId)) throw error
+      if (error.isUnsure && (await this.#mayBeInUse(content.contentId))) throw error
+    }
+  }
+
+  async #mayBeInUse(contentId: Buffer): Promise<boolean> {
+    const { reader, replicator } = this.#deps
+    await replicator.readBarrier()
+    const search = { contentId, isFound: false }
+    this.#searches.add(search)
+    try {
+      for await (const { blob } of allBlobs(reader)) if (contentId.equals(blob.contentId)) return true
+      await replicator.readBarrier()
+      return search.isFound
+    } finally {
+      this.#searches.delete(search)
     }
   }
 
@@ -246,6 +266,51 @@ export class BlobService {
   /** See ContentKeeper.pin(). */
   keepContent(onShort: () => void): () => void {
     return this.#deps.keeper.pin(onShort)
+  }
+
+  /**
+   * Uploads the content of a blob again, because content belongs to only one blob. `headersOf` gets the headers of the original. Rejects like
+   * find(), read() and an upload.
+   */
+  async copy(
+    caller: Caller,
+    key: Buffer,
+    place: Pick<UploadTarget, 'expected' | 'key'>,
+    headersOf: (headers: string) => string = (headers) => headers,
+  ): Promise<number> {
+    const firstResult = (): Promise<number> => putBlob(this.#deps, caller, { ...place, contentType: '' }, NO_CONTENT)
+    if (await isRepeatedUpload(this.#deps, caller)) return firstResult()
+    return this.upload(caller, async (upload) => {
+      try {
+        const blob = await this.find(caller, key, 'linearizable')
+        requireUpload(caller, { ...blob, key: place.key })
+        await upload.check(place)
+        upload.expect(blob.sizeBytes)
+        await upload.receive(this.contentOf({ ...blob, entityId: caller.entityId }))
+        const target = { ...place, contentType: blob.contentType, headers: headersOf(blob.headers), needsHeaders: true }
+        return await upload.commit(target, true)
+      } catch (error) {
+        // An earlier attempt may have been applied in the meantime.
+        if (!upload.isCommitSent && (await isRepeatedUpload(this.#deps, caller))) return firstResult()
+        throw error instanceof SourceFailed ? insiError('BLOB_UNAVAILABLE') : error
+      }
+    })
+  }
+
+  /** Rejects with KEY_NOT_FOUND, BLOB_EXISTS or BLOB_CHANGED. */
+  async move(caller: Caller, key: Buffer, place: Pick<UploadTarget, 'expected' | 'key'>): Promise<number> {
+    const { clock, proposer } = this.#deps
+    const { entityId } = caller
+    let contentId: Uint8Array | null = null
+    // The rules for uploads apply to the new key, so only the file that was checked may be moved.
+    if (caller.grants.length > 0) {
+      const isRepeated = await isRepeatedUpload(this.#deps, caller)
+      const blob = isRepeated ? undefined : this.#deps.reader.blob(entityId, key)
+      if (blob !== undefined) requireUpload(caller, { ...blob, key: place.key })
+      contentId = (blob ?? NO_CONTENT).contentId
+    }
+    const command = { type: 'blob.move', timeMs: clock.nowMs(), entityId, key, contentId } as const
+    return (await proposer.applyFor(caller, { ...command, target: place.key, expected: place.expected })).revision
   }
 
   /** Rejects with KEY_NOT_FOUND or BLOB_CHANGED. */

@@ -94,8 +94,9 @@ export class ContentKeeper {
       if (change.type === 'installed') this.#missedChanges()
       if (change.type !== 'blob') continue
       const place = placeOf(change.entityId, change.key)
-      if (change.contentId === null) this.#deletions.set(place, this.#deps.clock.monotonicMs())
-      else {
+      if (change.contentId === null) {
+        if (change.previousId !== null) this.#deletions.set(place, this.#deps.clock.monotonicMs())
+      } else {
         this.#deletions.delete(place)
         this.#unclaimed.delete(contentNameOf(change.contentId))
         this.#delayed.delete(contentNameOf(change.contentId))
@@ -187,10 +188,13 @@ export class ContentKeeper {
 
   /** The blob may have changed while its content was being copied. */
   #showObtained(entityId: EntityId, blob: StoredBlob): void {
-    const { reader } = this.#deps
+    const { clock, reader } = this.#deps
     this.#do(async () => {
-      if (!isCurrent(reader, entityId, blob)) await this.#removeOld(blob.contentId)
-      else await this.#show(blob.contentId, reader.entity(entityId)?.scopeUuid ?? '', blob.key)
+      // If it was moved, its content is still in use. Only a search of all blobs can tell.
+      if (!isCurrent(reader, entityId, blob)) {
+        const isDelayed = clock.monotonicMs() < this.#delaysUntilMs
+        this.hold(contentNameOf(blob.contentId), isDelayed ? clock.nowMs() + REMOVAL_DELAY_MS : 0)
+      } else await this.#show(blob.contentId, reader.entity(entityId)?.scopeUuid ?? '', blob.key)
     })
   }
 
@@ -214,7 +218,7 @@ export class ContentKeeper {
 
   /** Removes expired content. Commands that still need it are rejected. */
   async #removeUnclaimed(): Promise<void> {
-    const { clock, files, proposer, reader } = this.#deps
+    const { clock, files, proposer, reader, replicator } = this.#deps
     const startedMs = clock.monotonicMs()
     const nowMs = clock.nowMs()
     if (this.#pins.size > 0) {
@@ -229,6 +233,8 @@ export class ContentKeeper {
     for await (const { blob } of allBlobs(this.#deps.reader)) this.#unclaimed.delete(contentNameOf(blob.contentId))
     const endedMs = clock.monotonicMs()
     this.#removeAtMs = endedMs + REMOVAL_PAUSE_FACTOR * (endedMs - startedMs)
+    // The search misses a blob that is moved in the meantime. After this, onApplied() has seen it.
+    await replicator.readBarrier()
     let hasDeadNames = false
     for (const [contentId, untilMs] of due) {
       if (!this.#isUpToDate || this.#isStopped) return

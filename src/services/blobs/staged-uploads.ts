@@ -15,6 +15,7 @@ import {
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
 import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../peers/service-messages.ts'
+import { BLOB_HEADERS_VERSION } from '../../state/commands/command-codec.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
@@ -36,6 +37,8 @@ export interface FilePart {
   readonly size: number
   /** The media type of the file. Guessed if it is empty. */
   readonly contentType: string
+  /** See UploadTarget. */
+  readonly headers?: string
   readonly target: Pick<UploadTarget, 'expected' | 'key'>
   readonly chunks: AsyncIterable<Buffer>
   /** Ends the request. */
@@ -46,6 +49,8 @@ export interface FilePart {
 interface Kept extends KeptUpload, Pick<Staged, 'contentType' | 'id' | 'sizeBytes'> {
   /** In base64. */
   readonly key: string
+  /** Absent in earlier releases. */
+  readonly headers?: string
   readonly caller: Pick<Caller, 'entityId' | 'keyUuid' | 'kind' | 'presentedKeyUuid' | 'scope'>
 }
 
@@ -55,6 +60,7 @@ interface Staged {
   readonly caller: Caller
   readonly upload: Upload
   readonly contentType: string
+  readonly headers: string
   readonly key: Buffer
   /** Of the whole file. */
   readonly sizeBytes: number
@@ -85,7 +91,9 @@ export class StagedUploads {
       const receivedBytes = await pause(staged)
       if (isOver && commitId !== null) this.#release(staged, commitId)
       else if (isOver) void this.#end(staged)
-      const content = isOver || commitId === null ? null : await this.#use(staged, commitId).catch(() => null)
+      const used = isOver || commitId === null ? null : await this.#use(staged, commitId).catch(() => null)
+      // An earlier release could not read the response.
+      const content = used && deps.channel.commandVersion < BLOB_HEADERS_VERSION ? { ...used, headers: '' } : used
       return { type: 'upload-find', contentId: staged.upload.contentName, receivedBytes, content }
     })
     deps.channel.respond('uploads', ({ entityId }) => ({ type: 'uploads', uploads: this.#unfinishedHere(entityId) }))
@@ -95,7 +103,7 @@ export class StagedUploads {
   #resume(kept: Kept): void {
     const caller = { ...kept.caller, grants: [], endsAtMs: null }
     const key = Buffer.from(kept.key, 'base64')
-    const staged = this.#stage({ ...kept, key }, caller, new Upload(this.#deps, caller, kept))
+    const staged = this.#stage({ headers: '', ...kept, key }, caller, new Upload(this.#deps, caller, kept))
     const resumed = staged.upload.resume(kept)
     staged.work = resumed
     resumed.then(
@@ -111,7 +119,7 @@ export class StagedUploads {
   }
 
   async #keep(staged: Staged): Promise<Kept | null> {
-    const { commitId, contentType, id, key, sizeBytes, upload } = staged
+    const { commitId, contentType, headers, id, key, sizeBytes, upload } = staged
     await pause(staged)
     // After a restart, the node would not know whether the command that needs the content was applied.
     if (commitId !== null || upload.receivedBytes === 0) {
@@ -122,7 +130,7 @@ export class StagedUploads {
     this.#staged.delete(id)
     const { entityId, keyUuid, kind, presentedKeyUuid, scope } = staged.caller
     const caller = { entityId, keyUuid, kind, presentedKeyUuid, scope }
-    return { id, caller, contentType, key: key.toString('base64'), sizeBytes, ...(await upload.keep()) }
+    return { id, caller, contentType, headers, key: key.toString('base64'), sizeBytes, ...(await upload.keep()) }
   }
 
   /** The entity's uploads that no request has used yet, on all nodes, in the order of their keys. */
@@ -188,7 +196,7 @@ export class StagedUploads {
   async append(caller: Caller, sent: FilePart): Promise<number> {
     const part = { ...sent, upload: ownUpload(caller, sent.upload, sent.target.key) }
     const staged = this.#staged.get(idOf(caller.entityId, part.upload)) ?? this.#begin(caller, part)
-    // The file keeps the type of its first part.
+    // The file keeps the type and the headers of its first part.
     requireUpload(caller, { key: staged.key, contentType: staged.contentType, sizeBytes: part.size })
     if (staged.commitId !== null) return staged.upload.receivedBytes
     const work = pause(staged).then(() => this.#receive(staged, part))
@@ -271,7 +279,7 @@ export class StagedUploads {
     if (!isRepeated(caller, this.#deps.reader)) throw insiError('BLOB_UNAVAILABLE')
   }
 
-  #begin(caller: Caller, { contentType, size: sizeBytes, target: { key }, upload }: FilePart): Staged {
+  #begin(caller: Caller, { contentType, headers = '', size: sizeBytes, target: { key }, upload }: FilePart): Staged {
     const { entityId } = caller
     const all = [...this.#staged.values()]
     const own = all.filter((one) => one.caller.entityId === entityId)
@@ -280,11 +288,11 @@ export class StagedUploads {
     if (ownCrowd !== null) this.#makeRoom(ownCrowd, 'presentedKeyUuid')
     else if (crowd !== null) this.#makeRoom(crowd, 'entityId')
     const id = idOf(entityId, upload)
-    return this.#stage({ id, contentType, key, sizeBytes }, caller, new Upload(this.#deps, caller))
+    return this.#stage({ id, contentType, headers, key, sizeBytes }, caller, new Upload(this.#deps, caller))
   }
 
   #stage(
-    { contentType, id, key, sizeBytes }: Pick<Staged, 'contentType' | 'id' | 'key' | 'sizeBytes'>,
+    { contentType, headers, id, key, sizeBytes }: Pick<Staged, 'contentType' | 'headers' | 'id' | 'key' | 'sizeBytes'>,
     caller: Caller,
     upload: Upload,
   ): Staged {
@@ -293,6 +301,7 @@ export class StagedUploads {
       caller,
       upload,
       contentType,
+      headers,
       key,
       sizeBytes,
       interrupt: () => {},
@@ -373,7 +382,7 @@ export class StagedUploads {
     try {
       const content = await staged.upload.ready()
       if (this.#staged.get(staged.id) !== staged) return null
-      return staged.contentType === '' ? content : { ...content, contentType: staged.contentType }
+      return { ...content, contentType: staged.contentType || content.contentType, headers: staged.headers }
     } catch (error) {
       // The command of an earlier attempt may still need the content.
       if (isFirst) this.#release(staged, commitId)

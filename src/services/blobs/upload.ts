@@ -8,6 +8,7 @@ import { BLOB_CROWDED_BYTES, BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { ReadyContent } from '../../peers/service-messages.ts'
 import { refusalOf } from '../../state/apply/blobs.ts'
 import type { BlobExpectation } from '../../state/commands/blob-codec.ts'
+import { BLOB_HEADERS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, requiringSame } from '../core/idempotency.ts'
 import { CONTENT_ID_BYTES, contentNameOf } from './blob-storage.ts'
@@ -47,6 +48,9 @@ export interface UploadTarget {
   readonly key: Buffer
   /** If empty, it is guessed from the content. */
   readonly contentType: string
+  /** How to serve the file. Left out while the cluster cannot store them, unless `needsHeaders`. */
+  readonly headers?: string
+  readonly needsHeaders?: boolean
   readonly expected: BlobExpectation
 }
 
@@ -57,6 +61,7 @@ export const NO_CONTENT: ReadyContent = {
   sizeBytes: 0,
   contentType: '',
   deadlineMs: 0,
+  headers: '',
 }
 
 /** What another process needs to continue an upload. */
@@ -236,16 +241,17 @@ export class Upload {
     const deadlineMs = await this.copied()
     this.#neededUntilMs = deadlineMs
     const received = must(this.#received, 'the content is complete')
-    return { contentId: this.#contentId, ...received, contentType: guessedType(this.#head), deadlineMs }
+    return { contentId: this.#contentId, ...received, contentType: guessedType(this.#head), deadlineMs, headers: '' }
   }
 
-  /** Stores the received content as the blob of a key. Resolves with its revision. */
-  async commit(target: UploadTarget): Promise<number> {
+  /** Stores the received content as the blob of a key. Resolves with its revision. `isCopy`: the content is not part of the request. */
+  async commit(target: UploadTarget, isCopy = false): Promise<number> {
     this.#rejectIfJustDeleted(target.expected, target.key)
     const content = await this.ready()
     this.isCommitSent = true
     try {
-      return await putBlob(this.#deps, withContent(this.#caller, target, content.sha256), target, content)
+      const caller = isCopy ? this.#caller : withContent(this.#caller, target, content.sha256)
+      return await putBlob(this.#deps, caller, target, content)
     } catch (error) {
       if (error instanceof InsiError && error.code !== 'OUTCOME_UNKNOWN') this.release()
       throw error
@@ -336,14 +342,23 @@ function withContent(caller: Caller, { expected, key }: UploadTarget, sha256: Ui
 
 /** Stores content as the blob of a key, and resolves with its revision. */
 export async function putBlob(
-  { clock, proposer }: Pick<BlobDeps, 'clock' | 'proposer'>,
+  { channel, clock, proposer }: Pick<BlobDeps, 'channel' | 'clock' | 'proposer'>,
   caller: Caller,
-  target: UploadTarget,
+  { needsHeaders = false, ...target }: UploadTarget,
   content: ReadyContent,
 ): Promise<number> {
-  const head = { type: 'blob.put', timeMs: clock.nowMs(), entityId: caller.entityId } as const
   const contentType = target.contentType === '' ? content.contentType : target.contentType
-  return (await proposer.applyFor(caller, { ...head, ...target, ...content, contentType })).revision
+  const headers = target.headers ?? content.headers
+  const put = { timeMs: clock.nowMs(), entityId: caller.entityId, ...target, ...content, contentType, headers }
+  if (headers !== '' && (needsHeaders || channel.commandVersion >= BLOB_HEADERS_VERSION)) {
+    try {
+      return (await proposer.applyFor(caller, { type: 'blob.put-headers', ...put })).revision
+    } catch (error) {
+      // Earlier releases have accepted such uploads, and dropped the headers.
+      if (needsHeaders || !(error instanceof InsiError && error.code === 'UPGRADE_PENDING')) throw error
+    }
+  }
+  return (await proposer.applyFor(caller, { type: 'blob.put', ...put })).revision
 }
 
 /** For content that was uploaded without a media type. */

@@ -4,7 +4,7 @@ import type { LogEntry } from '../../archive/log-page.ts'
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../../state/commands/command-codec.ts'
-import { directOf } from '../../state/commands/commands.ts'
+import { directOf, isBlobPut } from '../../state/commands/commands.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
 import { contentNameOf } from '../blobs/blob-storage.ts'
 import type { BlobService } from '../blobs/blobs.ts'
@@ -105,8 +105,10 @@ function timeBeforeLast(entries: readonly LogEntry[]): number {
   return ((last && decodeCommand(last.data)?.timeMs) ?? 1) - 1
 }
 
+const PUT_CODES: ReadonlySet<number> = new Set([TYPE_CODES['blob.put'], TYPE_CODES['blob.put-headers']])
+
 function filesOf({ data, index, kind }: LogEntry) {
-  const command = kind === 'command' && directTypeCode(data) === TYPE_CODES['blob.put'] && decodeCommand(data)
-  const put = command ? directOf(command) : undefined
-  return put?.type === 'blob.put' ? { index, contentId: contentNameOf(put.contentId), sizeBytes: put.sizeBytes } : []
+  const command = kind === 'command' && PUT_CODES.has(directTypeCode(data)) && decodeCommand(data)
+  const put = command && directOf(command)
+  return put && isBlobPut(put) ? { index, contentId: contentNameOf(put.contentId), sizeBytes: put.sizeBytes } : []
 }

@@ -271,7 +271,10 @@ class EntityCopy {
   }
 
   /** Resolves when the content has arrived. The other nodes may still be copying it. */
-  async #addFile({ contentType, key, sha256, sizeBytes }: ContentHead, pieces: AsyncIterable<Buffer>): Promise<void> {
+  async #addFile(
+    { contentType, headers, key, sha256, sizeBytes }: ContentHead,
+    pieces: AsyncIterable<Buffer>,
+  ): Promise<void> {
     if (this.#entityId === null) {
       for await (const { length } of pieces) this.counts.diskBytes += length
       this.#countFile()
@@ -281,7 +284,8 @@ class EntityCopy {
     const stored = this.#deps.blobs.upload(ownerOf(this.#entityId), async (upload) => {
       await upload.receive(pieces, sha256)
       received.resolve()
-      await untilKnown(() => upload.commit({ key: Buffer.from(key), contentType, expected: 'anything' }))
+      const target = { key: Buffer.from(key), contentType, headers, needsHeaders: true, expected: 'anything' } as const
+      await untilKnown(() => upload.commit(target))
       this.#files.delete(stored)
       this.#countFile()
       this.counts.diskBytes += sizeBytes

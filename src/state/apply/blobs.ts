@@ -5,14 +5,14 @@ import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import type { BlobExpectation, BlobRecord } from '../commands/blob-codec.ts'
 import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import { QUOTAS, blobRecordBytesOf, quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 
 /** Enough for a few thousand blobs, however low the quota is. */
 const FREE_RECORD_BYTES = 1024 * 1024
 
-export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put'>): CommandResult {
+export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put' | 'blob.put-headers'>): CommandResult {
   const { deadlineMs, entityId, expected, key, sizeBytes } = command
   const entity = tx.tables.entities.entity(entityId)
   // Only a restore can write to an entity that is being restored.
@@ -20,27 +20,41 @@ export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put'>): 
   // Nodes may have removed the content already.
   if (tx.timeMs > deadlineMs) return rejected('UPLOAD_EXPIRED')
   const storeKey = dataKey(PREFIXES.blob, entityId, key)
-  const raw = tx.writes.get(storeKey)
-  const previous = raw === undefined ? undefined : blobPayload.decode(decodeRecord(storeKey, raw).payload)
+  const previous = blobAt(tx, storeKey)
   const refusal = refusalOf(expected, previous)
   if (refusal !== undefined) return rejected(refusal)
   const { usage } = tx.tables
   const deltaBytes = sizeBytes - (previous?.sizeBytes ?? 0)
   const rejection = quotaRejection(entity.limits, QUOTAS.blob, usage.bytesIn(entityId, QUOTAS.blob), deltaBytes)
   if (rejection !== undefined) return rejection
-  if (previous === undefined) {
-    // Otherwise, an entity could store any amount of data in the keys of empty files.
-    const { diskBytes: limit } = entity.limits
-    const current = usage.get(entityId).blobRecordBytes
-    if (limit !== null && current + blobRecordBytesOf(key) > Math.max(limit, FREE_RECORD_BYTES)) {
-      return rejected('DISK_LIMIT_EXCEEDED', { current, limit })
-    }
-    usage.countBlob(tx, entityId, key, 'added')
-  }
-  const blob = { ...command, uploadedAtMs: tx.timeMs }
-  tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, 0, blobPayload.encode(blob)), raw)
-  if (deltaBytes !== 0) usage.charge(tx, entityId, QUOTAS.blob, deltaBytes)
+  const blob = { headers: '', ...command, uploadedAtMs: tx.timeMs }
+  const excess = recordRejection(tx, entityId, recordBytesOf(storeKey, blob) - recordBytesOf(storeKey, previous))
+  if (excess !== undefined) return excess
+  replace(tx, storeKey, blob, previous)
   addChange(tx, storeKey, blob, previous)
+  return accepted(tx.index)
+}
+
+export function applyBlobMove(tx: EntryContext, command: CommandOf<'blob.move'>): CommandResult {
+  const { contentId, entityId, expected } = command
+  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const from = dataKey(PREFIXES.blob, entityId, command.key)
+  const to = dataKey(PREFIXES.blob, entityId, command.target)
+  const [source, previous] = [blobAt(tx, from), blobAt(tx, to)]
+  if (source === undefined) return rejected('KEY_NOT_FOUND')
+  if (contentId !== null && !Buffer.from(contentId).equals(source.contentId)) return rejected('BLOB_CHANGED')
+  const refusal = refusalOf(expected, previous)
+  if (refusal !== undefined) return rejected(refusal)
+  if (from.equals(to)) return accepted(tx.index)
+  const excess = recordRejection(tx, entityId, to.length - from.length - recordBytesOf(to, previous))
+  if (excess !== undefined) return excess
+  // With its old time, caches would keep the file that it replaces.
+  const blob = { ...source, uploadedAtMs: tx.timeMs }
+  replace(tx, to, blob, previous)
+  replace(tx, from, undefined, source)
+  addChange(tx, to, blob, previous)
+  // The content is still in use.
+  addChange(tx, from, null, undefined)
   return accepted(tx.index)
 }
 
@@ -50,9 +64,9 @@ export function applyBlobDelete(
 ): CommandResult {
   if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
   const storeKey = dataKey(PREFIXES.blob, entityId, key)
-  const raw = tx.writes.get(storeKey)
-  if (raw === undefined) return rejected('KEY_NOT_FOUND')
-  const refusal = refusalOf(expected, blobPayload.decode(decodeRecord(storeKey, raw).payload))
+  const blob = blobAt(tx, storeKey)
+  if (blob === undefined) return rejected('KEY_NOT_FOUND')
+  const refusal = refusalOf(expected, blob)
   if (refusal !== undefined) return rejected(refusal)
   removeBlob(tx, storeKey)
   return accepted(tx.index)
@@ -60,12 +74,42 @@ export function applyBlobDelete(
 
 /** Removes an existing record and subtracts the size of its content from the usage. */
 export function removeBlob(tx: EntryContext, storeKey: Buffer): void {
-  const raw = must(tx.writes.get(storeKey), 'the blob has a record')
-  const blob = blobPayload.decode(decodeRecord(storeKey, raw).payload)
-  tx.writes.delete(storeKey, raw)
-  tx.tables.usage.countBlob(tx, entityIdOfKey(storeKey), storeKey.subarray(DATA_KEY_OFFSET), 'removed')
-  if (blob.sizeBytes !== 0) tx.tables.usage.charge(tx, entityIdOfKey(storeKey), QUOTAS.blob, -blob.sizeBytes)
+  const blob = must(blobAt(tx, storeKey), 'the blob has a record')
+  replace(tx, storeKey, undefined, blob)
   addChange(tx, storeKey, null, blob)
+}
+
+function blobAt(tx: EntryContext, storeKey: Buffer): BlobRecord | undefined {
+  const raw = tx.writes.get(storeKey)
+  return raw && blobPayload.decode(decodeRecord(storeKey, raw).payload)
+}
+
+const recordBytesOf = (storeKey: Buffer, blob: BlobRecord | undefined): number =>
+  blob === undefined ? 0 : blobRecordBytesOf(storeKey.subarray(DATA_KEY_OFFSET), blob.headers)
+
+/** Without this, an entity could store any amount of data in the keys of empty files. */
+function recordRejection({ tables }: EntryContext, entityId: EntityId, deltaBytes: number): CommandResult | undefined {
+  const limit = tables.entities.entity(entityId)?.limits.diskBytes ?? null
+  const current = tables.usage.get(entityId).blobRecordBytes
+  if (limit === null || deltaBytes <= 0 || current + deltaBytes <= Math.max(limit, FREE_RECORD_BYTES)) return undefined
+  return rejected('DISK_LIMIT_EXCEEDED', { current, limit })
+}
+
+/** Writes or removes a record, and counts the difference. */
+function replace(
+  tx: EntryContext,
+  storeKey: Buffer,
+  blob: BlobRecord | undefined,
+  previous: BlobRecord | undefined,
+): void {
+  const [entityId, raw] = [entityIdOfKey(storeKey), tx.writes.get(storeKey)]
+  const recordBytes = recordBytesOf(storeKey, blob) - recordBytesOf(storeKey, previous)
+  const contentBytes = (blob?.sizeBytes ?? 0) - (previous?.sizeBytes ?? 0)
+  // The state's hash depends on the order of these steps.
+  if (blob === undefined) tx.writes.delete(storeKey, must(raw, 'the blob has a record'))
+  if (recordBytes !== 0) tx.tables.usage.countBlob(tx, entityId, recordBytes)
+  if (blob !== undefined) tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, 0, blobPayload.encode(blob)), raw)
+  if (contentBytes !== 0) tx.tables.usage.charge(tx, entityId, QUOTAS.blob, contentBytes)
 }
 
 /** Why a command that expects this must be rejected. Undefined if it is accepted. */

@@ -14,6 +14,7 @@ export interface EntryContext extends EntryWrites {
   hasCollections: boolean
   hasLargeCommits: boolean
   hasFieldTtls: boolean
+  hasBlobHeaders: boolean
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

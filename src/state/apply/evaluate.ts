@@ -4,6 +4,7 @@ import type { LogIndex } from '../../raft/types.ts'
 import {
   COMMAND_VERSION,
   FIELD_TTLS_VERSION,
+  BLOB_HEADERS_VERSION,
   LARGE_COMMITS_VERSION,
   OUTDATED_COMMAND_VERSION,
   decodeCommand,
@@ -29,7 +30,7 @@ import {
   isKeyGone,
 } from './api-keys.ts'
 import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
-import { applyBlobDelete, applyBlobPut } from './blobs.ts'
+import { applyBlobDelete, applyBlobMove, applyBlobPut } from './blobs.ts'
 import { applyEntityDeclare } from './declarations.ts'
 import {
   applyEntityCreate,
@@ -66,6 +67,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   tx.writes.fold(tx.timeMs)
   if ((data[0] ?? 0) >= LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
   if ((data[0] ?? 0) >= FIELD_TTLS_VERSION) tx.hasFieldTtls = true
+  if ((data[0] ?? 0) >= BLOB_HEADERS_VERSION) tx.hasBlobHeaders = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -123,6 +125,8 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'expiry.sweep': applyExpirySweep,
   'field-ttls.allow': (tx) => accepted(tx.index),
   'blob.put': applyBlobPut,
+  'blob.put-headers': applyBlobPut,
+  'blob.move': applyBlobMove,
   'blob.delete': applyBlobDelete,
   'restore.begin': applyRestore,
   'restore.write': applyRestore,

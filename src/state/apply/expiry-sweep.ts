@@ -3,7 +3,7 @@ import { SUM_CHARS_MAX } from '../../base/decimals.ts'
 import { InsiError } from '../../base/errors.ts'
 import { parseExpiryKey } from '../../storage/keyspace.ts'
 import { isRemovedPages, pagesKeyOf } from '../collection-records.ts'
-import { accepted, directOf, operationsIn } from '../commands/commands.ts'
+import { accepted, directOf, isBlobPut, operationsIn } from '../commands/commands.ts'
 import type { Command, CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
 import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -23,6 +23,7 @@ const STORING: ReadonlySet<Command['type']> = new Set([
   'kv.copy',
   'kv.put',
   'blob.put',
+  'blob.put-headers',
 ])
 
 /** Also forgets old request results. The command's own result has `done` if the entity has no more expired records. */
@@ -53,7 +54,7 @@ export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes:
   const { entityId } = direct
   const limits = tx.tables.entities.activeEntity(entityId)?.limits
   const usage = tx.tables.usage.get(entityId)
-  const addedBytes = direct.type === 'blob.put' ? direct.sizeBytes : sizeBytes + expandedBytes(direct)
+  const addedBytes = isBlobPut(direct) ? direct.sizeBytes : sizeBytes + expandedBytes(direct)
   const mayExceed = (usedBytes: number, limit: number | null = null): boolean =>
     limit !== null && usedBytes + addedBytes > limit
   const isShort = mayExceed(usage.diskBytes, limits?.diskBytes) || mayExceed(usage.memoryBytes, limits?.memoryBytes)

@@ -4,7 +4,7 @@ import { UNLIMITED } from '../../contract/limits.ts'
 import { stagedKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { usesKeys } from '../commands/command-needs.ts'
-import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
+import { SEND_AGAIN, accepted, rejected, isBlobPut } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, DirectCommand, EntityId } from '../commands/commands.ts'
 import { partPayload } from '../commands/part-codec.ts'
 import { quotaCountAt } from '../tables/entity-rows.ts'
@@ -33,7 +33,7 @@ export function isLockedOut(tx: EntryContext, command: DirectCommand): boolean {
   if (!('entityId' in command)) return false
   const { phase, space } = tx.tables.locks.get(command.entityId)
   // A blob could take the room that the commit has been promised.
-  return phase !== 'free' && (usesKeys(command, space) || (command.type === 'blob.put' && phase === 'applying'))
+  return phase !== 'free' && (usesKeys(command, space) || (isBlobPut(command) && phase === 'applying'))
 }
 
 export function applyCommitLock(

@@ -1,5 +1,5 @@
 // What commands and records contain about a blob. Its content is in files outside the state, which each node keeps in sync (services/blobs).
-import { struct } from '../../base/binary-fields.ts'
+import { added, struct } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import { bytesOfSize, payloadOf, shortText, uint48 } from './fixed-size-fields.ts'
@@ -36,7 +36,12 @@ export const blobExpectation: Field<BlobExpectation> = {
   },
 }
 
-const blobRecord = struct({ uploadedAtMs: uint48, ...blobContent })
+const blobRecord = struct({
+  uploadedAtMs: uint48,
+  ...blobContent,
+  /** How to serve the file. See http/blobs/served-headers.ts. */
+  headers: added(shortText, ''),
+})
 /** What the state has about a blob. */
 export type BlobRecord = ValueOf<typeof blobRecord>
 export const blobPayload = payloadOf('a blob record', blobRecord)

@@ -74,6 +74,9 @@ export const SETTINGS_VERSION = 8
 /** The version that added TTLs of hash fields. */
 export const FIELD_TTLS_VERSION = 9
 
+/** The version that added the headers of blobs, and moving them. */
+export const BLOB_HEADERS_VERSION = 10
+
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.update': 2,
@@ -97,6 +100,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'entity.declare-all': SETTINGS_VERSION,
   'settings.change': SETTINGS_VERSION,
   'field-ttls.allow': FIELD_TTLS_VERSION,
+  'blob.put-headers': BLOB_HEADERS_VERSION,
+  'blob.move': BLOB_HEADERS_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */

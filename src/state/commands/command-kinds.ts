@@ -118,6 +118,8 @@ const entity = { entityId: uint32 }
 
 const commit = { space, ...entity, id: uint48 }
 
+const upload = { ...entity, key: shortBytes, expected: blobExpectation, deadlineMs: uint48, ...blobContent }
+
 const declaration = {
   name: shortText,
   id: nullable(shortText),
@@ -256,12 +258,19 @@ export const COMMAND_KINDS = {
    * Turns uploaded content into a key's blob. A majority of the voters has the content on disk and keeps it until the state's time is after
    * `deadlineMs`. From then on, the command is rejected with UPLOAD_EXPIRED.
    */
-  'blob.put': growing(32, {
+  'blob.put': growing(32, upload),
+  /** The same for a blob with headers. */
+  'blob.put-headers': growing(64, { ...upload, headers: shortText }),
+  /**
+   * Gives the blob of `key` the key `target`, which must be as `expected`. Its content keeps its ID. Rejected with KEY_NOT_FOUND, or with
+   * BLOB_CHANGED unless `contentId` is null or that of the blob.
+   */
+  'blob.move': growing(65, {
     ...entity,
     key: shortBytes,
+    contentId: nullable(blobContent.contentId),
+    target: shortBytes,
     expected: blobExpectation,
-    deadlineMs: uint48,
-    ...blobContent,
   }),
   /** Rejected with KEY_NOT_FOUND or BLOB_CHANGED. */
   'blob.delete': steady(33, { ...entity, key: shortBytes, expected: blobExpectation }),

@@ -247,6 +247,11 @@ export function directOf(command: Command): DirectCommand {
   return 'command' in command ? directOf(command.command) : command
 }
 
+/** Whether a command turns uploaded content into a blob. */
+export function isBlobPut(command: Command): command is CommandOf<'blob.put' | 'blob.put-headers'> {
+  return command.type === 'blob.put' || command.type === 'blob.put-headers'
+}
+
 /** The operations in a txn, batch or guarded. Undefined for all other commands. */
 export function operationsIn(command: Command): readonly OperationCommand[] | undefined {
   if (command.type === 'txn') return [...command.then, ...command.else]

@@ -48,7 +48,7 @@ import type { KeyRecord } from '../tables/entity-table.ts'
 import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'
-import { QUOTAS, UsageTable } from '../tables/usage.ts'
+import { QUOTAS, UsageTable, blobRecordBytesOf } from '../tables/usage.ts'
 import { SalvagedState } from './salvaged-state.ts'
 
 /** Anything shorter has no checksum. */
@@ -332,8 +332,10 @@ async function salvageBlobs(from: RecordSource, state: SalvagedState, report: Sa
       report.isIncomplete = true
       continue
     }
-    state.tables.usage.charge(state.tx, entityId, QUOTAS.blob, blobPayload.decode(record.payload).sizeBytes)
-    state.tables.usage.countBlob(state.tx, entityId, entry.key.subarray(DATA_KEY_OFFSET), 'added')
+    const { headers, sizeBytes } = blobPayload.decode(record.payload)
+    state.hasBlobHeaders ||= headers !== ''
+    state.tables.usage.charge(state.tx, entityId, QUOTAS.blob, sizeBytes)
+    state.tables.usage.countBlob(state.tx, entityId, blobRecordBytesOf(entry.key.subarray(DATA_KEY_OFFSET), headers))
     await state.put(entry)
   }
 }

@@ -27,6 +27,7 @@ export class SalvagedState {
   #nextEntityId: number
   #hasCollections: boolean
   #hasFieldTtls: boolean
+  hasBlobHeaders: boolean
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
@@ -34,6 +35,7 @@ export class SalvagedState {
     this.#nextEntityId = applied.nextEntityId
     this.#hasCollections = applied.hasCollections
     this.#hasFieldTtls = applied.hasFieldTtls
+    this.hasBlobHeaders = applied.hasBlobHeaders
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
 
@@ -115,6 +117,7 @@ export class SalvagedState {
       nextEntityId: this.#nextEntityId,
       hasCollections: this.#hasCollections,
       hasFieldTtls: this.#hasFieldTtls,
+      hasBlobHeaders: this.hasBlobHeaders,
     }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))

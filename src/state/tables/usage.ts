@@ -91,10 +91,10 @@ export class UsageTable extends RowTable<ValueOf<typeof usageRow>> {
     this.set(tx, entityId, changed)
   }
 
-  /** Counts an added or removed blob. */
-  countBlob(tx: EntryWrites, entityId: EntityId, key: Uint8Array, change: 'added' | 'removed'): void {
+  /** Counts a change in the size of blob records. */
+  countBlob(tx: EntryWrites, entityId: EntityId, deltaBytes: number): void {
     const row = this.get(entityId)
-    const blobRecordBytes = row.blobRecordBytes + (change === 'added' ? 1 : -1) * blobRecordBytesOf(key)
+    const blobRecordBytes = row.blobRecordBytes + deltaBytes
     assert(blobRecordBytes >= 0, 'usage is never below zero')
     this.set(tx, entityId, { ...row, blobRecordBytes })
   }
@@ -108,8 +108,8 @@ export class UsageTable extends RowTable<ValueOf<typeof usageRow>> {
   }
 }
 
-export function blobRecordBytesOf(key: Uint8Array): number {
-  return key.length + BLOB_DETAILS_BYTES
+export function blobRecordBytesOf(key: Uint8Array, headers: string): number {
+  return key.length + Buffer.byteLength(headers) + BLOB_DETAILS_BYTES
 }
 
 /**

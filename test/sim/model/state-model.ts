@@ -301,6 +301,19 @@ export class StateModel {
       case 'session.end':
         // No simulated client has a session.
         return { ok: true, revision: index }
+      case 'blob.move': {
+        const [key, target] = [
+          Buffer.from(command.key).toString('latin1'),
+          Buffer.from(command.target).toString('latin1'),
+        ]
+        const blob = entity.blobs.get(key)
+        if (blob === undefined) return rejection('KEY_NOT_FOUND')
+        if (command.expected === 'nothing' && entity.blobs.has(target)) return rejection('BLOB_EXISTS')
+        entity.blobs.delete(key)
+        entity.blobs.set(target, blob)
+        return { ok: true, revision: index }
+      }
+      case 'blob.put-headers':
       case 'blob.put': {
         const key = Buffer.from(command.key).toString('latin1')
         if (step.timeMs > command.deadlineMs) return rejection('UPLOAD_EXPIRED')

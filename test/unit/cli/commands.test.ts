@@ -57,6 +57,7 @@ test('every command that needs a client has an example here', () => {
     'blob upload',
     'blob uploads',
     'blob cancel',
+    'blob copy',
     'blob entries',
     'blob groups',
     'blob watch',

@@ -18,6 +18,7 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
     stdout: 'v\n',
     json: { key: 'k', value: 'v' },
   })),
+  { words: ['blob', 'move', 'k', 'l'], sent: ['blob/move', { key: 'k', target: 'l', overwrite: false }], ...OK },
   { words: ['blob', 'delete', 'k'], sent: ['blob/delete', { key: 'k' }], ...OK },
   {
     words: ['blob', 'iterate', 'a', '1', '2'],

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { RequestAborted } from '../../../src/http/middleware/body.ts'
-import { readForm } from '../../../src/http/upload-form.ts'
+import { readForm } from '../../../src/http/blobs/upload-form.ts'
 
 test('a form ends if its client disconnected before it was read', async () => {
   const headers = { 'content-type': 'multipart/form-data; boundary=b' }

@@ -15,7 +15,7 @@ test('closes and removes the file that it was writing when the backup turned out
     const frames = async function* (): AsyncGenerator<Frame> {
       const head = { contentId: Buffer.alloc(16), sha256: Buffer.alloc(32), sizeBytes: 9, entityId: 0 }
       const bytes = [
-        encodeContentHead({ ...head, contentType: '', key: Buffer.from('a') }),
+        encodeContentHead({ ...head, headers: '', contentType: '', key: Buffer.from('a') }),
         encodePiece(Buffer.from('b')),
       ]
       yield* new FrameReader().push(Buffer.concat(bytes))

@@ -136,18 +136,20 @@ const place = fc.constantFrom({ space: 'value', evict: false } as const, { space
 const restored = fc
   .tuple(place, fc.constantFrom({}, { isCollection: true }), bytes, uint48)
   .map(([of, kind, key, expiresAtMs]) => ({ ...of, ...kind, key, value: key, expiresAtMs }))
+const upload = {
+  ...blob,
+  deadlineMs: uint48,
+  contentId: fc.uint8Array({ minLength: 16, maxLength: 16 }).map((some) => Buffer.from(some)),
+  sizeBytes: uint48,
+  sha256,
+  contentType: text,
+}
 const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   operation,
   fc.record({ type: type('blob.delete'), ...blob }),
-  fc.record({
-    type: type('blob.put'),
-    ...blob,
-    deadlineMs: uint48,
-    contentId: fc.uint8Array({ minLength: 16, maxLength: 16 }).map((some) => Buffer.from(some)),
-    sizeBytes: uint48,
-    sha256,
-    contentType: text,
-  }),
+  fc.record({ type: type('blob.move'), ...blob, contentId: fc.constantFrom(null, Buffer.alloc(16, 1)), target: bytes }),
+  fc.record({ type: type('blob.put'), ...upload }),
+  fc.record({ type: type('blob.put-headers'), ...upload, headers: fc.string() }),
   whole.chain((head) =>
     fc.record({
       type: type('txn'),
@@ -519,6 +521,8 @@ describe('the command codec', () => {
       ['kv.put', 5, 61],
       ['kv.notice', 8, 62],
       ['field-ttls.allow', 9, 63],
+      ['blob.put-headers', 10, 64],
+      ['blob.move', 10, 65],
     ])
   })
 

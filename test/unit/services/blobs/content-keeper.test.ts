@@ -123,23 +123,35 @@ test('a backup that keeps replaced content is told when the disk gets too full',
   release()
 })
 
-test('a backup can still read a file that was deleted while this node was copying it', async () => {
+test.each([
+  ['deleted', []],
+  ['moved', ['copied']],
+])('content that was %s while this node was copying it stays as long as it is needed', async (what, left) => {
   const blob = { contentId: Buffer.alloc(16), key: Buffer.from('a') } as unknown as StoredBlob
+  const blobs: StoredBlob[] = []
   const repair = {} as ContentKeeperDeps['repair']
-  const keeper = new ContentKeeper({
-    clock: node.clock,
-    files,
-    repair,
-    reader: { blob: () => undefined },
-  } as unknown as ContentKeeperDeps)
+  const reader = {
+    timeMs: 1,
+    blob: () => undefined,
+    entity: () => ROOT,
+    listEntities: () => [],
+    blobs: async (_entityId: number, after: Buffer) => (after.length === 0 ? blobs : []),
+  }
+  const { clock, replicator } = node
+  const keeper = new ContentKeeper({ clock, files, repair, reader, replicator } as unknown as ContentKeeperDeps)
+  keeper.start()
+  await pass(node, 0)
   const release = keeper.pin(() => {})
-  for (const expected of [['copied'], []]) {
-    files.contents.set(contentNameOf(blob.contentId), Buffer.from('copied'))
-    repair.onObtained(ROOT.entityId, blob)
-    await pass(node, 0)
+  if (what === 'moved') blobs.push({ ...blob, key: Buffer.from('b') })
+  files.contents.set(contentNameOf(blob.contentId), Buffer.from('copied'))
+  repair.onObtained(ROOT.entityId, blob)
+  // A backup can still read it.
+  for (const expected of [['copied'], left]) {
+    await pass(node, 5_000)
     expect([...files.contents.values()].map(String)).toEqual(expected)
     release()
   }
+  await keeper.stop()
 })
 
 test('a damaged file without checksums does not get into a backup', async () => {

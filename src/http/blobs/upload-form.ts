@@ -3,10 +3,10 @@ import type { IncomingMessage } from 'node:http'
 import type { Readable } from 'node:stream'
 import { Busboy } from '@fastify/busboy'
 import type { BusboyHeaders } from '@fastify/busboy'
-import { messageOf } from '../base/errors.ts'
-import { insiError } from '../contract/errors.ts'
-import { KEY_BYTES_MAX } from '../contract/limits.ts'
-import { RequestAborted } from './middleware/body.ts'
+import { messageOf } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import { KEY_BYTES_MAX } from '../../contract/limits.ts'
+import { RequestAborted } from '../middleware/body.ts'
 
 const PARTS_MAX = 16
 /** A key that is too long is truncated to one byte more than the limit, so that it is still recognized as too long. */

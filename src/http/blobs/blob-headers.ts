@@ -1,9 +1,9 @@
 // The HTTP headers of blobs: the media type of an upload, and the type, conditions and range of a download. If the file is compressed, the
 // type has the parameter `content-encoding`, so that everything that stores or copies a blob keeps both together.
 import type { IncomingHttpHeaders } from 'node:http'
-import { mediaTypeOf } from '../base/media-type.ts'
-import type { StoredBlob } from '../state/state-reader.ts'
-import { requireNoEncoding } from './middleware/body.ts'
+import { mediaTypeOf } from '../../base/media-type.ts'
+import type { StoredBlob } from '../../state/state-reader.ts'
+import { requireNoEncoding } from '../middleware/body.ts'
 
 const CONTENT_TYPE_CHARS_MAX = 255
 /** Sent by clients that cannot determine a file's type. */
@@ -14,8 +14,6 @@ const MEDIA_TYPE =
 /** The encodings that all browsers support. */
 const ENCODING = /^(gzip|br)$/i
 const ENCODED = /; content-encoding=(gzip|br)$/
-/** Everything that cannot contain scripts. */
-const SHOWN_TYPE = /^(text\/(?!html|xml|xsl)|application\/(json|pdf)\b|audio\/|video\/|image\/(?!svg))/i
 
 /** The media type that the client sent, or that of the first name with a known extension. Empty if only the content can tell. */
 export function typeOf(header = '', ...names: readonly string[]): string {
@@ -33,21 +31,13 @@ export function typeOfBody(headers: IncomingHttpHeaders, key: string): string {
   return type
 }
 
-/** Browsers show only harmless types. They save everything else, so that a file cannot run scripts in the API's origin. */
-export function contentHeaders({ contentType, key }: Pick<StoredBlob, 'contentType' | 'key'>): string[] {
-  // encodeURIComponent() leaves characters that RFC 8187 does not allow.
-  const name = encodeURIComponent(String(key).split('/').at(-1) ?? '').replace(
-    /['()*]/g,
-    (character) => `%${character.codePointAt(0)?.toString(16).toUpperCase()}`,
-  )
-  const disposition = SHOWN_TYPE.test(contentType) ? 'inline' : 'attachment'
+/** The policy keeps a file from running scripts in the API's origin. */
+export function contentHeaders({ contentType }: Pick<StoredBlob, 'contentType'>): string[] {
   const encoding = ENCODED.exec(contentType)?.[1]
   return [
     'Content-Type',
     contentType.replace(ENCODED, ''),
     ...(encoding === undefined ? [] : ['Content-Encoding', encoding]),
-    'Content-Disposition',
-    `${disposition}; filename*=UTF-8''${name}`,
     'Content-Security-Policy',
     "default-src 'none'; style-src 'unsafe-inline'; sandbox",
   ]

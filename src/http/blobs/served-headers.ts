@@ -1,0 +1,135 @@
+// The headers that say how to serve a file: which of them an upload keeps, and what a download makes of them. They are parsed and written
+// anew, so nothing that a client has sent reaches a response as it is. What cannot be understood is left out.
+import { isUtf8 } from 'node:buffer'
+import type { IncomingHttpHeaders } from 'node:http'
+import type { StoredBlob } from '../../state/state-reader.ts'
+
+/** A blob has this as JSON. */
+interface Served {
+  readonly disposition?: { readonly isInline: boolean; readonly name: string } | undefined
+  readonly caching?: readonly string[] | undefined
+  readonly language?: string | undefined
+  readonly expires?: string | undefined
+}
+
+const NAME_CHARS_MAX = 255
+const HEADER_CHARS_MAX = 4096
+/** Everything that cannot contain scripts. */
+const SHOWN_TYPE = /^(text\/(?!html|xml|xsl)|application\/(json|pdf)\b|audio\/|video\/|image\/(?!svg))/i
+const PARAMETER = /;\s*([\w*-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^;]*))/g
+/** Paths, control characters, and those that make a name look as if it had another extension. */
+const NOT_IN_NAME = /[/\\\p{Cc}\p{Bidi_Control}]/gu
+/** Browsers disagree about quotes and percent signs in a quoted name. */
+const PLAIN_NAME = /^[ !#$&-~]+$/
+const DIRECTIVE =
+  /^(public|private|no-store|no-cache|no-transform|immutable|(must|proxy)-revalidate|(max-age|s-maxage|stale-while-revalidate|stale-if-error)=\d{1,10})$/
+/** What browsers and proxies say about the request itself. */
+const ABOUT_REQUEST = /^((no-cache|max-age=0)[\s,]*)+$|max-stale|min-fresh|only-if-cached/i
+const LANGUAGES = /^(?=.{1,100}$)[a-z]{1,8}(-[a-z\d]{1,8})*( *, *[a-z]{1,8}(-[a-z\d]{1,8})*)*$/i
+
+/** What to store for an upload. `field` returns a field of the request, which counts before its header. Empty if there is nothing. */
+export function headersToKeep(
+  field: (name: string) => string | undefined,
+  headers: IncomingHttpHeaders,
+  before = '',
+): string {
+  const given = (name: string, header?: string): string | undefined =>
+    (field(name) ?? header)?.slice(0, HEADER_CHARS_MAX).trim()
+  const { 'cache-control': ownCaching = '', expires = '' } = headers
+  const disposition = given('content_disposition', textOf(headers['content-disposition']))
+  const caching = given('cache_control', ownCaching === '' || ABOUT_REQUEST.test(ownCaching) ? undefined : ownCaching)
+  const language = given('content_language', headers['content-language'])
+  const expiresMs = expires.endsWith(' GMT') ? Date.parse(expires) : Number.NaN
+  const served: Served = {
+    ...servedOf(before),
+    ...(disposition !== undefined && { disposition: dispositionOf(disposition) }),
+    ...(caching !== undefined && { caching: directivesOf(caching) }),
+    ...(language !== undefined && { language: LANGUAGES.test(language) ? language : undefined }),
+    ...(!Number.isNaN(expiresMs) && { expires: new Date(expiresMs).toUTCString() }),
+  }
+  const json = JSON.stringify(served)
+  return json === '{}' ? '' : json
+}
+
+const servedOf = (json: string): Served => (json === '' ? {} : (JSON.parse(json) as Served))
+
+/** curl sends UTF-8, and browsers send Latin-1. */
+function textOf(header: string | undefined): string | undefined {
+  const bytes = Buffer.from(header ?? '', 'latin1')
+  return header !== undefined && isUtf8(bytes) ? String(bytes) : header
+}
+
+/** RFC 6266. */
+function dispositionOf(header: string): Served['disposition'] {
+  const type = /^(inline|attachment)\s*(;|$)/i.exec(header)?.[1]
+  if (type === undefined) return undefined
+  const parameters = new Map(
+    [...header.matchAll(PARAMETER)].map(([, name = '', quoted, plain = '']) => [
+      name.toLowerCase(),
+      quoted?.replaceAll(/\\(.)/g, '$1') ?? plain.trim(),
+    ]),
+  )
+  const name = extendedValue(parameters.get('filename*')) ?? parameters.get('filename') ?? ''
+  return { isInline: type.toLowerCase() === 'inline', name: safeName(name) }
+}
+
+/** RFC 8187. */
+function extendedValue(value = ''): string | undefined {
+  const encoded = /^utf-8'[\w-]*'(.+)$/i.exec(value)?.[1]
+  try {
+    return encoded && decodeURIComponent(encoded)
+  } catch {
+    return undefined
+  }
+}
+
+/** The end has the extension. */
+const safeName = (name: string): string => name.slice(-NAME_CHARS_MAX).toWellFormed().replaceAll(NOT_IN_NAME, '_')
+
+function directivesOf(header: string): string[] | undefined {
+  const all = header.split(',').map((one) => one.trim().toLowerCase())
+  const byName = new Map(all.filter((one) => DIRECTIVE.test(one)).map((one) => [one.split('=')[0], one]))
+  return byName.size === 0 ? undefined : [...byName.values()]
+}
+
+/** Browsers show only harmless types. They save everything else, so that a file cannot run scripts in the API's origin. */
+export function presentationHeaders(
+  { contentType, headers, key }: Pick<StoredBlob, 'contentType' | 'headers' | 'key'>,
+  asked: { readonly isDownload: boolean; readonly name: string },
+): string[] {
+  const { disposition, language } = servedOf(headers)
+  const isInline = SHOWN_TYPE.test(contentType) && !asked.isDownload && disposition?.isInline !== false
+  const chosen = safeName(asked.name) || (disposition?.name ?? '')
+  // encodeURIComponent() leaves characters that RFC 8187 does not allow.
+  const encoded = encodeURIComponent(chosen || (String(key).split('/').at(-1) ?? '')).replace(
+    /['()*]/g,
+    (character) => `%${character.codePointAt(0)?.toString(16).toUpperCase()}`,
+  )
+  const name = PLAIN_NAME.test(chosen) ? `filename="${chosen}"` : `filename*=UTF-8''${encoded}`
+  return [
+    'Content-Disposition',
+    `${isInline ? 'inline' : 'attachment'}; ${name}`,
+    ...(language === undefined ? [] : ['Content-Language', language]),
+  ]
+}
+
+/**
+ * A shared cache tells requests apart by their URL. It may therefore keep a file only if the URL has the token, and only for the
+ * `linkMs` that the token has left. That is null if the key is in a header.
+ */
+export function cacheHeaders(headers: string, linkMs: number | null): string[] {
+  const { caching, expires } = servedOf(headers)
+  if (caching === undefined && expires === undefined) return ['Cache-Control', 'private, no-cache']
+  const directives = caching ?? []
+  const secondsOf = (name: string): string | undefined =>
+    directives.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1)
+  const others = directives.filter((one) => !/^(public|private|s-maxage)/.test(one))
+  const isPublic = linkMs !== null && directives.includes('public') && !directives.includes('private')
+  const sharedSeconds = Math.min(Number(secondsOf('s-maxage') ?? secondsOf('max-age') ?? 0), (linkMs ?? 0) / 1000)
+  const sent = isPublic
+    ? ['public', ...others, `s-maxage=${Math.max(0, Math.floor(sharedSeconds))}`]
+    : ['private', ...others]
+  // In a browser, too, the same URL is another file for another API key.
+  const vary = ['Vary', linkMs === null ? 'Authorization, Cookie, Origin' : 'Authorization, Origin']
+  return ['Cache-Control', sent.join(', '), ...vary, ...(expires === undefined ? [] : ['Expires', expires])]
+}
