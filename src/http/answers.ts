@@ -1,6 +1,7 @@
 // Sends responses, with headers and body in a single write. Koa's own response handling would cost more than serving a read.
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { pipeline } from 'node:stream/promises'
 import { insiError } from '../contract/errors.ts'
 import { SMALL_RESPONSE_BYTES_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
@@ -31,6 +32,12 @@ export function sendText(
   contentType = 'text/plain; charset=utf-8',
 ): void {
   send(ctx, status, text, ['Content-Type', contentType, ...NOSNIFF])
+}
+
+/** The caller counts their memory until this resolves. */
+export async function sendBytes(ctx: RequestContext, status: number, bytes: Buffer): Promise<void> {
+  ctx.res.writeHead(status, [...binaryHeaders(ctx), 'Content-Length', String(bytes.length)])
+  await pipeline([bytes], ctx.res).catch(() => ctx.res.destroy())
 }
 
 /** Sends a self-contained HTML page. `policy` is its Content-Security-Policy. */

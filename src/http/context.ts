@@ -30,6 +30,8 @@ export interface HttpDeps extends Pick<
   readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
+  /** Whether runRedis() can run the command with this name, which is in upper case. */
+  readonly isRedisCommand: (name: string) => boolean
 }
 
 /** What the listeners of a node share. */
@@ -92,6 +94,8 @@ export type Handlers = Readonly<Record<string, Handler>>
 
 /** A route from the route table and its handler. */
 export interface Endpoint {
+  /** The URL has a Redis command, and the body is one of its arguments. */
+  readonly isPathCommand?: true
   readonly route: Route
   readonly handle: Handler
   /** Size limit for the body in bytes. 0 if the route has no fields. */

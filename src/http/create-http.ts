@@ -79,7 +79,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const isLeaving = isPublic ? () => cluster.isLeaving || health.isWorseThanOthers : () => false
     const upgrades = isPublic ? isSocketRequest : () => false
     const routes = routesOf(name, hasConsole)
-    const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, limits) })
+    const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, deps) })
     const onLimit: GuardOptions['onLimit'] = (owner, limit) => refusals.note(owner, limit, 'connection')
     const room = rooms[name]
     const onFull = (): void =>

@@ -1,25 +1,28 @@
 // Finds the endpoint for a request.
 import { Router } from '@koa/router'
 import { assert, must } from '../base/assert.ts'
-import type { Config } from '../config/config.ts'
 import { insiError } from '../contract/errors.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
 import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax, redisBodyBytesMax } from '../contract/limits.ts'
+import { REDIS } from '../contract/redis-routes.ts'
 import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
-import type { Endpoint, Handlers, Middleware, RequestState } from './context.ts'
+import type { Endpoint, Handlers, HttpDeps, Middleware, RequestState } from './context.ts'
+import { PATH_COMMAND_METHODS, commandNameIn } from './path-commands.ts'
 import { pathOf } from './query.ts'
 
 /** Values and cache entries skip the router, because comparing a path with one route after another takes a tenth of the time for a get. */
 const HOT_ROUTES: ReadonlySet<Route> = new Set([...Object.values(VALUES), ...Object.values(CACHE)])
 
 /** Every route in the table must have a handler, and every handler a route. An unknown path is a 404, and an unsupported method is a 405. */
-export function findEndpoint(routes: readonly Route[], handlers: Handlers, limits: Config['limits']): Middleware {
+export function findEndpoint(routes: readonly Route[], handlers: Handlers, deps: HttpDeps): Middleware {
+  const { limits } = deps.config
   checkComplete(handlers)
   const router = new Router<RequestState>({ sensitive: true, strict: true })
   const endpoints = new Map<unknown, Endpoint>()
   const hot = new Map<string, Endpoint>()
+  let pathCommand: Endpoint | undefined
   for (const route of routes) {
     const handle = must(handlers[route.name], `route ${route.name} has a handler`)
     const bytesMax = Math.max(
@@ -38,13 +41,18 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, limit
       endpoints.set(layer, endpoint)
     }
     if (HOT_ROUTES.has(route)) hot.set(route.path, endpoint)
+    if (route === REDIS.command) pathCommand = { ...endpoint, isPathCommand: true }
   }
-  const routed = (path: string, method: string): Endpoint => {
+  const routed = (url: string, path: string, method: string): Endpoint => {
     const { path: layers, pathAndMethod } = router.match(path, method)
     // With the console, the private listener also has the public routes. Its own come later.
     const endpoint = endpoints.get(pathAndMethod.at(-1))
     if (endpoint !== undefined) return endpoint
-    if (layers.length === 0) throw insiError('ROUTE_NOT_FOUND')
+    if (layers.length === 0) {
+      if (pathCommand === undefined || !deps.isRedisCommand(commandNameIn(url))) throw insiError('ROUTE_NOT_FOUND')
+      if (PATH_COMMAND_METHODS.includes(method)) return pathCommand
+      throw insiError('METHOD_NOT_ALLOWED', undefined, { allow: PATH_COMMAND_METHODS.join(', ') })
+    }
     const allowed = new Set(layers.flatMap(({ methods }) => methods))
     throw insiError('METHOD_NOT_ALLOWED', undefined, { allow: [...allowed].join(', ') })
   }
@@ -53,7 +61,7 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, limit
     const path = pathOf(url)
     const known = hot.get(path)
     const methods: readonly string[] | undefined = known?.route.methods
-    ctx.state.endpoint = known !== undefined && methods?.includes(method) === true ? known : routed(path, method)
+    ctx.state.endpoint = known !== undefined && methods?.includes(method) === true ? known : routed(url, path, method)
     return next()
   }
 }

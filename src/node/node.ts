@@ -23,7 +23,7 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { Founder, adoptRestored, freeSpace, openData, restoredNode } from '../recovery/recovery.ts'
-import { openLongString, runRequest } from '../redis/http-requests.ts'
+import { openLongString, runRequest, worksOverHttp } from '../redis/http-requests.ts'
 import { liveCommandsOf } from '../redis/live/sources.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
@@ -208,6 +208,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     ...shared,
     openLongString,
     onLocationChecked: (problem) => founding.report(problem),
+    isRedisCommand: worksOverHttp,
     runRedis: (request) => runRequest(redisDeps, request),
     liveCommandsOf: (caller, request) => liveCommandsOf(redisDeps, caller, request),
     log: log.child({ part: 'http' }),

@@ -66,6 +66,9 @@ export async function runRequest(
   if (socket.errored !== null) throw socket.errored
 }
 
+export const worksOverHttp = (name: string): boolean =>
+  COMMANDS.has(name) && !hasFlag(COMMANDS.get(name), 'not-over-http')
+
 function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
   const name = word(args[0])
   const command = COMMANDS.get(name)

@@ -1,5 +1,5 @@
 // Authenticates the caller by the token in the Authorization header: alone, after `Bearer `, or as the password of `Basic`. For streams, it
-// can also be in the query or a subprotocol. For blob links, it can be in the query.
+// can also be in the query or a subprotocol. For blob links and Redis commands, it can be in the query.
 import { isUtf8 } from 'node:buffer'
 import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -7,6 +7,7 @@ import type { Authenticator } from '../../services/authorization/authenticator.t
 import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
+import { queryToken } from '../path-commands.ts'
 import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
@@ -71,6 +72,7 @@ export function presentedToken(ctx: RequestContext): string | undefined {
   const header = ctx.req.headers.authorization
   if (header !== undefined) return tokenIn(header)
   const route = ctx.state.endpoint?.route
+  if (route?.commands === true) return queryToken(ctx.req)
   if (route?.linkable === true) return linkToken(ctx.req)
   // Browsers cannot set headers for a WebSocket.
   return route?.stream === true ? streamToken(ctx.req) : undefined

@@ -81,7 +81,7 @@ async function collectThen(
   next: () => Promise<void>,
 ): Promise<void> {
   const { headers } = ctx.req
-  const contentType = headers['content-type']
+  const contentType = ctx.state.endpoint?.isPathCommand === true ? undefined : headers['content-type']
   if (contentType !== undefined && contentType !== 'application/json' && !JSON_TYPES.test(contentType)) {
     throw insiError('UNSUPPORTED_MEDIA_TYPE', `Unsupported content type: ${contentType.slice(0, 100)}`)
   }

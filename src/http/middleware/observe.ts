@@ -127,13 +127,21 @@ function levelOf({ res, state }: RequestContext, enabled: LogLevel): 'warn' | 'i
   return enabled === 'info' && route?.listener !== 'ops' && route?.name !== 'cluster.log' ? 'info' : null
 }
 
+/** Outside of the API, a path may be a Redis command, even a misspelled one. Its arguments are the caller's data. */
+function loggedPathOf({ req, state }: RequestContext): string {
+  const path = pathOf(req.url ?? '')
+  return path === state.endpoint?.route.path || path.startsWith('/db/')
+    ? path
+    : path.replace(/^(\/*[^/]+)\/.+/s, '$1/…')
+}
+
 /** The query, the body and the token are never logged, because they contain the caller's data. */
 function fieldsOf(ctx: RequestContext, durationMs: number) {
   const { caller, requestId } = ctx.state
   return {
     requestId,
     method: ctx.req.method,
-    path: pathOf(ctx.req.url ?? '').slice(0, LOGGED_PATH_CHARS_MAX),
+    path: loggedPathOf(ctx).slice(0, LOGGED_PATH_CHARS_MAX),
     status: ctx.res.statusCode,
     durationMs: Math.round(durationMs * 1000) / 1000,
     client: ctx.req.socket.remoteAddress,

@@ -1,9 +1,10 @@
 // The routes that run Redis commands.
 import type { NetworkList } from '../../base/network-list.ts'
-import { insiError } from '../../contract/errors.ts'
+import { ERRORS, insiError } from '../../contract/errors.ts'
 import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
+import { sendBytes } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
 import { joined } from '../joined-bytes.ts'
@@ -11,6 +12,7 @@ import { sendLongJson } from '../long-answers.ts'
 import type { LongText } from '../long-answers.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
+import { commandIn } from '../path-commands.ts'
 import { commandsIn, isFromUpstash, repliesIn } from '../redis-json.ts'
 import type { JsonReply, ReplyError } from '../redis-json.ts'
 import { isObject } from '../request-fields.ts'
@@ -25,14 +27,17 @@ const UNKNOWN: ReplyError = { error: UNKNOWN_OUTCOME_REPLY }
 export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, trustedProxies: NetworkList): Handlers {
   const repliesBytesMax = redisRepliesBytesMax(limits.redisValueSizeBytesMax)
   const parsedBytesMax = routeBodyBytesMax(REDIS.command, limits.valueSizeBytesMax)
-  /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. */
-  const run = async (ctx: RequestContext, route: Route, texts: LongText[]): Promise<JsonReply[]> => {
+  /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. `raw` is what Redis would send. */
+  const run = async (ctx: RequestContext, route: Route, texts: LongText[], isRaw: boolean) => {
     writerOf(ctx, route)
     const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
     // Upstash's client merges unrelated calls into a pipeline, so an invalid one must not fail the others.
     const invalid =
-      route === REDIS.pipeline && isFromUpstash(ctx.req.headers) ? new Map<number, ReplyError>() : undefined
-    const commands = await commandsIn(ctx.state.body, route !== REDIS.command, parsedBytesMax, invalid)
+      route === REDIS.pipeline && !isRaw && isFromUpstash(ctx.req.headers) ? new Map<number, ReplyError>() : undefined
+    const commands =
+      ctx.state.endpoint?.isPathCommand === true
+        ? [commandIn(ctx.req, ctx.state.body)]
+        : await commandsIn(ctx.state.body, route !== REDIS.command, parsedBytesMax, invalid)
     if (route === REDIS.command && /^select$/i.test(String(commands[0]?.[0])))
       throw insiError('COMMAND_FAILED', LONE_SELECT_REPLY)
     const isTransaction = route === REDIS.transaction
@@ -49,20 +54,25 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
     }
     const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }
     await runRedis({ ...client, commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
-    const replies = await repliesIn(await joined(parts.splice(0), sizeBytes), isBase64, texts, (moreBytes) => {
+    const raw = await joined(parts.splice(0), sizeBytes)
+    const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
       if (convertedBytes > CONVERTED_BYTES_MAX) throw lost(`larger than ${CONVERTED_BYTES_MAX} bytes`)
       hold(MEMORY_PER_CONVERTED_BYTE * moreBytes)
     })
     const length = commands.length + (isTransaction ? 2 : 0)
+    if (isRaw && replies.length < length) throw insiError('OUTCOME_UNKNOWN', UNKNOWN.error)
     const all = Array.from({ length }, (_, at) => (at < replies.length ? (replies[at] ?? null) : UNKNOWN))
     for (const [at, error] of invalid ?? []) all.splice(at, 0, error)
-    return all
+    return { replies: all, raw: isRaw ? raw : null }
   }
   const handler = (route: Route, answerOf: (replies: JsonReply[]) => unknown): Handlers => ({
     [route.name]: async (ctx) => {
       const texts: LongText[] = []
-      await sendLongJson(ctx, answerOf(await run(ctx, route, texts)), texts)
+      const { raw, replies } = await run(ctx, route, texts, wantsRaw(ctx) && route !== REDIS.transaction)
+      if (raw === null) return sendLongJson(ctx, answerOf(replies), texts)
+      const failure = route === REDIS.command ? replies.find(isError) : undefined
+      return sendBytes(ctx, failure === undefined ? 200 : ERRORS[codeOf(failure)].status, raw)
     },
   })
   return {
@@ -78,6 +88,14 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
       return (replies.at(-1) as JsonReply[]).map(resultOf)
     }),
   }
+}
+
+/** Whether the client asks for RESP2 instead of JSON. */
+function wantsRaw({ req: { headers } }: RequestContext): boolean {
+  const format = String(headers['upstash-response-format'] ?? 'json').toLowerCase()
+  if (format === 'json') return false
+  if (format === 'resp2' && headers['upstash-encoding'] !== 'base64') return true
+  throw insiError('INVALID_PARAMETER', 'Upstash-Response-Format must be json, or resp2 without Upstash-Encoding')
 }
 
 const lost = (reason: string): Error =>

@@ -16,7 +16,7 @@ import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { openLongString, runRequest } from '../../../src/redis/http-requests.ts'
+import { openLongString, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
@@ -140,6 +140,7 @@ export class HttpNode {
       ...deps,
       openLongString,
       onLocationChecked: () => {},
+      isRedisCommand: worksOverHttp,
       runRedis: (request) => runRequest(this.connectionDeps, request),
       liveCommandsOf: (caller, request) => liveCommandsOf(this.connectionDeps, caller, request),
       nodeId: 'node0',
