@@ -91,3 +91,10 @@ export interface RedisRequest {
   /** Called for each part of the replies. If it throws, no further commands run. */
   readonly receive: (bytes: Uint8Array) => void
 }
+
+/** Subscribes for one HTTP request, like a Redis client. */
+export interface RedisSubscription extends Pick<RedisRequest, 'address' | 'signal' | 'token'> {
+  readonly command: readonly Uint8Array[]
+  /** Sends messages of an event stream. Further ones wait for `onSent`. */
+  readonly send: (bytes: Uint8Array, onSent: () => void) => void
+}

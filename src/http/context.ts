@@ -3,7 +3,7 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
-import type { LiveRequest, RedisRequest } from '../contract/redis-routes.ts'
+import type { LiveRequest, RedisRequest, RedisSubscription } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
@@ -30,6 +30,7 @@ export interface HttpDeps extends Pick<
   readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
+  readonly subscribeRedis: (request: RedisSubscription) => Promise<void>
   /** Whether runRedis() can run the command with this name, which is in upper case. */
   readonly isRedisCommand: (name: string) => boolean
 }

@@ -9,7 +9,7 @@ import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import type { Endpoint, Handlers, HttpDeps, Middleware, RequestState } from './context.ts'
-import { PATH_COMMAND_METHODS, commandNameIn } from './path-commands.ts'
+import { PATH_COMMAND_METHODS, commandNameIn, isSubscription } from './path-commands.ts'
 import { pathOf } from './query.ts'
 
 /** Values and cache entries skip the router, because comparing a path with one route after another takes a tenth of the time for a get. */
@@ -43,13 +43,14 @@ export function findEndpoint(routes: readonly Route[], handlers: Handlers, deps:
     if (HOT_ROUTES.has(route)) hot.set(route.path, endpoint)
     if (route === REDIS.command) pathCommand = { ...endpoint, isPathCommand: true }
   }
+  const isPathCommand = (name: string): boolean => isSubscription(name) || deps.isRedisCommand(name)
   const routed = (url: string, path: string, method: string): Endpoint => {
     const { path: layers, pathAndMethod } = router.match(path, method)
     // With the console, the private listener also has the public routes. Its own come later.
     const endpoint = endpoints.get(pathAndMethod.at(-1))
     if (endpoint !== undefined) return endpoint
     if (layers.length === 0) {
-      if (pathCommand === undefined || !deps.isRedisCommand(commandNameIn(url))) throw insiError('ROUTE_NOT_FOUND')
+      if (pathCommand === undefined || !isPathCommand(commandNameIn(url))) throw insiError('ROUTE_NOT_FOUND')
       if (PATH_COMMAND_METHODS.includes(method)) return pathCommand
       throw insiError('METHOD_NOT_ALLOWED', undefined, { allow: PATH_COMMAND_METHODS.join(', ') })
     }

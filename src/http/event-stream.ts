@@ -12,7 +12,7 @@ import type { RequestContext } from './context.ts'
 import { SINCE_HEADER, isEventSource, isSocketRequest } from './event-handshake.ts'
 
 /** Interval of the messages that keep an event stream alive through proxies. */
-const STREAM_HEARTBEAT_MS = 15_000
+export const STREAM_HEARTBEAT_MS = 15_000
 
 const OK = 200
 

@@ -20,8 +20,15 @@ export function commandIn({ url = '' }: IncomingMessage, body: Buffer): Buffer[]
     .filter((one) => one !== '')
     .map((one) => one.replaceAll('+', ' ').split(/=(.*)/s, 2).map(bytesOf))
     .filter(([name]) => String(name) !== TOKEN)
-  return [...pathOf(url).split('/').slice(1).map(bytesOf), ...(body.length === 0 ? [] : [body]), ...options.flat()]
+  return [...partsOf(url), ...(body.length === 0 ? [] : [body]), ...options.flat()]
 }
+
+export const isSubscription = (name: string): boolean => name === 'SUBSCRIBE' || name === 'PSUBSCRIBE'
+
+/** Only the path counts, because Upstash's library sends an empty list as the body. */
+export const subscriptionIn = ({ url = '' }: IncomingMessage): Buffer[] => partsOf(url)
+
+const partsOf = (url: string): Buffer[] => pathOf(url).split('/').slice(1).map(bytesOf)
 
 /** The API key in the query. */
 export function queryToken({ url = '' }: IncomingMessage): string | undefined {

@@ -25,6 +25,7 @@ import { Metrics } from '../metrics/metrics.ts'
 import { Founder, adoptRestored, freeSpace, openData, restoredNode } from '../recovery/recovery.ts'
 import { openLongString, runRequest, worksOverHttp } from '../redis/http-requests.ts'
 import { liveCommandsOf } from '../redis/live/sources.ts'
+import { runSubscription } from '../redis/http-subscriptions.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
 import { RedisServer } from '../redis/server.ts'
 import { FormatHold } from '../replication/membership/format-hold.ts'
@@ -209,6 +210,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     openLongString,
     onLocationChecked: (problem) => founding.report(problem),
     isRedisCommand: worksOverHttp,
+    subscribeRedis: (request) => runSubscription(redisDeps, request),
     runRedis: (request) => runRequest(redisDeps, request),
     liveCommandsOf: (caller, request) => liveCommandsOf(redisDeps, caller, request),
     log: log.child({ part: 'http' }),

@@ -12,11 +12,12 @@ import { sendLongJson } from '../long-answers.ts'
 import type { LongText } from '../long-answers.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
-import { commandIn } from '../path-commands.ts'
+import { commandIn, commandNameIn, isSubscription, subscriptionIn } from '../path-commands.ts'
 import { commandsIn, isFromUpstash, repliesIn } from '../redis-json.ts'
 import type { JsonReply, ReplyError } from '../redis-json.ts'
 import { isObject } from '../request-fields.ts'
 import { abortSignalOf, writerOf } from '../route-handler.ts'
+import { serveSubscription } from './redis-subscriptions.ts'
 
 /** Except for long strings, the bytes of replies are also kept as objects, and as JSON. */
 const MEMORY_PER_CONVERTED_BYTE = 5
@@ -24,7 +25,15 @@ const MEMORY_PER_CONVERTED_BYTE = 5
 const CONVERTED_BYTES_MAX = redisRepliesBytesMax(0)
 const UNKNOWN: ReplyError = { error: UNKNOWN_OUTCOME_REPLY }
 
-export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, trustedProxies: NetworkList): Handlers {
+export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Handlers {
+  const {
+    config: { limits },
+    runRedis,
+  } = deps
+  const clientOf = (ctx: RequestContext) => ({
+    token: presentedToken(ctx) ?? '',
+    address: clientAddressOf(ctx, trustedProxies),
+  })
   const repliesBytesMax = redisRepliesBytesMax(limits.redisValueSizeBytesMax)
   const parsedBytesMax = routeBodyBytesMax(REDIS.command, limits.valueSizeBytesMax)
   /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. `raw` is what Redis would send. */
@@ -52,8 +61,7 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
       if (sizeBytes > repliesBytesMax) throw lost(`larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
-    const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }
-    await runRedis({ ...client, commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
@@ -68,6 +76,8 @@ export function redisHandlers({ config: { limits }, runRedis }: HttpDeps, truste
   }
   const handler = (route: Route, answerOf: (replies: JsonReply[]) => unknown): Handlers => ({
     [route.name]: async (ctx) => {
+      if (ctx.state.endpoint?.isPathCommand === true && isSubscription(commandNameIn(ctx.req.url ?? '')))
+        return serveSubscription(ctx, deps, { ...clientOf(ctx), command: subscriptionIn(ctx.req) })
       const texts: LongText[] = []
       const { raw, replies } = await run(ctx, route, texts, wantsRaw(ctx) && route !== REDIS.transaction)
       if (raw === null) return sendLongJson(ctx, answerOf(replies), texts)

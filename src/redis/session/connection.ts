@@ -150,6 +150,7 @@ export class RedisConnection {
       reader: deps.reader,
       held: this.memory.subscriptions,
       pace: this.pace,
+      isOverHttp: () => this.memory.isForRequest,
       send: (write) => this.sendMessage(write),
       onEnd: () => this.finish(),
       onLimit: (limit) => this.noteLimit(limit),

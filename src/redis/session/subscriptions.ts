@@ -43,6 +43,8 @@ export interface SubscriptionsOptions {
   /** Counts the memory of the channels and patterns. */
   readonly held: HeldBytes
   readonly pace: Pace
+  /** Whether it needs a seat among the streams over HTTP. */
+  readonly isOverHttp: () => boolean
   readonly send: (write: (out: ReplyWriter) => void) => void
   /** The connection is about to be closed because of this limit. */
   readonly onLimit: (limit: 'patternEffort') => void
@@ -145,7 +147,7 @@ export class Subscriptions {
       topics: [],
       since: null,
       takesBinary: true,
-      isRedis: true,
+      isRedis: !this.#options.isOverHttp(),
     })
     if (this.#isClosed) {
       admission.cancel()

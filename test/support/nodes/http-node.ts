@@ -18,6 +18,7 @@ import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { openLongString, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
+import { runSubscription } from '../../../src/redis/http-subscriptions.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
 import type { RedisService } from '../../../src/redis/redis-service.ts'
 import type { ClusterAdmin } from '../../../src/services/cluster/cluster.ts'
@@ -141,6 +142,7 @@ export class HttpNode {
       openLongString,
       onLocationChecked: () => {},
       isRedisCommand: worksOverHttp,
+      subscribeRedis: (request) => runSubscription(this.connectionDeps, request),
       runRedis: (request) => runRequest(this.connectionDeps, request),
       liveCommandsOf: (caller, request) => liveCommandsOf(this.connectionDeps, caller, request),
       nodeId: 'node0',
