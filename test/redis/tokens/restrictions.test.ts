@@ -5,6 +5,7 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { run } from '../../unit/cli/run.ts'
 
 let node: RedisNode
 let key: string
@@ -79,6 +80,17 @@ test('over HTTP, an exact key is no prefix, and the spaces have different standa
   expect((await insi.withKey(token).keys.own()).allow).toMatchObject([{ keys: ['p:1'], keyPrefixes: [], db: 0 }])
 })
 
+test('a page can follow only the named keys in its database', async () => {
+  const page = insi.withKey(await insi.keys.createToken({ permissions: ['read'], keys: ['p:1'], db: 2 }))
+  const firstOf = async (name: string, db: number): Promise<unknown> => {
+    for await (const result of page.live(['GET', name], { db })) return result
+    return undefined
+  }
+  expect(await firstOf('p:1', 2)).toBe('2')
+  await expect(firstOf('p:10', 2)).rejects.toThrow('can only use')
+  await expect(firstOf('p:1', 0)).rejects.toThrow('can only use')
+})
+
 test('a token for one database lists, counts and flushes no other', async () => {
   const token = await insi.keys.createToken({ permissions, db: 0 })
   const { text } = await node.http.call('public', '/db/api/v1/databases', { token })
@@ -141,6 +153,27 @@ test('a token for chat:* hears those channels, with their plain topic and exact 
   const heard = subscription[Symbol.asyncIterator]()
   for (const text of texts) expect((await heard.next()).value).toMatchObject({ plainTopic: 'chat:ü:1', text })
   subscription.close()
+})
+
+test('insic accepts a pattern with colons, and warns of a key with prefixes that has no topics', async () => {
+  const add = (...flags: string[]) =>
+    run(
+      [
+        '--public',
+        `http://127.0.0.1:${node.http.port('public')}`,
+        'key',
+        'add',
+        'page',
+        '--allow',
+        'subscribe',
+        '--prefixes',
+        'a',
+        ...flags,
+      ],
+      { INSI_API_KEY: key },
+    )
+  expect(await add('--topics', 'chat:*')).toMatchObject({ stdout: expect.stringContaining('API Key'), stderr: '' })
+  expect((await add()).stderr).toContain('every topic')
 })
 
 test('a token with key prefixes that may subscribe to every topic causes one warning', async () => {
