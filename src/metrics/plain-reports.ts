@@ -87,7 +87,10 @@ function countsOf(isTimed: boolean) {
 
 export class RouteReports {
   readonly #routes = new Map(
-    ROUTES.map((route) => [route.name, countsOf(route.listener !== 'ops' && !UNTIMED_ROUTES.includes(route))]),
+    ROUTES.filter(({ countedAs }) => countedAs === undefined).map((route) => [
+      route.name,
+      countsOf(route.listener !== 'ops' && !UNTIMED_ROUTES.includes(route)),
+    ]),
   ).set('none', countsOf(true))
 
   onRequest(route: string, status: number, durationMs: number): void {
