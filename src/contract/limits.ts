@@ -219,10 +219,10 @@ export const SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 /** Of one stream over HTTP. Each change is compared with all prefixes of the watches that it wakes. */
 export const STREAM_FILTERS_MAX = { topic: 1_000, prefix: 256, command: 256 }
 
-/** The replies that a live view can have, its arguments, and its shortest pause between two reads. */
+/** The replies that a live view can have, its arguments, and the shortest time between two reads. */
 export const LIVE_RESULT_BYTES_MAX = 4 * 1024 * 1024
 export const LIVE_ARGUMENTS_MAX = 1_024
-export const LIVE_PAUSE_MS = 50
+export const LIVE_INTERVAL_MS = 50
 
 /** How long a client has to answer a close frame. */
 export const SOCKET_CLOSE_TIMEOUT_MS = 2_000

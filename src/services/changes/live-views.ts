@@ -5,7 +5,7 @@
 import type { CacheGroup } from '../../cache/cache-group.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
-import { LIVE_PAUSE_MS, SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { LIVE_INTERVAL_MS, SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
@@ -24,7 +24,7 @@ import type { Follower, LiveCommand, LiveSource } from './live-pages.ts'
 const CHECK_INTERVAL_MS = 1_000
 /** A node that cannot confirm for this long that it has every write sends its pages away. */
 const UNCONFIRMED_MS_MAX = 3_000
-/** A view pauses for as long as its read took, up to this. */
+/** A view pauses for half as long as it took to read and send, up to this. */
 const PAUSE_MS_MAX = 1_000
 /** These two are for each tenant. */
 const READS_AT_ONCE_MAX = 8
@@ -258,7 +258,6 @@ class TenantViews {
       const startMs = clock.monotonicMs()
       this.#counts.read += 1
       const result = await source.read(position, this.#spend, ending.signal).catch(() => null)
-      const pauseMs = Math.min(Math.max(LIVE_PAUSE_MS, clock.monotonicMs() - startMs), PAUSE_MS_MAX)
       if (result === null || this.#hasMoved(view)) {
         for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
         continue
@@ -274,7 +273,9 @@ class TenantViews {
         this.#freeMemory()
       }
       view.isDue ||= hasMore
-      view.pausedUntilMs = clock.monotonicMs() + (hasMore ? 0 : pauseMs)
+      const nowMs = clock.monotonicMs()
+      const pauseMs = Math.min((nowMs - startMs) / 2, PAUSE_MS_MAX)
+      view.pausedUntilMs = Math.max(nowMs + pauseMs, hasMore ? 0 : startMs + LIVE_INTERVAL_MS)
     }
   }
 

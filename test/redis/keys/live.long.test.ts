@@ -18,7 +18,7 @@ let token: string
 let insi: InsiClient
 let ending: AbortController
 beforeAll(async () => {
-  node = await HttpNode.start()
+  node = await HttpNode.start({ config: 'cache: { eviction: evict }' })
   node.services.purgeDriver.start()
   url = `http://127.0.0.1:${node.port('public')}`
 })
@@ -34,6 +34,7 @@ afterEach(async () => {
   await until(() => expect([node.services.liveViews.counts.followed, node.services.events.hub.count]).toEqual([0, 0]))
 })
 
+const privateUrl = (): string => `http://127.0.0.1:${node.port('private')}`
 const until = (check: () => unknown) => eventually('it holds', () => (check(), true), { pollMs: 5 })
 
 function follow<Result>(command: RedisCommand, options: LiveOptions = {}, client = insi) {
@@ -113,6 +114,15 @@ describe.each([0, 1, 2])('in database %d', (db) => {
     ['the key expires', ['PEXPIRE', 'h', 30], {}],
     ['a field expires', ['HPEXPIRE', 'h', 30, 'FIELDS', 1, 'a'], { b: '2' }],
     ['a flush', ['FLUSHDB'], {}],
+    [
+      'a large command',
+      [
+        'EVAL',
+        "redis.call('HDEL', 'h', 'a') for i = 1, 5000 do redis.call('SET', i, i) end redis.call('HSET', 'h', 'c', 3)",
+        0,
+      ],
+      { b: '2', c: '3' },
+    ],
     ['a script', ['EVAL', "redis.call('RENAME', 'h', 'other')", 0], {}],
   ])('the result is current after %s', async (_name, change, result) => {
     await insi.redis(['HSET', 'h', 'a', 1, 'b', 2], { db })
@@ -121,6 +131,30 @@ describe.each([0, 1, 2])('in database %d', (db) => {
     await insi.redis(change, { db })
     expect(await next()).toEqual(result)
   })
+})
+
+test('the result is current after an eviction', async () => {
+  const body = { api_key: token, limits: { bytes_in_memory: 100 } }
+  await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  await insi.redis(['SET', 'a', 'x'.repeat(60)], { db: 1 })
+  const next = follow(['STRLEN', 'a'], { db: 1 })
+  expect(await next()).toBe(60)
+  await insi.redis(['SET', 'b', 'x'.repeat(60)], { db: 1 })
+  expect(await next()).toBe(0)
+})
+
+test('the result is current after a restore', async () => {
+  const headers = { authorization: ROOT_KEY }
+  const client = insi.withKey(await node.createKey('restored'))
+  await client.redis(['SET', 'a', 'before'])
+  const body = await (await fetch(`${privateUrl()}/db/api/v1/cluster/backup`, { headers })).arrayBuffer()
+  await client.redis(['SET', 'a', 'after'])
+  const next = follow(['GET', 'a'], {}, client)
+  expect(await next()).toBe('after')
+  await fetch(`${privateUrl()}/db/api/v1/admin/entity/restore?entity=restored`, { method: 'PUT', headers, body })
+  expect(await next()).toBe('before')
+  await client.redis(['SET', 'a', 'again'])
+  expect(await next()).toBe('again')
 })
 
 test('a view notices a snapshot, and a TTL counts down', async () => {
@@ -199,6 +233,23 @@ test('pages with their own tokens share the reads, but only of what each may rea
   expect(limited.frames()).toMatchObject([refusal, refusal, { view: 2, result: 0 }])
   const other = await page(query, await node.createKey())
   await until(() => expect(other.results()).toEqual([[null, null]]))
+})
+
+test('a token for one key in one database can follow nothing else, although others do', async () => {
+  const client = insi.withKey(await insi.keys.createToken({ permissions: ['read'], keys: ['p:1'], db: 2 }))
+  expect(await follow(['HGETALL', 'p:1'], { db: 2 }, client)()).toEqual({})
+  const others: [RedisCommand, number][] = [
+    [['HGETALL', 'p:10'], 2],
+    [['HGETALL', 'p:1'], 0],
+    [['GET', 'p:1'], 3],
+    [['XREAD', 'STREAMS', 'p:1', 'p:2', 0, 0], 2],
+    [['ZUNION', 2, 'p:1', 'p:2'], 2],
+    [['LCS', 'p:1', 'p:2'], 2],
+  ]
+  for (const [command, db] of others) {
+    await follow(command, { db })()
+    await expect(follow(command, { db }, client)()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+  }
 })
 
 test('a deleted key and an expired token end their pages, and the others continue', async () => {
