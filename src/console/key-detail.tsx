@@ -69,7 +69,7 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
       <h2>{nameText(name)}</h2>
       <Problem error={failure ?? error} />
       {found === undefined ? null : found === 'collection' ? (
-        <CollectionView place={place} name={name} version={version} mayWrite={mayWrite} />
+        <CollectionView place={place} name={name} mayWrite={mayWrite} />
       ) : isEditing ? (
         <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
       ) : found === null ? (

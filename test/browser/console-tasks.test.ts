@@ -215,6 +215,10 @@ test('find, change, add and remove members of each type, and run a command', asy
   for (const [type, added, command, expected] of cases) {
     await page.run(`location.hash = '#page=values&key=${type}'`)
     await shows(page, `Type\n${type}`)
+    if (type === 'zset') {
+      await insi.redis(['ZADD', 'zset', '-inf', 'added elsewhere'])
+      await shows(page, 'added elsewhere')
+    }
     await press(page, 'Next')
     await shows(page, 'Page 2: ')
     const find = async (text: string): Promise<void> => {

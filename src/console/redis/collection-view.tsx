@@ -1,5 +1,5 @@
 // Shows the members of a collection page by page. They can be found, added, changed and removed.
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Value } from '../../client/bytes.ts'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
@@ -13,6 +13,7 @@ import { KINDS, PAGE } from './collection-kinds.ts'
 import type { CollectionKind, Member, MemberPage } from './collection-kinds.ts'
 import { send, textOf } from './commands.ts'
 import { JobLink, MemberValue } from './job-details.tsx'
+import { useLiveReply } from './live-reply.ts'
 
 /** A search stops after this many pages, and the user can continue it. */
 const SEARCHED_PAGES_MAX = 40
@@ -22,19 +23,23 @@ const SMALL = 'small secondary outline'
 interface ViewProps {
   readonly place: Place
   readonly name: string
-  /** Increases when the key changes. */
-  readonly version: number
   readonly mayWrite: boolean
 }
 
+interface Range {
+  readonly from: string | null
+  readonly count: number
+}
+
 export function CollectionView(props: ViewProps) {
-  const { name, place, version } = props
+  const { name, place } = props
   const { error, reload, value } = useLoaded(
     () => Promise.all(['TYPE', 'PTTL'].map((command) => send(place, [command, bytesOfKey(name)]))),
     [name],
   )
-  useEffect(reload, [version])
-  const [type, ttlMs] = (value ?? []) as [CollectionType?, number?]
+  const useFact = (command: string, at: number) =>
+    useLiveReply(place, value && [command, bytesOfKey(name)], reload) ?? value?.[at]
+  const [type, ttlMs] = [useFact('TYPE', 0), useFact('PTTL', 1)] as [CollectionType?, number?]
   if (type === undefined || !Object.hasOwn(KINDS, type)) return <Problem error={error} />
   const remove = async (): Promise<void> => {
     await send(place, ['DEL', bytesOfKey(name)])
@@ -58,34 +63,41 @@ export function CollectionView(props: ViewProps) {
   )
 }
 
-function Members({ kind, mayWrite, name, place, version }: ViewProps & { readonly kind: CollectionKind }) {
+function Members({ kind, mayWrite, name, place }: ViewProps & { readonly kind: CollectionKind }) {
   const key = bytesOfKey(name)
   const [wanted, setWanted] = useState('')
   /** Where the pages after the first begin, up to the one that is shown. */
   const [starts, setStarts] = useState<readonly string[]>([])
-  const read = async (from: string | null, count: number): Promise<MemberPage> =>
-    kind.pageOf((await send(place, kind.read(key, from, count))) as RedisReply[], from, count)
-  const find = async (signal: AbortSignal): Promise<MemberPage> => {
+  const pageOf = (reply: RedisReply, { count, from }: Range): MemberPage => {
+    const { members, next } = kind.pageOf(reply as RedisReply[], from, count)
+    const isWanted = (one: Member): boolean =>
+      textOf([one.name, one.value ?? ''])
+        .toLowerCase()
+        .includes(wanted.toLowerCase())
+    return { members: members.filter(isWanted), next }
+  }
+  const read = async (from: string | null, count: number) => {
+    const command = kind.read(key, from, count)
+    return { from, count, command, reply: await send(place, command) }
+  }
+  /** The first page that has a wanted member. */
+  const find = async (signal: AbortSignal) => {
     let from = starts.at(-1) ?? null
     for (let count = 1; ; count += 1) {
       // Long members may only fit into a reply one at a time.
-      const page = await read(from, PAGE).catch(() => read(from, 1))
-      const members = page.members.filter((one) =>
-        textOf([one.name, one.value ?? ''])
-          .toLowerCase()
-          .includes(wanted.toLowerCase()),
-      )
-      from = page.next
-      if (members.length > 0 || from === null || count === SEARCHED_PAGES_MAX || signal.aborted)
-        return { members, next: from }
+      const found = await read(from, PAGE).catch(() => read(from, 1))
+      const { members, next } = pageOf(found.reply, found)
+      if (members.length > 0 || next === null || count === SEARCHED_PAGES_MAX || signal.aborted) return found
+      from = next
     }
   }
-  const { error, reload, value: page } = useLoaded(find, [wanted, starts])
-  useEffect(reload, [version])
+  const { error, reload, value: found } = useLoaded(find, [wanted, starts])
+  const reply = useLiveReply(place, found?.command, reload)
+  const page = found && pageOf(reply ?? found.reply, found)
   const write = async (command: RedisCommand, refusal = -1): Promise<void> => {
-    const reply = await send(place, command)
+    const outcome = await send(place, command)
     reload()
-    if (reply === refusal)
+    if (outcome === refusal)
       throw new Error(refusal === 0 ? 'It already exists.' : 'Someone has changed it in the meantime.')
   }
   const { members = [], next = null } = page ?? {}
