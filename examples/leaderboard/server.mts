@@ -1,0 +1,56 @@
+// A game with plain ioredis and BullMQ. Its page follows the same keys live. To run it: INSI_API_KEY=... node examples/leaderboard/server.mts
+import { randomInt, randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { setTimeout } from 'node:timers/promises'
+import { Queue, Worker } from 'bullmq'
+import type { Job } from 'bullmq'
+import { connect } from 'insi-client'
+import { Redis } from 'ioredis'
+
+const { INSI_DEFAULT_API_KEY = '', INSI_API_KEY = INSI_DEFAULT_API_KEY } = process.env
+const { INSI_URL = 'http://localhost:8080', REDIS_URL = 'redis://localhost:6379', PORT = '3002' } = process.env
+
+// This part would be the same with Redis.
+const connection = { url: REDIS_URL, password: INSI_API_KEY }
+const redis = new Redis(REDIS_URL, { password: INSI_API_KEY })
+const games = new Queue<string>('games', { connection })
+
+async function play(job: Job<string>): Promise<void> {
+  for (let percent = 10; percent <= 100; percent += 10) {
+    await setTimeout(300)
+    await job.updateProgress(percent)
+  }
+  await redis.zadd('board', 'GT', randomInt(1, 1000), job.data)
+}
+const worker = new Worker('games', play, { connection, concurrency: 20 })
+for (const one of [redis, games, worker] as NodeJS.EventEmitter[])
+  one.on('error', (error) => console.error(String(error)))
+
+async function startGame(name: string): Promise<string> {
+  const jobId = randomUUID()
+  await games.add('play', name.slice(0, 30), { jobId, attempts: 3, removeOnComplete: 100, removeOnFail: 100 })
+  return jobId
+}
+
+// The page gets a token that can only read the board and the jobs.
+const nodes = INSI_URL.split(',')
+const insi = connect(nodes, INSI_API_KEY)
+const createToken = () => insi.keys.createToken({ permissions: ['read'], keyPrefixes: ['board', 'bull:games:'] })
+
+const page = readFileSync(new URL('index.html', import.meta.url), 'utf8').replace('NODES', JSON.stringify(nodes))
+const client = readFileSync(new URL(import.meta.resolve('insi-client')))
+const server = createServer(({ method, url = '' }, response) => {
+  const { pathname, searchParams } = URL.parse(url, 'http://localhost') ?? new URL('http://localhost/unknown')
+  const answer = (text: Promise<string>) =>
+    text.then(
+      (body) => response.end(body),
+      (error) => response.writeHead(503).end(String(error)),
+    )
+  if (pathname === '/') response.setHeader('Content-Type', 'text/html; charset=utf-8').end(page)
+  else if (pathname === '/insi-client.js') response.setHeader('Content-Type', 'text/javascript').end(client)
+  else if (pathname === '/token') void answer(createToken())
+  else if (pathname === '/play' && method === 'POST') void answer(startGame(searchParams.get('name') ?? 'Guest'))
+  else response.writeHead(404).end()
+})
+server.listen(Number(PORT), () => console.log(`Open http://localhost:${PORT} in two tabs`))
