@@ -7,6 +7,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 
+import { LIVE_ROW, measureLive } from './live.ts'
 import { addedPerSecond, processedPerSecond } from './queue.ts'
 import { ROOT, findEtcd, startEtcd, startInsi, startValkey } from './targets.ts'
 import type { Target } from './targets.ts'
@@ -52,13 +53,17 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
   })
   const all = rowsOf(folder, notes)
   const rows = all.filter(([name]) => name.includes(only))
-  if (rows.length === 0) {
-    console.error(`No row contains "${only}". The rows are:\n${all.map(([name]) => `  ${name}`).join('\n')}`)
+  const hasLive = LIVE_ROW.includes(only)
+  if (rows.length === 0 && !hasLive) {
+    console.error(
+      `No row contains "${only}". The rows are:\n${all.map(([name]) => `  ${name}\n`).join('')}  ${LIVE_ROW}`,
+    )
     process.exitCode = 2
     return
   }
   mkdirSync(folder)
-  console.log('| operation | Insi per second | peer | peer per second | Insi ÷ peer |\n|---|---|---|---|---|')
+  if (rows.length > 0)
+    console.log('| operation | Insi per second | peer | peer per second | Insi ÷ peer |\n|---|---|---|---|---|')
   try {
     for (const [peer, own] of Map.groupBy(rows, (row) => row[1])) {
       const targets: Target[] = []
@@ -89,7 +94,15 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
         for (const target of targets) await target.stop()
       }
     }
-    console.log(`\n${notes.join('\n')}`)
+    if (hasLive) {
+      const insi = await startInsi(3)
+      try {
+        await measureLive(await asTenant(insi), runCount * seconds, warmUpSeconds)
+      } finally {
+        await insi.stop()
+      }
+    }
+    if (rows.length > 0) console.log(`\n${notes.join('\n')}`)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
