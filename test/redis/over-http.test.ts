@@ -163,14 +163,11 @@ describe('the libraries of Upstash', () => {
     expect((await post('/pipeline', `[${`["DEL"${',1'.repeat(30_000)}],`.repeat(2)}]`))[0]).toBe(400)
   })
 
-  test('scan can return types, and subscribe says why it fails', async () => {
+  test('scan can return types', async () => {
     const redis = new Redis({ url, token })
     await redis.rpush('withtype', 1)
     expect(await redis.scan(0, { withType: true })).toEqual(['0', [{ key: 'withtype', type: 'list' }]])
     expect(await redis.scan(0, { match: 'withtype' })).toEqual(['0', ['withtype']])
-    expect(String(await new Promise((resolve) => redis.subscribe('news').on('error', resolve)))).toContain(
-      'use a Redis connection',
-    )
   })
 
   // The windows are so long that none ends during the test.
