@@ -5,7 +5,7 @@ import { escapeBytes } from '../../base/escaped-bytes.ts'
 import type { LiveResult, Spend } from '../../services/changes/live-pages.ts'
 
 /** What a list means. The protocol only says that for maps. */
-export type ListShape = 'plain' | 'scores' | 'scored' | 'ranked' | 'entries' | 'entry' | 'fields'
+export type ListShape = 'plain' | 'scores' | 'scored' | 'ranked' | 'entries' | 'entry' | 'id' | 'fields'
 
 const NAMES: Partial<Record<ListShape, readonly string[]>> = {
   scored: ['member', 'score'],
@@ -24,6 +24,7 @@ export class ReplyJson {
   readonly #spend: Spend
   readonly #isRaw: boolean
   #at = 0
+  #text = ''
   #unspentBytes = 0
 
   /** With `isRaw`, lists stay lists. */
@@ -47,39 +48,50 @@ export class ReplyJson {
     return [this.#bytes.toString('latin1', start, start + 1), this.#bytes.toString('utf8', start + 1, end)]
   }
 
-  /** Takes the next reply. */
-  async next(shape: ListShape = 'plain'): Promise<string> {
+  /** Takes the next reply. Its text leaves the heap after each step, because one long string would take long to build. */
+  async next(shape: ListShape = 'plain'): Promise<Buffer> {
+    const parts: Buffer[] = []
     const steps = this.#value(shape)
     for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done === true) return step.value
+      parts.push(Buffer.from(this.#text))
+      this.#text = ''
+      if (step.done === true) return Buffer.concat(parts)
       await this.#spend(step.value)
     }
   }
 
-  *#value(shape: ListShape, isName = false): Generator<number, string> {
+  *#value(shape: ListShape, isName = false): Generator<number, void> {
     if ((this.#unspentBytes += ITEM_BYTES) >= EFFORT_PER_STEP * EFFORT_BYTES) {
       yield this.#unspentBytes / EFFORT_BYTES
       this.#unspentBytes = 0
     }
     const [sign, line] = this.head()
-    const count = Number(line)
+    if (!'*~%'.includes(sign) || line === '-1') {
+      const json = this.#scalar(sign, line, isName)
+      if (shape === 'id') this.ids.push(json.slice(1, -1))
+      this.#text += json
+      return
+    }
+    const isMap = sign === '%' || (shape === 'fields' && !this.#isRaw)
+    const names = this.#isRaw ? undefined : NAMES[shape]
+    this.#text += isMap || names ? '{' : '['
+    const count = Number(line) * (sign === '%' ? 2 : 1)
+    for (let at = 0; at < count; at += 1) {
+      if (at > 0) this.#text += isMap && at % 2 === 1 ? ':' : ','
+      if (names) this.#text += `"${names[at]}":`
+      yield* this.#value(shape === 'entry' && at === 0 ? 'id' : (ITEMS[shape] ?? 'plain'), isMap && at % 2 === 0)
+    }
+    this.#text += isMap || names ? '}' : ']'
+  }
+
+  #scalar(sign: string, line: string, isName: boolean): string {
+    const number = Number(line)
     if (sign === '+' || sign === '-') return JSON.stringify(line)
     // JavaScript would round a larger one.
-    if (sign === ':') return Number.isSafeInteger(count) ? line : `"${line}"`
+    if (sign === ':') return Number.isSafeInteger(number) ? line : `"${line}"`
     // JSON has no word for infinity, but parsers turn this into it.
-    if (sign === ',') return line.endsWith('inf') ? line.replace('inf', '1e999') : String(count)
-    if (sign === '_' || count < 0) return 'null'
-    if (sign === '$') return this.#string(count, isName)
-    const items: string[] = []
-    if (sign === '%' || (shape === 'fields' && !this.#isRaw)) {
-      while (items.length < (sign === '%' ? count : count / 2))
-        items.push(`${yield* this.#value('plain', true)}:${yield* this.#value('plain')}`)
-      return `{${items.join(',')}}`
-    }
-    while (items.length < count) items.push(yield* this.#value(ITEMS[shape] ?? 'plain'))
-    if (shape === 'entry') this.ids.push(items[0]?.slice(1, -1) ?? '')
-    const names = this.#isRaw ? undefined : NAMES[shape]
-    return names ? `{${names.map((name, at) => `"${name}":${items[at]}`).join(',')}}` : `[${items.join(',')}]`
+    if (sign === ',') return line.endsWith('inf') ? line.replace('inf', '1e999') : String(number)
+    return sign === '_' || number < 0 ? 'null' : this.#string(number, isName)
   }
 
   #string(length: number, isName: boolean): string {
@@ -94,16 +106,16 @@ export class ReplyJson {
 export const jsonOfBytes = (bytes: Buffer): string =>
   isUtf8(bytes) ? JSON.stringify(bytes.toString()) : `{"base64":"${bytes.toString('base64')}"}`
 
-export const resultOf = (json: string, progress?: LiveResult['progress']): LiveResult =>
-  frameEndOf(`"result":${json}}`, progress)
+export const resultOf = (json: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult =>
+  frameEndOf(['"result":', ...json, '}'], progress)
 
 export const failureOf = (error: string): LiveResult =>
-  frameEndOf(JSON.stringify({ error, error_type: errorTypeOf(error) }).slice(1))
+  frameEndOf([JSON.stringify({ error, error_type: errorTypeOf(error) }).slice(1)])
 
 export const errorTypeOf = (error: string) => (error.startsWith('NOPERM') ? 'PERMISSION_DENIED' : 'COMMAND_FAILED')
 
-function frameEndOf(text: string, progress?: LiveResult['progress']): LiveResult {
-  const json = Buffer.from(text)
+function frameEndOf(parts: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult {
+  const json = Buffer.concat(parts.map((one) => (typeof one === 'string' ? Buffer.from(one) : one)))
   const digest = createHash('sha256').update(json).digest('base64') + (progress?.position ?? '')
   return { json, digest, ...(progress && { progress }) }
 }

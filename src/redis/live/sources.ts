@@ -119,7 +119,7 @@ class SharedReads {
       const bytes = await this.#run([args], this.isRaw ? 2 : 3, signal)
       if (bytes === null) return this.#tooLarge()
       const reply = new ReplyJson(bytes, spend, this.isRaw)
-      return reply.error === null ? resultOf(await reply.next(shapeOf(command))) : lasting(reply.error)
+      return reply.error === null ? resultOf([await reply.next(shapeOf(command))]) : lasting(reply.error)
     }
   }
 
@@ -144,13 +144,13 @@ class SharedReads {
       }
       const { error } = reply
       if (error !== null && !error.startsWith('ERR no such key')) return lasting(error)
-      const facts = await reply.next()
+      const facts = String(await reply.next())
       if (reply.error !== null) return lasting(reply.error)
       const hasEntries = reply.head()[0] === '%'
       const entries = hasEntries ? await reply.next().then(() => reply.next('entries')) : '[]'
       const step = stepFrom(position, error === null ? (JSON.parse(facts) as StreamFacts) : null, reply.ids, countMax)
       if (bytes.length < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
-      const json = `{"key":${jsonOfBytes(key)},"entries":${entries},"gap":${step.hasGap}}`
+      const json = [`{"key":${jsonOfBytes(key)},"entries":`, entries, `,"gap":${step.hasGap}}`]
       return resultOf(json, { ...step, isEmpty: !hasEntries && !step.hasGap })
     }
     return read

@@ -29,6 +29,8 @@ const PAUSE_MS_MAX = 1_000
 /** These two are for each tenant. */
 const READS_AT_ONCE_MAX = 8
 const EFFORT_PER_TURN = 100
+/** A tenant's views whose last read was this slow or large take turns with each other. */
+const [EXPENSIVE_MS, EXPENSIVE_BYTES] = [250, 256 * 1024]
 /** The views of all nodes together use at most this share of a tenant's rate limit, so that pages cannot stop its backend. */
 const RATE_SHARE = 1 / 2
 
@@ -128,6 +130,7 @@ interface View {
   version: number
   isDue: boolean
   isBusy: boolean
+  isExpensive: boolean
   pausedUntilMs: number
 }
 
@@ -141,6 +144,7 @@ class TenantViews {
   readonly #views = new Map<string, View>()
   readonly #byPlace = new Map<string, Set<View>>()
   readonly #turns = new Turns({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
+  readonly #expensiveTurns = new Turns({ runningMax: 1, waitingMax: Infinity })
   readonly #unsent: UnsentFrames
   readonly #stopListening: () => void
   #effort = 0
@@ -212,7 +216,16 @@ class TenantViews {
     const known = this.#views.get(source.id)
     if (known !== undefined) return known
     const [followers, ending] = [new Set<Follower>(), new AbortController()]
-    const view = { source, followers, ending, version: 1, isDue: false, isBusy: false, pausedUntilMs: -Infinity }
+    const view = {
+      source,
+      followers,
+      ending,
+      version: 1,
+      isDue: false,
+      isBusy: false,
+      isExpensive: false,
+      pausedUntilMs: -Infinity,
+    }
     this.#views.set(source.id, view)
     for (const place of placesOf(source)) this.#byPlace.set(place, (this.#byPlace.get(place) ?? new Set()).add(view))
     return view
@@ -240,7 +253,7 @@ class TenantViews {
       const pauseMs = view.pausedUntilMs - clock.monotonicMs()
       // Also without a pause, so that nothing is read while the state is being changed.
       await (pauseMs > 0 ? delay(clock, pauseMs) : undefined)
-      await this.#turns.run(this.#entityId, () => this.#serve(view))
+      await (view.isExpensive ? this.#expensiveTurns : this.#turns).run(this.#entityId, () => this.#serve(view))
     }
     view.isBusy = false
   }
@@ -262,6 +275,7 @@ class TenantViews {
         for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
         continue
       }
+      view.isExpensive = clock.monotonicMs() - startMs > EXPENSIVE_MS || result.json.length > EXPENSIVE_BYTES
       const hasMore = result.progress?.hasMore === true
       const frames = new Map<string, EventFrame>()
       for (const follower of group) {
