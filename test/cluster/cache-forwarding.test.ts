@@ -1,6 +1,7 @@
 // A node without a copy of the cache answers reads as the others do, because the primary reads for it.
 import path from 'node:path'
 import { Redis } from 'ioredis'
+import { connect } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { ROOT } from '../support/programs.ts'
@@ -32,6 +33,18 @@ beforeAll(async () => {
   })
 })
 afterAll(() => cluster.destroy())
+
+test('its live views of the cache follow the changes, although it does not hear of them', async () => {
+  const [insi, writer] = [connect(cluster.publicUrl(BARE), token), connect(cluster.publicUrl(FIRST), token)]
+  const results = insi.live(['HGETALL', 'live'], { db: 1 })
+  expect((await results.next()).value).toEqual({})
+  await writer.redis(['HSET', 'live', 'a', 1], { db: 1 })
+  expect((await results.next()).value).toEqual({ a: '1' })
+  await writer.redis(['DEL', 'live'], { db: 1 })
+  expect((await results.next()).value).toEqual({})
+  await results.return()
+  for (const one of [insi, writer]) one.close()
+})
 
 test('the node has no copy', async () => {
   expect((await ask(BARE, 'cache/get?key=a:1&consistency=local'))[0]).toBe(404)

@@ -30,10 +30,12 @@ export function useLiveReply(
       const options = { db: numberOf(place), raw: true, signal: closing.signal, waitForReady: true, onConnection }
       for await (const reply of insi.live<RedisReply>(command, options)) setLive({ id, reply })
     }
-    follow().catch(() => {
+    const onEnd = (): void => {
+      if (closing.signal.aborted) return
       setLive(undefined)
       reload()
-    })
+    }
+    follow().then(onEnd, onEnd)
     return () => closing.abort()
   }, [id, isVisible])
   return live?.id === id ? live?.reply : undefined

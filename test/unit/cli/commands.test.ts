@@ -63,6 +63,7 @@ test('every command that needs a client has an example here', () => {
     'blob watch',
     'blob delete-range',
     'redis',
+    'live',
     'blob download',
     'entity restore',
     'lock',
