@@ -1,7 +1,7 @@
 // Blobs: files of any size. They are sent and received as streams.
 import { BLOBS, BLOB_WATCH_FRAME } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
-import { SIGNED_TOKEN } from '../contract/key-shapes.ts'
+import { LINK_TOKEN_TYPE, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { ClientError } from './errors.ts'
@@ -100,11 +100,8 @@ export class Blobs extends Resource {
     if (!SIGNED_TOKEN.test(token)) {
       const ttlMs = expiresIn && expiresIn * 1000
       const rights = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [key] } as const
-      return http.linkTo(
-        BLOBS.get,
-        { key, ...asked },
-        await tokenOf(http, { ...rights, ttlMs }, expiresIn === undefined),
-      )
+      const kind = { isStable: expiresIn === undefined, typ: LINK_TOKEN_TYPE }
+      return http.linkTo(BLOBS.get, { key, ...asked }, await tokenOf(http, { ...rights, ttlMs }, kind))
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
     const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()

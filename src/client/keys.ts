@@ -118,8 +118,8 @@ export class Keys extends Resource {
 }
 
 /** Returns a JSON Web Token (RFC 7519). */
-async function signToken(apiKey: string, claims: object): Promise<string> {
-  const header = { alg: 'HS256', kid: apiKey.slice(0, KEY_ID_CHARS) }
+async function signToken(apiKey: string, claims: object, typ: string | undefined): Promise<string> {
+  const header = { alg: 'HS256', kid: apiKey.slice(0, KEY_ID_CHARS), typ }
   const text = [header, claims].map((part) => base64UrlOf(JSON.stringify(part))).join('.')
   return `${text}.${base64UrlOf(await macOf(utf8Of(apiKey), text))}`
 }
@@ -153,7 +153,7 @@ function base64UrlOf(value: string | Uint8Array): string {
 export async function tokenOf(
   http: HttpClient,
   options: Omit<Fields, 'requestsPerSecond'> & TokenLimits,
-  isStable = false,
+  { isStable = false, typ }: { readonly isStable?: boolean; readonly typ?: string } = {},
 ): Promise<string> {
   requireKnown(options, [...TOKEN_RULE_NAMES, 'allow', 'ttlMs'])
   const { ttlMs, ...restrictions } = options
@@ -186,7 +186,7 @@ export async function tokenOf(
   const rules = allow ?? (ONLY_IN_RULES.some((name) => name in rule) ? [rule] : null)
   // A token has the beginning of its key, and lets anyone test guesses of the rest. Only a generated key can afford that.
   const signer = GENERATED_KEY.test(apiKey) ? apiKey : await signingKeyOf(http)
-  return signToken(signer, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp })
+  return signToken(signer, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp }, typ)
 }
 
 function signingKeyOf(http: HttpClient): Promise<string> {

@@ -206,8 +206,8 @@ export class Authenticator {
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
-    const { content, expiresAtMs, grants, original } = found
-    const id = tokenDigest(original).toString('base64', 0, TOKEN_ID_BYTES)
+    const { content, expiresAtMs, grants, identity } = found
+    const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
     return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs }))
   }
 

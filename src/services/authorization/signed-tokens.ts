@@ -1,7 +1,7 @@
 // Tokens that an application signs for its clients, such as browsers, without asking the server: JSON Web Tokens (RFC 7519), signed with
 // HS256 and an API key as the secret.
 //
-//   header  alg: HS256, kid: ID of the API key
+//   header  alg: HS256, kid: ID of the API key, and perhaps typ: LINK_TOKEN_TYPE
 //   claims  exp (at most SIGNED_TOKEN_LIFETIME_MS_MAX ahead), the fields of a rule or a list of rules in `allow`, and others, such as
 //           those of an identity provider, which have no effect
 //
@@ -24,6 +24,7 @@ import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import { plainName, restrictionNamed } from '../../contract/restriction-names.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 import { RULE } from '../../contract/key-routes.ts'
+import { LINK_TOKEN_TYPE } from '../../contract/key-shapes.ts'
 import { arePatternsSmall, areRulesSmall, isUploadType } from './grants.ts'
 import { parseKeyId } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
@@ -54,8 +55,8 @@ const PATTERNS_LIMIT = `${GRANT_PATTERNS_MAX} elements and ${GRANT_PATTERNS_BYTE
 export interface SignedToken {
   /** The key that signed the token. */
   readonly content: TokenContent
-  /** For a link, the token that it was made from. */
-  readonly original: string
+  /** The same for all spellings of a token, and another one for all links from it. So a page cannot pose as many clients. */
+  readonly identity: string
   readonly grants: readonly Grant[]
   readonly expiresAtMs: number
 }
@@ -80,12 +81,15 @@ export async function verifySignedToken(
   const { compactVerify, decodeProtectedHeader } = await import('jose')
   let content: TokenContent | undefined
   let claims: unknown
+  let isLink = false
   let original = token
   const signed = token.slice(0, token.lastIndexOf('.'))
   const signature = Buffer.from(token.slice(signed.length + 1), 'base64url')
   const file = signature.subarray(SIGNATURE_BYTES)
   try {
-    content = parseKeyId(decodeProtectedHeader(token).kid ?? '')
+    const { kid = '', typ } = decodeProtectedHeader(token)
+    content = parseKeyId(kid)
+    isLink = typ === LINK_TOKEN_TYPE
     if (content === undefined) return undefined
     for (const secret of secretsOf(content)) {
       if (file.length > 0) {
@@ -106,11 +110,15 @@ export async function verifySignedToken(
   }
   if (typeof claims !== 'object' || claims === null) return undefined
   const { expiresAtMs, grant } = readClaims(claims as Readonly<Record<string, unknown>>, nowMs)
-  return { content, original, expiresAtMs, grants: file.length > 0 ? [grant, linkGrant(file.toString())] : [grant] }
+  const grants = [grant]
+  if (isLink) grants.push(linkGrant(grant.rules[0]?.keyPrefixes ?? []))
+  if (file.length > 0) grants.push(linkGrant([file.toString()]))
+  const identity = file.length > 0 ? `link ${signed}` : `${signed}.${signature.toString('base64url')}`
+  return { content, identity, expiresAtMs, grants }
 }
 
-function linkGrant(key: string): Grant {
-  const rule = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [], keys: [key], topics: null } as const
+function linkGrant(keys: readonly string[]): Grant {
+  const rule = { permissions: ['read'], spaces: ['blob'], keyPrefixes: [], keys, topics: null } as const
   return { rules: [{ ...rule, ...ANY_UPLOAD }], requestsPerSecond: null }
 }
 

@@ -5,6 +5,7 @@ import type { ApiKey } from '../../../src/client/options.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
+import { linkTokenOf } from '../../../src/client/keys.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -105,8 +106,23 @@ describe('a link to a file', () => {
     const link = await client.blobs.url('a b/ü.txt', { expiresIn: 60 })
     expect(await (await fetch(link)).text()).toBe('content')
     const other = new URL(link)
-    other.searchParams.set('key', 'other')
-    expect((await fetch(other)).status).toBe(403)
+    for (const name of ['other', 'a b/ü.txt.old']) {
+      other.searchParams.set('key', name)
+      expect([name, (await fetch(other)).status]).toEqual([name, 403])
+    }
+    const token = other.searchParams.get('token') ?? ''
+    await expect(client.withKey(token).blobs.keys('a b/ü.txt')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+    const derived = await linkTokenOf(token, 'a b/ü.txt.old')
+    await expect(client.withKey(derived).blobs.get('a b/ü.txt.old')).rejects.toMatchObject({
+      code: 'PERMISSION_DENIED',
+    })
+    // Earlier releases would reject `keys`.
+    expect(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())).toEqual({
+      permissions: ['read'],
+      spaces: ['blob'],
+      key_prefixes: ['a b/ü.txt'],
+      exp: expect.any(Number),
+    })
     await expect(client.blobs.url('a', { expiresIn: 100_000 })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     client.close()
   })

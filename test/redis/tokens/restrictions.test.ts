@@ -130,6 +130,24 @@ test('notifications and invalidations are only about the keys of the token', asy
   expect(JSON.stringify(await first(reader.pushes))).toContain('"invalidate",["end"]')
 })
 
+/** Only the same token can redirect invalidations to a connection. It also shares its turns and its cooldown. */
+async function reaches(token: string, other: string): Promise<boolean> {
+  const id = (await (await node.connect(other)).line('CLIENT ID')) as number
+  const [reply] = await (await node.connect(token)).sendAll([['CLIENT', 'TRACKING', 'ON', 'REDIRECT', id, 'BCAST']])
+  return reply === 'OK'
+}
+
+test("a link cannot reach the connections of its page's token", async () => {
+  const token = await insi.keys.createToken({ permissions })
+  const link = new URL(await insi.withKey(token).blobs.url('a')).searchParams.get('token') ?? ''
+  expect(await reaches(link, token)).toBe(false)
+})
+
+test('a token stays the same client if its signature is spelled differently', async () => {
+  const token = await insi.keys.createToken({ permissions })
+  expect(await reaches(`${token}=`, token)).toBe(true)
+})
+
 test.each([{ db: 2 }, { keys: ['a'] }, { allow: [{ permissions, db: 16 }] }, { allow: [{ permissions, db: null }] }])(
   'a token with the claims %j is rejected',
   async (claims) => {
