@@ -125,10 +125,12 @@ export function cacheHeaders(headers: string, linkMs: number | null): string[] {
     directives.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1)
   const others = directives.filter((one) => !/^(public|private|s-maxage)/.test(one))
   const isPublic = linkMs !== null && directives.includes('public') && !directives.includes('private')
-  const sharedSeconds = Math.min(Number(secondsOf('s-maxage') ?? secondsOf('max-age') ?? 0), (linkMs ?? 0) / 1000)
-  const sent = isPublic
-    ? ['public', ...others, `s-maxage=${Math.max(0, Math.floor(sharedSeconds))}`]
-    : ['private', ...others]
+  const linkSeconds = Math.max(0, Math.floor((linkMs ?? 0) / 1000))
+  const sharedSeconds = Math.min(Number(secondsOf('s-maxage') ?? secondsOf('max-age') ?? 0), linkSeconds)
+  // CDNs serve a stale file for this long after `s-maxage`.
+  const shortened = (one: string): string =>
+    one.replace(/(?<=^stale-.*=)\d+/, (seconds) => String(Math.min(Number(seconds), linkSeconds - sharedSeconds)))
+  const sent = isPublic ? ['public', ...others.map(shortened), `s-maxage=${sharedSeconds}`] : ['private', ...others]
   // In a browser, too, the same URL is another file for another API key.
   const vary = ['Vary', linkMs === null ? 'Authorization, Cookie, Origin' : 'Authorization, Origin']
   return ['Cache-Control', sent.join(', '), ...vary, ...(expires === undefined ? [] : ['Expires', expires])]

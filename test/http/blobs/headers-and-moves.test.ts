@@ -103,6 +103,9 @@ describe('headers', () => {
     expect(Number(seconds)).toBeLessThanOrEqual(601)
     const vary = expect.stringContaining('Authorization')
     expect(await headersOf('a')).toMatchObject({ 'cache-control': 'private, max-age=9000', vary })
+    await upload('a', { 'Cache-Control': 'public, max-age=60, stale-while-revalidate=5, stale-if-error=9000' })
+    const stale = /^public, max-age=60, stale-while-revalidate=5, stale-if-error=(\d+), s-maxage=60$/
+    expect(Number(stale.exec((await linked()) ?? '')?.[1])).toBeLessThanOrEqual(541)
   })
 
   test('a link can ask for a download and a name', async () => {
