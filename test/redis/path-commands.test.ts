@@ -19,7 +19,8 @@ const result = async (path: string, options?: CallOptions): Promise<unknown> =>
   ((await call(path, options)).json() as { readonly result: unknown }).result
 
 test('arguments and keys are not logged', async () => {
-  for (const path of [`/set/secret/secret?_token=${token}`, '/sett/secret']) await call(path)
+  for (const path of [`/set/secret/secret?_token=${token}`, '/db/api/v1/set/secret/secret', '/sett/secret'])
+    await call(path)
   await eventually('the requests are logged', () => (JSON.stringify(logged).includes('/sett/') ? true : undefined))
   expect(JSON.stringify(logged)).toContain('/set/…')
   expect(JSON.stringify(logged)).not.toMatch(new RegExp(`secret|${token}`))
@@ -43,6 +44,15 @@ test('the key can be in the query, but not in a cookie', async () => {
   for (const path of ['/set/a/b', '/set/a/b?_token=session', '/set/a/b?_token=%'])
     expect((await node.call('public', path)).status).toBe(401)
   expect((await node.call('private', '/set/a/b', { token: ROOT_KEY })).status).toBe(404)
+})
+
+test('a picture in a page of another site cannot use the root key', async () => {
+  const from = async (site: string, key: string): Promise<number> => {
+    const headers = { 'Sec-Fetch-Site': site }
+    return (await node.call('public', `/set/a/b?_token=${encodeURIComponent(key)}`, { headers })).status
+  }
+  expect([await from('cross-site', ROOT_KEY), await from('same-site', ROOT_KEY)]).toEqual([403, 403])
+  expect([await from('none', ROOT_KEY), await from('cross-site', token)]).toEqual([200, 200])
 })
 
 test.each([

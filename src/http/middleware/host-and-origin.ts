@@ -99,9 +99,11 @@ function refused(reason: string): Error {
 }
 
 /** Only browsers send an origin. Behind a proxy, it can differ from the Host header even for the node's own page. */
-function isFromOtherOrigin({ req: { headers } }: RequestContext, allowedOrigins: readonly string[]): boolean {
-  const origin = headers.origin?.toLowerCase()
-  if (origin === undefined || headers['sec-fetch-site'] === 'same-origin') return false
+function isFromOtherOrigin({ req: { headers }, state }: RequestContext, allowedOrigins: readonly string[]): boolean {
+  const [origin, site] = [headers.origin?.toLowerCase(), headers['sec-fetch-site']]
+  // The request for a picture has no origin, and its URL can have a command and a key.
+  if (origin === undefined) return state.endpoint?.isPathCommand === true && String(site).endsWith('-site')
+  if (site === 'same-origin') return false
   return origin.replace(/^https?:\/\//, '') !== headers.host?.toLowerCase() && !allowedOrigins.includes(origin)
 }
 

@@ -4,6 +4,7 @@ import { LineBudget } from '../../base/log.ts'
 import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { ROUTES } from '../../contract/routes.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
 
@@ -15,6 +16,7 @@ const NO_BODY = Buffer.alloc(0)
 const RADIX = 36
 const NO_ROUTE = 'none'
 const SERVER_ERROR = 500
+const ROUTE_PATHS: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path))
 
 /** Generates request IDs from a counter and a prefix that is random for each process, so that the IDs of two nodes never collide. */
 export function requestIds(prefix: string): () => string {
@@ -127,12 +129,11 @@ function levelOf({ res, state }: RequestContext, enabled: LogLevel): 'warn' | 'i
   return enabled === 'info' && route?.listener !== 'ops' && route?.name !== 'cluster.log' ? 'info' : null
 }
 
-/** Outside of the API, a path may be a Redis command, even a misspelled one. Its arguments are the caller's data. */
-function loggedPathOf({ req, state }: RequestContext): string {
+/** A path without a route may be a Redis command, even a misspelled one. Its arguments are the caller's data. */
+function loggedPathOf({ req }: RequestContext): string {
   const path = pathOf(req.url ?? '')
-  return path === state.endpoint?.route.path || path.startsWith('/db/')
-    ? path
-    : path.replace(/^(\/*[^/]+)\/.+/s, '$1/…')
+  const start = /^(\/db\/api\/v1)?\/*[^/]*\/?/.exec(path)?.[0] ?? ''
+  return start === path || ROUTE_PATHS.has(path) ? path : `${start}…`
 }
 
 /** The query, the body and the token are never logged, because they contain the caller's data. */
