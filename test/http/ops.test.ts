@@ -182,7 +182,7 @@ describe('metrics', () => {
   test('count requests by route and status class, starting at 0, with latencies from the first request on', async () => {
     const before = (await get('/metrics')).text
     for (const route of ROUTES)
-      expect(before).toContain(`insi_http_requests_total{route="${route.name}",status="5xx"} 0\n`)
+      expect(before).toContain(`insi_http_requests_total{route="${route.countedAs ?? route.name}",status="5xx"} 0\n`)
     expect(before).not.toContain('insi_http_request_duration_seconds_count')
     await node.call('public', '/db/api/v1/get?key=a', { token: ROOT_KEY })
     await node.call('public', '/db/api/v1/set', { token: ROOT_KEY, body: { key: 'a', value: '1' } })

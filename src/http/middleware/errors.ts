@@ -29,7 +29,7 @@ const DETAIL_HEADERS: Partial<Record<ErrorCode, Readonly<Record<string, string>>
 /** Retry-After value if the node is temporarily unable to serve the request. */
 const UNAVAILABLE_RETRY_SECONDS = '1'
 
-const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec. To subscribe, use a Redis connection'
+const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec'
 
 export function errors({ clock, config, log, nodeId, services }: HttpDeps): Middleware {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)

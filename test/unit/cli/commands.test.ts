@@ -70,6 +70,7 @@ test('every command that needs a client has an example here', () => {
   ]
   const elsewhere = [
     'subscribe',
+    'live',
     'join',
     ...ofNode,
     ...OBSERVING_COMMANDS.map(nameOf),
