@@ -88,6 +88,16 @@ test('a limit that has shrunk is blamed on the memory of the node', async () => 
   ])
 })
 
+test('while a limit has only shrunk, a client that reads gets its large reply', async () => {
+  const client = await start({}, {}).then((key) => node.connect(key))
+  const { memory, refusals } = node.http.services
+  await client.send('SETRANGE', 'a', 20_000_000, 'x')
+  memory.unread.allowOnly(0)
+  expect(((await client.send('GET', 'a')) as string).length).toBe(20_000_001)
+  expect(refusals.recent).toEqual([])
+  await eventually('nothing is held', () => memory.unread.totalBytes === 0 || undefined)
+})
+
 test('a tenant that ensure-key would not find gets another command', async () => {
   await start({ config: 'entityDefaults: { disk: 1KiB }' })
   expect(await redisError(await node.http.createKey('a\r\n+b'), 'SET', 'a', LARGE)).toContain(

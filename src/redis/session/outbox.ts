@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { Fifo } from '../../base/fifo.ts'
 import { UNSENT_MESSAGES_BYTES_MAX } from '../../contract/limits.ts'
+import { CATCH_UP_CHECKS } from '../../services/fairness/byte-budget.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { ClientMemory } from '../../services/fairness/client-memory.ts'
 import type { LimitKey } from '../../services/observe/limit-list.ts'
@@ -18,8 +19,6 @@ const [SLAB_BYTES_MIN, SLAB_BYTES_MAX] = [1024, 64 * 1024]
 const CHUNK_BYTES = 200
 /** When memory is short, clients are disconnected until only this much of it is used. */
 const RELIEVED_SHARE = 7 / 8
-/** While the limit has only shrunk, a client has this many checks of the node's memory to catch up. They take a second. */
-const CATCH_UP_CHECKS = 10
 
 interface Chunk {
   readonly bytes: Buffer

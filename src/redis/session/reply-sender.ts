@@ -1,7 +1,9 @@
 // Sends replies as fast as the client reads them. Some clients read nothing until they have written their whole pipeline. Waiting for those
 // would block both sides, so their replies are held in memory.
 import type { Socket } from 'node:net'
+import type { Timer } from '../../base/clock.ts'
 import { SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { CATCH_UP_CHECKS } from '../../services/fairness/byte-budget.ts'
 import type { LimitKey } from '../../services/observe/limit-list.ts'
 import type { ConnectionMemory } from './connection-memory.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
@@ -11,8 +13,9 @@ import type { ReplyWriter } from '../protocol/reply-writer.ts'
 const WAITING_WRITES_MAX = 16
 /** Writes that are held count as at least this much, for the same reason. */
 const HELD_WRITE_BYTES_MIN = 16 * 1024
+const CATCH_UP_POLL_MS = 100
 
-type SenderDeps = Pick<RedisDeps, 'clock' | 'config'>
+type SenderDeps = Pick<RedisDeps, 'clock' | 'config' | 'services'>
 
 export class ReplySender {
   readonly #socket: Socket
@@ -59,7 +62,9 @@ export class ReplySender {
   async #waitOrHold(sizeBytes: number): Promise<void> {
     const socket = this.#socket
     const { heldReplies, replies } = this.#memory
-    if (sizeBytes > SMALL_RESPONSE_BYTES_MAX && !replies.add(sizeBytes)) return this.#close('unreadMemory')
+    const fits = sizeBytes <= SMALL_RESPONSE_BYTES_MAX || replies.add(sizeBytes)
+    if (!fits && !replies.wouldUsuallyFit(sizeBytes)) return this.#close('unreadMemory')
+    const catchUp = fits ? null : this.#holdBriefly(sizeBytes)
     const { clock, config } = this.#deps
     const { answerTimeoutMs } = config.limits
     // It can take long to read what is held, so only a pause counts then.
@@ -89,6 +94,19 @@ export class ReplySender {
     this.#isWaiting = false
     late?.cancel()
     socket.setTimeout(this.isHolding ? answerTimeoutMs : 0)
+    catchUp?.cancel()
     replies.release()
+  }
+
+  /** The reply has been built, so a client that reads it frees the memory almost as soon as closing would. */
+  #holdBriefly(sizeBytes: number): Timer {
+    const { clock, services } = this.#deps
+    const [{ replies }, { unread }] = [this.#memory, services.memory]
+    const lastCheck = unread.checkCount + CATCH_UP_CHECKS
+    replies.force(sizeBytes)
+    const check = (): void => {
+      if (unread.checkCount >= lastCheck && replies.isOver) this.#close('unreadMemory')
+    }
+    return clock.every(CATCH_UP_POLL_MS, check, { unref: true })
   }
 }

@@ -12,6 +12,8 @@ const accountOf = (owner: Owner, lifetime: Lifetime): number =>
   2 * (owner?.entityId ?? -1) + Number(lifetime === 'lasting')
 
 const SMALL_SHARE = 1 / 64
+/** While a limit has only shrunk, a client has this many checks of the node's memory to catch up. They take a second. */
+export const CATCH_UP_CHECKS = 10
 
 export class ByteBudget {
   readonly totalBytesMax: number
@@ -49,9 +51,9 @@ export class ByteBudget {
     return sizeBytes <= this.accountBytesMax
   }
 
-  hasRoom(account: number, sizeBytes: number): boolean {
+  hasRoom(account: number, sizeBytes: number, allowedBytes = this.allowedBytes): boolean {
     const ownBytes = this.bytesOf(account) + sizeBytes
-    return ownBytes <= this.accountBytesMax && ownBytes <= this.allowedBytes - this.totalBytes - sizeBytes
+    return ownBytes <= this.accountBytesMax && ownBytes <= allowedBytes - this.totalBytes - sizeBytes
   }
 
   bytesOf(account: number): number {
@@ -92,6 +94,11 @@ export class HeldBytes {
   /** Whether the entity would still be over its limit if this held a third less. */
   get isFarOver(): boolean {
     return !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)
+  }
+
+  /** Whether this much more would fit if the node were not short of memory. */
+  wouldUsuallyFit(sizeBytes: number): boolean {
+    return this.#budget.hasRoom(this.#account, sizeBytes, this.#budget.totalBytesMax)
   }
 
   /** Returns false, and adds nothing, if there is no room. */
