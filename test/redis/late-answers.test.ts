@@ -9,7 +9,7 @@ import { EMPTY_OUTCOME, UNWANTED, outcomeFormat } from '../../src/redis/executor
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { JobSender } from '../../src/redis/executor/job-sender.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
-import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
+import { FIELD_TTLS_VERSION } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -60,7 +60,7 @@ function send(all = [LOCK], isLeaderUpgraded: true | null = true) {
   const { deps, replicator } = depsWith({
     leadsSinceMs: null,
     leaderAddress: 'leader',
-    leaderCommandVersion: COMMAND_VERSION - 1,
+    leaderCommandVersion: FIELD_TTLS_VERSION - 1,
     ask,
   })
   const attempt = (at: number) => eventually(`attempt ${at} is sent`, () => attempts[at])
