@@ -130,7 +130,7 @@ export class Connector {
   addressHint(failure: string): string | undefined {
     if (failure.includes('ECONNREFUSED')) {
       const where = this.#isDirect() ? ', or give its address in INSI_URL or with --public and --private' : ''
-      return `nothing listens on this port. Start the node${where}`
+      return `nothing listens on this port. ${this.unusedUrlHint() ?? `Start the node${where}`}`
     }
     const notRedis = 'insic needs the public port (8080 by default), not the one for Redis clients'
     if (failure.includes('Parse Error')) return `this port does not speak HTTP. ${notRedis}`
@@ -143,6 +143,12 @@ export class Connector {
       ? `the address has no scheme, so TLS was tried; for a plain server write http://${address}`
       : `the address has no scheme, so plain HTTP was tried; for a server with TLS write https://${address}`
     return [...ifClosed, scheme].join('. Also, ')
+  }
+
+  /** Undefined unless a file that insic has found by itself is used instead of INSI_URL. */
+  unusedUrlHint(): string | undefined {
+    if (!this.#environment.INSI_URL || this.#isDirect() || this.#globals.configPath !== undefined) return undefined
+    return `${findConfig()} takes precedence over INSI_URL. To use that URL, set INSI_PUBLIC_ADDRESS to it`
   }
 
   #isDirect(): boolean {

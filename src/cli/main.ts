@@ -192,7 +192,7 @@ class Call {
   async #connect(): Promise<Connector> {
     const environment = await applyContext(this.#globals, this.#process.environment)
     const showPhases = (serverTiming: string): void => this.#output.printPhases(phasesOf(serverTiming))
-    return new Connector(this.#globals, await applyDefaultAddress(this.#globals, environment, this.#command.access), {
+    return new Connector(this.#globals, applyDefaultAddress(this.#globals, environment, this.#command.access), {
       isPatient: this.#command.isPatient === true,
       hasContext: environment !== this.#process.environment,
       onServerTiming: this.#globals.isExplained ? showPhases : undefined,
@@ -263,7 +263,9 @@ class Call {
     const { access } = this.#command
     if (access === 'configuration') return undefined
     if (this.#connector?.hasContext === true) return CONTEXT_KEY_HINT
-    return this.#globals.isRoot || access === 'implied-root' ? WRONG_SECRET_HINT : UNKNOWN_KEY_HINT
+    return this.#globals.isRoot || access === 'implied-root'
+      ? WRONG_SECRET_HINT
+      : (this.#connector?.unusedUrlHint() ?? UNKNOWN_KEY_HINT)
   }
 
   #hintFor(error: unknown): string | undefined {

@@ -9,7 +9,7 @@ import { urlOf } from '../../../src/cli/connector.ts'
 import { applyDefaultAddress } from '../../../src/cli/default-address.ts'
 import { clusterSchema } from '../../../src/config/schema.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
-import { ScriptedServer, closedPort, json } from '../client/scripted-server.ts'
+import { ScriptedServer, apiError, closedPort, json } from '../client/scripted-server.ts'
 import { TIME, run } from './run.ts'
 
 const SECRET = 'please_change_this'
@@ -145,24 +145,37 @@ describe('with a cluster.yaml that happens to be in the current directory', () =
     expect(ran.stderr).toContain(`--config ${file}`)
   })
 
-  test('INSI_URL is preferred, except for commands that need the secret in the file', async () => {
-    const [first, second] = servers.map(({ address }) => address)
+  test('INSI_URL is used only without the file or another address', async () => {
+    const [first = '', second] = servers.map(({ address }) => address)
     const environment = { INSI_API_KEY: 'insi_k', INSI_URL: `http://127.0.0.1:${await closedPort()},http://${second}` }
     expect((await run(['ping'], environment)).code).toBe(0)
+    expect(requestCounts()).toEqual([0, 1])
+    await run(['ping'], { ...environment, INSI_PRIVATE_ADDRESS: first })
+    expect(requestCounts()).toEqual([1, 1])
     const node = `  node0: { publicBinding: "${first}", privateBinding: "${first}" }`
     await writeFile('cluster.yaml', [`instanceSecret: ${SECRET}`, 'nodes:', node].join('\n'))
     await run(['ping'], environment)
-    expect(requestCounts()).toEqual([0, 2])
     await run(['ping', '--root'], environment)
-    await run(['ping', '--config', 'cluster.yaml'], environment)
-    expect(requestCounts()).toEqual([2, 2])
+    expect(requestCounts()).toEqual([3, 1])
+  })
+
+  test('if the node in the file rejects the key or is down, the hint says that INSI_URL was not used', async () => {
+    const refusing = await ScriptedServer.start(() => apiError('AUTHENTICATION_FAILED'))
+    const environment = { INSI_API_KEY: 'insi_k', INSI_URL: `http://${servers[1]?.address}` }
+    const errors: string[] = []
+    for (const address of [refusing.address, `127.0.0.1:${await closedPort()}`]) {
+      await writeFile('cluster.yaml', `nodes: { node0: { publicBinding: "${address}", privateBinding: "${address}" } }`)
+      errors.push((await run(['get', 'k'], environment)).stderr)
+    }
+    await refusing.stop()
+    for (const text of errors) expect(text).toContain('cluster.yaml takes precedence over INSI_URL')
   })
 
   test('the default ports are used only without the file', async () => {
     const addresses = () => applyDefaultAddress(globalOptionsOf({}), {}, 'key')
-    expect(await addresses()).toEqual({ INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' })
+    expect(addresses()).toEqual({ INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' })
     await writeFile('cluster.yaml', '')
-    expect(await addresses()).toEqual({})
+    expect(addresses()).toEqual({})
   })
 
   test('a key is sent to this machine, or to any address if --config names the file', async () => {
