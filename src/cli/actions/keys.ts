@@ -2,7 +2,6 @@
 // Also handles the settings of an entity.
 import { buffer } from 'node:stream/consumers'
 import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
-import { ClientError } from '../../client/errors.ts'
 import { Keys, topicsWarningOf } from '../../client/keys.ts'
 import type { KeyInfo, KeyOptions, KeyRules, NewKey, RuleInfo } from '../../client/keys.ts'
 import { parseSizeBytes } from '../../config/amounts.ts'
@@ -159,14 +158,7 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
-  const entities = new Entities(context.http())
-  const ensured = await entities.ensure(argument(context, 0), declaration).catch((error: unknown) => {
-    const isUndeclared = error instanceof ClientError && error.code === 'ENTITY_NOT_DECLARED'
-    const only = isUndeclared ? /set the ID to ([\da-f-]+)$/.exec(error.message)?.[1] : undefined
-    // A name alone must not give a chosen key access to existing data.
-    if (only === undefined || declaration.apiKey !== undefined) throw error
-    return entities.ensure(argument(context, 0), { ...declaration, id: only })
-  })
+  const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
   const { id, key, name, outcome } = ensured
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
   const lines = [

@@ -32,7 +32,7 @@ const CACHE_DATABASES = flag(
 
 export const KEY_COMMANDS = commandsOf('root', {
   'api add': {
-    summary: 'The same as admin create-key, but needs --root.',
+    summary: 'Create a tenant (entity), like admin create-key.',
     args: [NAME],
     failure: 'API key creation failed',
     examples: { 'insic --root api add myapp': 'to see the key again, run insic --root admin insight entities' },
@@ -228,7 +228,7 @@ export const ADMIN_COMMANDS = commandsOf('root', {
   'admin ensure-key': {
     summary: 'Make sure that a tenant (entity) exists with these limits, and print its API key.',
     details:
-      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. It also finds a tenant from admin create-key, but needs --id if several have the name, or with --key-file. Needs the root key, like admin create-key.',
+      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. To take over a tenant from admin create-key, add --id. Needs the root key, like admin create-key.',
     args: [parameter('<name>', 'The name of the entity: 1 to 128 characters.')],
     access: 'implied-root',
     failure: 'Declaring the entity failed',

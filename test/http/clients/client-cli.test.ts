@@ -240,13 +240,12 @@ test('over TLS, a configured certificate on this machine is trusted and another 
   await secure.stop()
 })
 
-test('ensure-key finds the tenant from create-key, and a second one with the name gets a warning', async () => {
+test('ensure-key needs --id for a tenant from create-key, and a second one with the name gets a warning', async () => {
   const first = await insic('admin create-key twin --key-only')
   expect(first.stderr).toBe('')
-  const chosen = path.join(folder, 'twin.key')
-  await writeFile(chosen, randomBytes(32).toString('hex'))
-  expect(await failed(`admin ensure-key twin --key-file ${chosen}`)).toMatch(/add --id [\da-f-]{36}$/)
-  expect(await printed('admin ensure-key twin --key-only')).toBe(first.stdout)
+  const refusal = await failed('admin ensure-key twin --key-only')
+  const [flag] = /--id [\da-f-]{36}$/.exec(refusal) ?? []
+  expect(await printed(`admin ensure-key twin --key-only ${flag}`)).toBe(first.stdout)
   const second = await insic('admin create-key twin --key-only')
   expect(second.stderr).toContain(`api delete ${second.stdout.slice(0, KEY_ID_CHARS)}"`)
   expect(await printed('admin ensure-key twin --key-only')).toBe(first.stdout)
