@@ -12,7 +12,9 @@ const PLACEHOLDER = /^(?:undefined|null|none|nil|(?:your_|insi_)?(?:api_)?(?:key
 
 export function hintOf(code: ErrorCode, ctx: RequestContext, node: Config['nodes'][string] | undefined): string {
   if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
-  if (code !== 'ROUTE_NOT_FOUND' || ctx.state.endpoint !== null) return ERRORS[code].hint
+  // With the console, the private listener also finds public routes. Any other route that was found is turned off.
+  const isTurnedOff = (ctx.state.endpoint?.route.listener ?? 'public') !== 'public'
+  if (code !== 'ROUTE_NOT_FOUND' || isTurnedOff) return ERRORS[code].hint
   const path = pathOf(ctx.req.url ?? '')
   const route = ROUTES.find((one) => one.path === path && !one.name.startsWith('console.'))
   if (route === undefined || node === undefined) return ERRORS[code].hint

@@ -24,7 +24,9 @@ test('a missing key, a placeholder and a wrong key differ, but wrong keys do not
 
 test('a route of another listener names it', async () => {
   expect(await hintOf('public', '/readyz')).toMatch(/^This route is on the private listener/)
-  expect(await hintOf('ops', '/db/api/v1/get?key=a')).toMatch(/^This route is on the public listener/)
+  for (const listener of ['ops', 'private'] as const)
+    expect(await hintOf(listener, '/db/api/v1/get?key=a')).toMatch(/^This route is on the public listener/)
+  expect(await hintOf('private', '/metrics/entities')).toMatch(/^Check the path/)
   expect(await hintOf('private', '/nothing')).toMatch(/^Check the path/)
 })
 
