@@ -105,7 +105,7 @@ async function warnIfHidden(context: CommandContext, space: Space): Promise<void
   if (actual === undefined || actual === space) return
   const [what, advice] = actual === 'cache' ? ['a cache', 'Use insic cache'] : ['durable', 'Leave out "cache"']
   context.output.warn(
-    `Database ${db} is ${what}, so this command uses keys that Redis clients cannot see. ${advice} to reach theirs.`,
+    `Database ${db} is ${what}, so Redis clients cannot see the keys of this command. ${advice} to share keys with them.`,
   )
 }
 

@@ -8,7 +8,7 @@ export async function live(context: CommandContext): Promise<void> {
   const { args, output } = context
   if (args.some((word) => /^--db(=|$)/.test(word))) throw invalidArgument('write --db before the Redis command')
   const onConnection = (isOnline: boolean): void => {
-    if (!isOnline) output.complain('The connection was lost. Connecting again.')
+    if (!isOnline) output.complain('The connection was lost. Reconnecting.')
   }
   const options = { db: integerFlag(context, 'db'), signal: context.interruption(), onConnection }
   for await (const result of new InsiClient(context.http()).live(args, options)) output.print(jsonOf(result))
