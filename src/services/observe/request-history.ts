@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
 import type { Load, SlowRequest } from '../../contract/node-routes.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
 
@@ -150,7 +151,8 @@ export class SlowRequests {
 
   #nameOf(caller: Caller | null): string | null {
     if (caller === null) return null
-    return caller.kind === 'root' ? caller.kind : (this.#reader.entity(caller.entityId)?.name ?? null)
+    const isRoot = caller.kind === 'root' && caller.entityId === ROOT_ENTITY_ID
+    return isRoot ? caller.kind : (this.#reader.entity(caller.entityId)?.name ?? null)
   }
 }
 

@@ -1,5 +1,7 @@
 // Which requests a node remembers as slow.
 import { SlowRequests } from '../../../../src/services/observe/request-history.ts'
+import type { StateReader } from '../../../../src/state/state-reader.ts'
+import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const HOUR_MS = 3_600_000
@@ -28,4 +30,12 @@ test('requests are forgotten after an hour, so that there is room for new ones',
   expect(durations()).toEqual([])
   note(300)
   expect(durations()).toEqual([300])
+})
+
+test('a read that the node makes for a tenant has the name of that tenant', () => {
+  const reader = { entity: () => ({ name: 'shop' }) as ReturnType<StateReader['entity']> }
+  const slow = new SlowRequests({ clock: new VirtualClock(), reader })
+  for (const caller of [ROOT_CALLER, { ...ROOT_CALLER, entityId: 7 }])
+    slow.note('value.get', { status: 200, requestId: 'a', durationMs: 500, caller, trace: null })
+  expect(slow.slowest.map(({ entity }) => entity)).toEqual(['root', 'shop'])
 })
