@@ -216,9 +216,13 @@ export class LiveCommands {
       } catch (error) {
         if (signal.aborted) return
         retryAfterMs = (error as Partial<ClientError>).facts?.retryAfterMs
+        // The connection that this one replaces may still count as a subscriber.
+        const isJoining =
+          (error as Partial<ClientError>).code === 'SUBSCRIBER_LIMIT_EXCEEDED' &&
+          views.some(({ isOnline }) => isOnline !== undefined)
         for (const view of views) {
           const mayRetry =
-            view.isOnline === undefined
+            view.isOnline === undefined && !isJoining
               ? view.options.waitForReady === true && !isFinal(error)
               : !isFinal(error) || isTemporary(http, error)
           if (!mayRetry) view.finish(error)

@@ -68,7 +68,8 @@ export const REDIS_LIVE = route(
 )
 
 export interface LiveRequest {
-  readonly commands: readonly (readonly Uint8Array[])[]
+  /** An error says why one is not a command. */
+  readonly commands: readonly (readonly Uint8Array[] | Error)[]
   readonly db: number
   readonly isRaw: boolean
   /** The positions of the streams. Commas separate the commands, and semicolons the streams of one. */

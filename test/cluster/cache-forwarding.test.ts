@@ -43,6 +43,12 @@ test('its live views of the cache follow the changes, although it does not hear 
   await writer.redis(['DEL', 'live'], { db: 1 })
   expect((await results.next()).value).toEqual({})
   await results.return()
+  const stream = insi.live(['XREAD', 'STREAMS', 'live', '$'], { db: 1 })
+  await stream.next()
+  await writer.redis(['XADD', 'live', 1, 'a', 1], { db: 1 })
+  expect((await stream.next()).value).toMatchObject({ entries: [{ id: '1-0' }], gap: false })
+  await stream.return()
+  await writer.redis(['DEL', 'live'], { db: 1 })
   for (const one of [insi, writer]) one.close()
 })
 

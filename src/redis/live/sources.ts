@@ -9,7 +9,7 @@ import type { LiveCommand, LivePart, LiveSource } from '../../services/changes/l
 import type { Caller } from '../../services/core/caller.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
-import { idOf } from '../commands/streams/stream.ts'
+import { ID_MAX, idOf, textOfId } from '../commands/streams/stream.ts'
 import { contextOf, prepare } from '../dispatch/request.ts'
 import { runRequest } from '../http-requests.ts'
 import { word } from '../protocol/arguments.ts'
@@ -25,6 +25,9 @@ type Args = readonly Buffer[]
 /** Their results change although no key does. */
 const TIMED: ReadonlySet<string> = new Set(['ttl', 'pttl', 'httl', 'hpttl', 'xpending', 'xinfo|consumers'])
 const ENTRIES_PER_READ_MAX = 512
+/** Room for the beginning of the reply to XINFO. */
+const FACTS_BYTES = 1024
+const TOO_MUCH_MEMORY = 'ERR the command needs too much memory'
 const TOO_LARGE = `ERR the result is too large to follow. The limit is ${LIVE_RESULT_BYTES_MAX} bytes`
 /** These say nothing about the data. */
 const TEMPORARY = ['TRYAGAIN', 'NOAUTH', UNKNOWN_OUTCOME_REPLY]
@@ -45,8 +48,9 @@ export async function liveCommandsOf(
   await runRequest(deps, nothing, (connection) => {
     connection.actFor(caller)
     connection.select(request.db)
-    for (const [at, args] of (request.commands as readonly Args[]).entries()) {
+    for (const [at, args] of (request.commands as readonly (Args | Error)[]).entries()) {
       try {
+        if (args instanceof Error) throw args
         commands.push(partsOf(connection, args, reads, positions[at] ?? []))
       } catch (error) {
         const cause = causeOf(error)
@@ -76,6 +80,7 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
     space: context.space,
     number: context.number,
     names: names.map(latin1Of),
+    cost: command.name === 'XREAD' ? 2 : names.length,
     isTimed: TIMED.has(command.fullName),
     read,
   })
@@ -105,19 +110,20 @@ class SharedReads {
   readonly #caller: Caller
   readonly #db: number
 
-  constructor(deps: ConnectionDeps, { entityId, keyUuid, scope }: Caller, { db, isRaw }: LiveRequest) {
+  constructor(deps: ConnectionDeps, { entityId, scope }: Caller, { db, isRaw }: LiveRequest) {
     this.isRaw = isRaw
     this.#deps = deps
     this.#db = db
-    // It outlasts the key of the first page. Like those of a token, its slow commands do not hold up the tenant's backend.
+    // It has no key, so that it outlasts that of the first page, and shares no request with the commands of a key. Like those of a token,
+    // its slow commands do not hold up the tenant's backend.
     const unrestricted = { kind: 'root', grants: [], endsAtMs: null, tokenId: `live ${entityId}` } as const
-    this.#caller = { ...unrestricted, entityId, keyUuid, presentedKeyUuid: keyUuid, scope }
+    this.#caller = { ...unrestricted, entityId, keyUuid: '', presentedKeyUuid: '', scope }
   }
 
   ofCommand(command: TableEntry, args: Args): LiveSource['read'] {
     return async (_position, spend, signal) => {
       const bytes = await this.#run([args], this.isRaw ? 2 : 3, signal)
-      if (bytes === null) return this.#tooLarge()
+      if (bytes.length > LIVE_RESULT_BYTES_MAX) return this.#tooLarge()
       const reply = new ReplyJson(bytes, spend, this.isRaw)
       return reply.error === null ? resultOf([await reply.next(shapeOf(command))]) : lasting(reply.error)
     }
@@ -126,63 +132,77 @@ class SharedReads {
   ofStream(key: Buffer): LiveSource['read'] {
     let countMax = ENTRIES_PER_READ_MAX
     const read: LiveSource['read'] = async (position, spend, signal) => {
-      const commands = [
-        ['XINFO', 'STREAM', key],
-        ['XREAD', 'COUNT', String(countMax), 'STREAMS', key, position.split('/')[0] ?? ''],
-      ].map((args) => args.map((one) => Buffer.from(one)))
-      const bytes = await this.#run(commands, 3, signal)
-      if (bytes === null) {
+      // XINFO comes last, because it ends with two entries of any size.
+      const commands = [rangeAfter(key, position, countMax), ['XINFO', 'STREAM', key]]
+      const bytes = await this.#run(
+        commands.map((args) => args.map((one) => Buffer.from(one))),
+        3,
+        signal,
+      )
+      const reply = new ReplyJson(bytes, spend, this.isRaw)
+      const found = await streamIn(reply).catch((error: unknown) => {
+        if (bytes.length <= LIVE_RESULT_BYTES_MAX) throw error
+        return TOO_LARGE
+      })
+      if (typeof found === 'string') {
+        if (found !== TOO_LARGE && !found.startsWith(TOO_MUCH_MEMORY)) return lasting(found)
         if (countMax === 1) return this.#tooLarge()
         countMax = Math.ceil(countMax / 8)
         return read(position, spend, signal)
       }
-      const reply = new ReplyJson(bytes, spend, this.isRaw)
-      // MULTI, the two commands, and the beginning of EXEC.
-      for (let count = 0; count < 4; count += 1) {
-        if (reply.error !== null) return lasting(reply.error)
-        reply.head()
-      }
-      const { error } = reply
-      if (error !== null && !error.startsWith('ERR no such key')) return lasting(error)
-      const facts = String(await reply.next())
-      if (reply.error !== null) return lasting(reply.error)
-      const hasEntries = reply.head()[0] === '%'
-      const entries = hasEntries ? await reply.next().then(() => reply.next('entries')) : '[]'
-      const step = stepFrom(position, error === null ? (JSON.parse(facts) as StreamFacts) : null, reply.ids, countMax)
-      if (bytes.length < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
+      const { entries, facts } = found
+      const step = stepFrom(position, facts, reply.ids, countMax)
+      if (entries.length < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
       const json = [`{"key":${jsonOfBytes(key)},"entries":`, entries, `,"gap":${step.hasGap}}`]
-      return resultOf(json, { ...step, isEmpty: !hasEntries && !step.hasGap })
+      return resultOf(json, { ...step, isEmpty: reply.ids.length === 0 && !step.hasGap })
     }
     return read
   }
 
-  /** Several commands are a transaction. Null if the replies are too large. */
-  async #run(commands: readonly Args[], version: 2 | 3, signal: AbortSignal): Promise<Buffer | null> {
+  /** Several commands are a transaction. Replies that are too large are cut off a little after the limit. */
+  async #run(commands: readonly Args[], version: 2 | 3, signal: AbortSignal): Promise<Buffer> {
     const parts: Uint8Array[] = []
-    let sizeBytes = 0
+    let leftBytes = LIVE_RESULT_BYTES_MAX + FACTS_BYTES
     const receive = (bytes: Uint8Array): void => {
-      sizeBytes += bytes.length
-      if (sizeBytes > LIVE_RESULT_BYTES_MAX) throw new RedisError(TOO_LARGE)
-      parts.push(bytes)
+      if (leftBytes > 0) parts.push(bytes.subarray(0, leftBytes))
+      leftBytes -= bytes.length
     }
     const request = { token: '', address: '', commands, isTransaction: commands.length > 1, signal, receive }
-    try {
-      await runRequest(this.#deps, request, (connection) => {
-        connection.actFor(this.#caller)
-        connection.select(this.#db)
-        connection.name = 'live-view'
-        connection.out.version = version
-      })
-    } catch (error) {
-      if (sizeBytes <= LIVE_RESULT_BYTES_MAX) throw error
-    }
-    return sizeBytes > LIVE_RESULT_BYTES_MAX ? null : Buffer.concat(parts)
+    await runRequest(this.#deps, request, (connection) => {
+      connection.actFor(this.#caller)
+      connection.select(this.#db)
+      connection.name = 'live-view'
+      connection.out.version = version
+    })
+    return Buffer.concat(parts)
   }
 
   #tooLarge() {
     this.#deps.services.refusals.note(this.#caller, 'liveResult', 'stream')
     return failureOf(TOO_LARGE)
   }
+}
+
+/** Not XREAD, because the leader runs a transaction with that command. */
+function rangeAfter(key: Buffer, position: string, countMax: number): (Buffer | string)[] {
+  if (position === '+') return ['XREVRANGE', key, '+', '-', 'COUNT', '1']
+  const id = position === '$' ? ID_MAX : idOf(position.split('/')[0])
+  return id === ID_MAX ? ['XRANGE', key, '+', '-'] : ['XRANGE', key, textOfId(id + 1n), '+', 'COUNT', String(countMax)]
+}
+
+/** Takes the replies to a transaction with a range and XINFO. A string is an error. */
+async function streamIn(reply: ReplyJson): Promise<string | { entries: Buffer; facts: StreamFacts | null }> {
+  // MULTI, the two commands, and the beginning of EXEC.
+  for (let count = 0; count < 4 && reply.error === null; count += 1) reply.head()
+  if (reply.error !== null) return reply.error
+  const entries = await reply.next('entries')
+  const error = reply.error as string | null
+  if (error !== null) return error.startsWith('ERR no such key') ? { entries, facts: null } : error
+  reply.head()
+  const next = async (): Promise<unknown> => JSON.parse(String(await reply.next()))
+  const facts = new Map<unknown, unknown>()
+  while (!facts.has('recorded-first-entry-id')) facts.set(await next(), await next())
+  return { entries, facts: Object.fromEntries(facts) as StreamFacts }
 }
 
 /** Throws if the error is temporary. */

@@ -9,6 +9,7 @@ export interface StreamFacts {
   readonly length: number
   readonly 'entries-added': number
   readonly 'last-generated-id': string
+  readonly 'max-deleted-entry-id': string
   readonly 'recorded-first-entry-id': string
 }
 
@@ -37,8 +38,13 @@ export function stepFrom(position: string, facts: StreamFacts | null, ids: reado
   const isTrimmed = length === 0 || idOf(facts?.['recorded-first-entry-id']) > id
   const goneCount = addedCount - length
   const hasGap = isTrimmed && (count === null ? id > 0n && id < lastId && goneCount > 0 : goneCount !== count)
-  if (ids.length < countMax || ids.at(-1) === lastText) return { position: end, hasGap, hasMore: false }
   const passedCount = isTrimmed ? goneCount : count
+  if (ids.length < countMax || ids.at(-1) === lastText) {
+    // Without XDEL, the numbers add up, unless this is another stream with the same name.
+    const isReplaced =
+      passedCount !== null && facts?.['max-deleted-entry-id'] === '0-0' && passedCount + ids.length !== addedCount
+    return { position: end, hasGap: hasGap || isReplaced, hasMore: false }
+  }
   return {
     position: `${ids.at(-1)}${passedCount === null ? '' : `/${passedCount + ids.length}`}`,
     hasGap,

@@ -23,6 +23,8 @@ export interface LiveSource extends Database {
   readonly id: string
   /** Of its keys, with one character for each byte. */
   readonly names: readonly string[]
+  /** How many requests a read counts as in the tenant's rate limit. */
+  readonly cost: number
   /** Its result also changes with the time. */
   readonly isTimed: boolean
   /** The result has every write that was acknowledged before the call. Rejects if this node cannot tell it. */

@@ -266,7 +266,7 @@ class TenantViews {
     const ready = followers.values().filter((one) => one.version < version && one.page.hasRoomFor(one))
     for (const [position, group] of Map.groupBy(ready, (one) => one.position)) {
       if (!group.some(({ page }) => page.isOpen)) continue
-      await this.#untilAllowed()
+      await this.#untilAllowed(source)
       await this.#spend(1)
       const startMs = clock.monotonicMs()
       this.#counts.read += 1
@@ -293,13 +293,13 @@ class TenantViews {
     }
   }
 
-  #untilAllowed(): Promise<void> | undefined {
+  #untilAllowed({ cost }: LiveSource): Promise<void> | undefined {
     const { clock, reader, replicator } = this.#deps
     const perSecond = reader.entity(this.#entityId)?.limits.dataRequestsPerSecond ?? 0
     if (perSecond === 0) return undefined
     const nowMs = clock.monotonicMs()
     const waitMs = this.#allowedMs - nowMs
-    const gapMs = (1_000 * replicator.channel.memberCount) / (RATE_SHARE * perSecond)
+    const gapMs = (1_000 * cost * replicator.channel.memberCount) / (RATE_SHARE * perSecond)
     this.#allowedMs = Math.max(this.#allowedMs, nowMs - 1_000) + gapMs
     return waitMs > 0 ? delay(clock, waitMs) : undefined
   }

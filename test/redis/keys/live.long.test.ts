@@ -9,6 +9,7 @@ import type { RedisCommand } from '../../../src/client/redis.ts'
 import { LIVE_RESULT_BYTES_MAX } from '../../../src/contract/limits.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { run } from '../../unit/cli/run.ts'
 
 const PATH = '/db/api/v1/redis/live'
@@ -18,7 +19,7 @@ let token: string
 let insi: InsiClient
 let ending: AbortController
 beforeAll(async () => {
-  node = await HttpNode.start({ config: 'cache: { eviction: evict }' })
+  node = await HttpNode.start({ config: 'cache: { eviction: evict }\nlimits: { commandMemory: 64MiB }' })
   node.services.purgeDriver.start()
   url = `http://127.0.0.1:${node.port('public')}`
 })
@@ -186,6 +187,17 @@ test('fifty views share a connection, come and go, and an error ends only its ow
   await until(() => expect([node.services.liveViews.counts.followed, node.services.events.hub.count]).toEqual([49, 1]))
 })
 
+test('a view with an invalid argument ends no other', async () => {
+  const next = follow(['GET', 'a'])
+  await next()
+  for (const key of [undefined, '\ud800'])
+    await expect(follow(['GET', key as string])()).rejects.toMatchObject({
+      message: expect.stringContaining('JSON array'),
+    })
+  await insi.redis(['SET', 'a', 1])
+  expect(await next()).toBe('1')
+})
+
 test('views that do not fit into one URL get more connections', async () => {
   await Promise.all(['a', 'b', 'c'].map((name) => follow(['GET', name.repeat(3_000)])()))
   expect(node.services.events.hub.count).toBe(2)
@@ -290,6 +302,35 @@ test('a connection counts as a subscriber, and a result has a size limit', async
   await until(() => expect(frames()[1]).toEqual({ view: 0, result: 'short' }))
 })
 
+test('a view can join the connection of a tenant that has no subscribers left', async () => {
+  const body = { api_key: token, limits: { subscribers: 1 } }
+  await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  await follow(['GET', 'first'])()
+  for (let at = 0; at < 2; at += 1) expect(await follow(['GET', at])()).toBeNull()
+})
+
+test('a view of many keys uses at most half of the rate limit', async () => {
+  const perSecond = 20
+  const body = { api_key: token, limits: { rate_per_second_data_limit: perSecond } }
+  await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
+  const { admission } = node.services
+  const original = { ...admission }
+  const counts: number[] = []
+  admission.limitKey = ({ kind }, _rateClass, count) => {
+    if (kind === 'root') counts.push(count)
+    return null
+  }
+  const startMs = performance.now()
+  await page('command=["MGET","a","b","c","d","e"]')
+  // The budget of one second is there from the start, and the last read is paid for afterward.
+  const usedCount = () => counts.slice(0, -1).reduce((sum, one) => sum + one, 0)
+  await until(() => {
+    node.services.keyWrites.onMissed('value')
+    expect(usedCount()).toBeGreaterThan(perSecond)
+  }).finally(() => Object.assign(admission, original))
+  expect(usedCount()).toBeLessThanOrEqual((perSecond / 2) * (1.1 + (performance.now() - startMs) / 1_000))
+})
+
 test('a page that does not read skips results, delays no other, and ends with the current one', async () => {
   const slow = await page('command=["GET","a"]')
   slow.response.pause()
@@ -350,6 +391,17 @@ describe('a stream', () => {
       [9],
       true,
     ],
+    [
+      'it is replaced by one with earlier and later entries',
+      [
+        ['DEL', 's'],
+        ['XADD', 's', '1-0', 'n', 1],
+        ['XADD', 's', '9-0', 'n', 9],
+      ],
+      [9],
+      true,
+    ],
+    ['one is deleted', [['XDEL', 's', '5-0']], [4, 6], false],
   ])('continues after Last-Event-ID if %s', async (_name, changes, numbers, gap) => {
     await add(1, 3)
     const query = 'command=["GET","a"]&command=["XREAD","STREAMS","other","s","$","$"]'
@@ -374,11 +426,34 @@ describe('a stream', () => {
     expect(numbersOf(await next())).toEqual([1])
   })
 
-  test('of large entries arrives in smaller parts', async () => {
-    for (let at = 0; at < 6; at += 1) await insi.redis(['XADD', 's', '*', 'n', at, 'text', 'x'.repeat(800_000)])
+  test('that is created again tells of the entries before its old position', async () => {
+    await add(5, 5)
+    const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '$'])
+    await next()
+    await insi.redis(['DEL', 's'])
+    await next()
+    await insi.redis(
+      [1, 7].map((id) => ['XADD', 's', id, 'n', id]),
+      { atomic: true },
+    )
+    expect(await next()).toMatchObject({ entries: [{ id: '7-0' }], gap: true })
+  })
+
+  test('can be followed whatever the size of the entries that the page does not need', async () => {
+    await insi.redis(['XADD', 's', 1, 'n', 1, 'text', 'x'.repeat(LIVE_RESULT_BYTES_MAX + 2_000)])
+    const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '$'])
+    await next()
+    await insi.redis(['XADD', 's', 2, 'n', 2, 'text', 'x'])
+    expect(numbersOf(await next())).toEqual([2])
+    await expect(follow(['XREAD', 'STREAMS', 's', 0])()).rejects.toThrow('too large')
+  })
+
+  // The second one does not fit into the memory of a command.
+  test.each(HAS_ALL_CASES ? [6, 45] : [6])('of %d large entries arrives in smaller parts', async (count) => {
+    for (let at = 0; at < count; at += 1) await insi.redis(['XADD', 's', '*', 'n', at, 'text', 'x'.repeat(800_000)])
     const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', 0])
     const numbers: number[] = []
     while (numbers.length < 6) numbers.push(...numbersOf(await next()))
-    expect(numbers).toEqual([0, 1, 2, 3, 4, 5])
+    expect(numbers.slice(0, 6)).toEqual([0, 1, 2, 3, 4, 5])
   })
 })
