@@ -111,7 +111,10 @@ export class SentinelRoles {
       } catch {
         return null
       }
+      const earlier = reports
       reports = await this.#reports()
+      // A node that has only now become silent has not had its time to wake up.
+      if (without(earlier, reports).length > 0) return null
     }
     const [before, partnerBefore] = [this.nodes, this.partner]
     const ready = (id: string | null | undefined) => reports.find((one) => one.id === id)
