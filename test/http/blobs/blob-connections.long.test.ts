@@ -57,7 +57,8 @@ test('past the limit, a download is refused at once, and uploads and other tenan
   const [own, other] = [await small.createKey('video'), await small.createKey()]
   const call = (key: string, url: string, body?: Buffer) =>
     small.call('public', url, { token: key, ...(body && { body }) })
-  for (const key of [own, other]) await call(key, `${SET}?key=a`, randomBytes(key === own ? 8 * MIB : 1))
+  // A download that fits into the buffers of its socket would end, and make room.
+  for (const key of [own, other]) await call(key, `${SET}?key=a`, Buffer.alloc(key === own ? 48 * MIB : 1))
   const sockets = Array.from({ length: 5 }, () => {
     const socket = net.connect(small.port('public'), '127.0.0.1').on('error', () => {})
     socket.write(`GET ${GET}?key=a HTTP/1.1\r\nHost: insi\r\nAuthorization: ${own}\r\n\r\n`)

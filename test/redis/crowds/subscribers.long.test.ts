@@ -108,9 +108,13 @@ test('when memory is short, the subscriber that is furthest behind goes first', 
   await publish('near', 8, MEGABYTE)
   const totalBytesMax = heldBytes() + MEGABYTE.length
   Object.assign(messages, { totalBytesMax, allowedBytes: totalBytesMax })
-  await publish('c', 10, MEGABYTE, await node.connect(otherToken))
+  const otherPublisher = await node.connect(otherToken)
+  // Nothing is held until the buffers of the socket are full.
+  let count = 0
+  for (; count < 10 || refusalLines().length === 0; count += 1)
+    expect(await otherPublisher.send('PUBLISH', 'c', `${count} ${MEGABYTE}`)).toBe(1)
   await readAll(near, 8)
-  await readAll(other, 10)
+  await readAll(other, count)
   far.socket.resume()
   await far.ended()
   expect(refusalLines()).toMatchObject([{ fields: { entity: 'shop' } }])

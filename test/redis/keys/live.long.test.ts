@@ -267,7 +267,10 @@ test('a token for one key in one database can follow nothing else, although othe
 test('a deleted key and an expired token end their pages, and the others continue', async () => {
   const { id, key } = await insi.keys.create('first', { permissions: ['read'] })
   const deleted = await page('command=["GET","a"]', key)
-  const brief = await page('command=["GET","a"]', await insi.keys.createToken({ permissions: ['read'], ttlMs: 2_000 }))
+  const brief = await eventually('a page has connected before its token expired', async () => {
+    const one = await page('command=["GET","a"]', await insi.keys.createToken({ permissions: ['read'], ttlMs: 2_000 }))
+    return one.response.statusCode === 200 ? one : undefined
+  })
   const next = follow(['GET', 'a'])
   await next()
   await insi.keys.delete(id)
