@@ -61,6 +61,10 @@ test('an entity that was created in another way is only taken over by its ID', a
   const { key } = await root.entities.create('shop')
   const { keyUuid: id } = await root.insight.entity(key)
   await expect(root.entities.ensure('shop')).rejects.toMatchObject(refusal('ENTITY_NOT_DECLARED', id))
+  const ran = await run(['--public', urlOf('public'), '--private', urlOf('private'), 'admin', 'ensure-key', 'shop'], {
+    INSI_API_KEY: ROOT_KEY,
+  })
+  expect(ran.stderr).toContain(id)
   const unknown = '00000000-0000-4000-8000-000000000000'
   await expect(root.entities.ensure('shop', { id: unknown })).rejects.toMatchObject(refusal('ENTITY_NOT_FOUND'))
   expect(await root.entities.ensure('shop', { id })).toEqual({ name: 'shop', key, id, outcome: 'updated' })
