@@ -20,7 +20,10 @@ test.each(FILES.filter((name) => name.endsWith('peer-messages.json')))('%s', asy
   const sent = JSON.parse(await readFile(path.join(import.meta.dirname, file), 'utf8')) as readonly SentMessage[]
   expect(sent.length).toBeGreaterThan(20)
   for (const { bytes, kind, text } of sent) {
-    expect([kind, stableText(decodePeerMessage(Buffer.from(bytes, 'hex')))]).toEqual([kind, text])
+    const message = decodePeerMessage(Buffer.from(bytes, 'hex'))
+    expect([kind, JSON.parse(stableText(message))]).toMatchObject([kind, JSON.parse(text)])
+    // A field that was added since must have the value that is not written.
+    expect([kind, Buffer.from(encodePeerMessage(message)).toString('hex')]).toEqual([kind, bytes])
   }
 })
 
