@@ -47,7 +47,7 @@ const CLOCK_RATES = [0.917, 1, 1.083]
 /** How often to compare the logs of all nodes. */
 const LOG_CHECK_INTERVAL_MS = 500
 const RETRY_MS = 100
-/** A run with fewer acknowledged operations fails, because it proves nothing. */
+/** A run with fewer acknowledged operations proves nothing, so its clients continue after the faults. */
 const ACKNOWLEDGED_MIN = 25
 
 export interface SimulationOptions {
@@ -180,6 +180,8 @@ class Simulation {
     }
     this.#faults.heal()
     await this.#until('all nodes are members again', CONVERGE_MS_MAX, () => this.#nodes.every((node) => isMember(node)))
+    const hasEnough = (): boolean => this.#clients.acknowledgedCount >= ACKNOWLEDGED_MIN
+    await this.#until(`${ACKNOWLEDGED_MIN} operations are acknowledged`, CONVERGE_MS_MAX, hasEnough)
     this.#clients.stop()
     this.#keys.stop()
     this.#streams.settle()
@@ -292,12 +294,7 @@ class Simulation {
       findAnomaly(this.#clients.operations, history) ??
       findRepetition(this.#clients.operations, history) ??
       this.#streams.findAnomaly(history)
-    if (anomaly !== null) this.#trace.violate(anomaly)
-    else if (this.#clients.acknowledgedCount < ACKNOWLEDGED_MIN) {
-      this.#trace.violate(
-        `only ${this.#clients.acknowledgedCount} operations were acknowledged: the run proves nothing`,
-      )
-    }
+    this.#report(anomaly)
     this.#throwIfViolated()
   }
 
