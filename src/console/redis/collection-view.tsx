@@ -26,9 +26,10 @@ interface ViewProps {
   readonly mayWrite: boolean
 }
 
-interface Range {
+interface Search {
   readonly from: string | null
   readonly count: number
+  readonly text: string
 }
 
 export function CollectionView(props: ViewProps) {
@@ -68,17 +69,17 @@ function Members({ kind, mayWrite, name, place }: ViewProps & { readonly kind: C
   const [wanted, setWanted] = useState('')
   /** Where the pages after the first begin, up to the one that is shown. */
   const [starts, setStarts] = useState<readonly string[]>([])
-  const pageOf = (reply: RedisReply, { count, from }: Range): MemberPage => {
+  const pageOf = (reply: RedisReply, { count, from, text }: Search): MemberPage => {
     const { members, next } = kind.pageOf(reply as RedisReply[], from, count)
     const isWanted = (one: Member): boolean =>
       textOf([one.name, one.value ?? ''])
         .toLowerCase()
-        .includes(wanted.toLowerCase())
+        .includes(text.toLowerCase())
     return { members: members.filter(isWanted), next }
   }
   const read = async (from: string | null, count: number) => {
     const command = kind.read(key, from, count)
-    return { from, count, command, reply: await send(place, command) }
+    return { from, count, text: wanted, command, reply: await send(place, command) }
   }
   /** The first page that has a wanted member. */
   const find = async (signal: AbortSignal) => {
