@@ -2,6 +2,7 @@
 // 1606b950, because its nodes cannot be in a cluster with newer ones.
 import { readFile, readdir } from 'node:fs/promises'
 import path from 'node:path'
+import { must } from '../../src/base/assert.ts'
 import { SERVICE_REQUESTS } from '../../src/peers/service-messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../src/replication/transport/peer-codec.ts'
 import { stableText } from '../sim/stable-text.ts'
@@ -20,7 +21,7 @@ test.each(FILES.filter((name) => name.endsWith('peer-messages.json')))('%s', asy
   const sent = JSON.parse(await readFile(path.join(import.meta.dirname, file), 'utf8')) as readonly SentMessage[]
   expect(sent.length).toBeGreaterThan(20)
   for (const { bytes, kind, text } of sent) {
-    const message = decodePeerMessage(Buffer.from(bytes, 'hex'))
+    const message = must(decodePeerMessage(Buffer.from(bytes, 'hex')), kind)
     expect([kind, JSON.parse(stableText(message))]).toMatchObject([kind, JSON.parse(text)])
     // A field that was added since must have the value that is not written.
     expect([kind, Buffer.from(encodePeerMessage(message)).toString('hex')]).toEqual([kind, bytes])
