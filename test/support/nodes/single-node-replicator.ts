@@ -15,7 +15,7 @@ interface Waiting {
 const TERM = 1
 
 /** The channel of a node that is the only member of its cluster. */
-const LONE_CHANNEL: PeerChannel = {
+const loneChannel = (): PeerChannel => ({
   leadsSinceMs: Number.NEGATIVE_INFINITY,
   leadershipEpoch: 1,
   leaderAddress: null,
@@ -30,10 +30,10 @@ const LONE_CHANNEL: PeerChannel = {
   respond: () => {},
   setCopying: () => {},
   schedule: (callback) => void setImmediate(callback),
-}
+})
 
 export class SingleNodeReplicator implements Replicator {
-  channel = LONE_CHANNEL
+  channel = loneChannel()
   readonly term = TERM
   /** The cluster time. null: use the clock of the services. */
   clusterTimeMs: number | null = null
