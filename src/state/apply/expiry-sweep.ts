@@ -32,7 +32,8 @@ export async function applyExpirySweep(
   { entityId, countMax }: CommandOf<'expiry.sweep'>,
 ): Promise<CommandResult> {
   const { expiry, resultExpiry } = tx.tables
-  const sweptCount = tx.tables.locks.isLocked(entityId) ? 0 : await sweepExpired(tx, entityId, countMax)
+  // Nothing is removed under a lock, but `done` still needs the exact time of the next expiration.
+  const sweptCount = await sweepExpired(tx, entityId, tx.tables.locks.isLocked(entityId) ? 0 : countMax)
   const removedCount = sweptCount + (await forgetResults(tx, entityId, countMax - sweptCount))
   const isDue = expiry.isDue(entityId, tx.timeMs) || resultExpiry.isDue(entityId, tx.timeMs)
   return accepted(tx.index, { removedCount, done: !isDue || (removedCount === 0 && isRestoring(tx, entityId)) })
