@@ -1,4 +1,4 @@
-// Thousands of clients of one tenant, for clients.ts. Each waits for something of its own, and reconnects if it loses its connection.
+// Thousands of clients of one tenant, for clients.ts. Each waits for its own message, and reconnects if it loses its connection.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 

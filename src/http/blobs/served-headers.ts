@@ -1,5 +1,5 @@
 // The headers that say how to serve a file: which of them an upload keeps, and what a download makes of them. They are parsed and written
-// anew, so nothing that a client has sent reaches a response as it is. What cannot be understood is left out.
+// again, so nothing that a client has sent reaches a response as it is. What cannot be understood is left out.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { StoredBlob } from '../../state/state-reader.ts'

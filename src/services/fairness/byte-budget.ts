@@ -22,7 +22,7 @@ export class ByteBudget {
   /** Less than `totalBytesMax` while the node is short of memory. */
   allowedBytes: number
   totalBytes = 0
-  /** How often the node has measured its memory. Unlike a clock, this stands still while the node does. */
+  /** How often the node has measured its memory. Unlike a clock, it does not advance while the node is paused. */
   checkCount = 0
 
   constructor(totalBytesMax: number, accountBytesMax = totalBytesMax / 2) {

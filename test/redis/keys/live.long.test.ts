@@ -419,7 +419,7 @@ describe('a stream', () => {
     expect([result.key, numbersOf(result), result.gap]).toEqual(['s', numbers, gap])
   })
 
-  test('that is deleted and created again begins anew', async () => {
+  test('that is deleted and created again starts over', async () => {
     await add(5, 6)
     const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '+'])
     expect(await next()).toEqual({ key: 's', entries: [{ id: '6-0', fields: { n: '6' } }], gap: false })
