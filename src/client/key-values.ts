@@ -171,17 +171,26 @@ export class KeyValueStore extends Resource {
    */
   entries(prefix: string, page: EntriesOptions = {}): AsyncIterable<StoredEntry> & Promise<EntriesPage> {
     const read = async (options: EntriesOptions): Promise<EntriesPage> => {
-      const { after, limit, previewBytes, reverse, ...others } = checked(
+      const { after, limit, previewBytes, previewFields, reverse, ...others } = checked(
         options,
         'after',
         'limit',
         'previewBytes',
+        'previewFields',
         'reverse',
       )
-      return this.http.ask(this.#routes.entries, { ...this.scope, prefix, after, limit, previewBytes, reverse }, others)
+      const fields = { ...this.scope, prefix, after, limit, previewBytes, previewFields, reverse }
+      return this.http.ask(this.#routes.entries, fields, others)
     }
     const first = read(page)
-    const { after: _after, limit: _limit, reverse: _reverse, previewBytes: preview, ...reading } = page
+    const {
+      after: _after,
+      limit: _limit,
+      reverse: _reverse,
+      previewBytes: preview,
+      previewFields: _fields,
+      ...reading
+    } = page
     const whole = (key: string) => wholeEntry(this, key, reading)
     async function* all(): AsyncGenerator<StoredEntry, void> {
       let { limit: rest = Infinity } = page

@@ -32,6 +32,8 @@ export type EntriesOptions = ReadOptions & {
   readonly reverse?: boolean
   /** Returns only this many bytes of each value, and adds `sizeBytes` and `members`. */
   readonly previewBytes?: number
+  /** Adds `fields` to hashes, with at most this many of their first fields. */
+  readonly previewFields?: number
 }
 
 export type WriteOptions = CallOptions & {

@@ -71,6 +71,11 @@ const PREVIEW = optionalField(
   'count',
   'Return at most this many bytes of each value, up to 10000. Entries then have `size_bytes`, and collections also have `members`.',
 )
+const PREVIEW_FIELDS = optionalField(
+  'preview_fields',
+  'count',
+  'Hashes have `fields` with at most this many of their first fields, as text that `preview_bytes` shortens. Those after about 256 KiB are left out.',
+)
 const TTL = optionalField(
   'ttl_ms',
   'ttl',
@@ -140,7 +145,7 @@ function reads(noun: Noun) {
     entries: route('read', of, {
       name: `${noun}.entries`,
       path: `${base}/iterate/entries`,
-      fields: [PREFIX, AFTER, COUNT, REVERSE, PREVIEW, ...SCOPE],
+      fields: [PREFIX, AFTER, COUNT, REVERSE, PREVIEW, PREVIEW_FIELDS, ...SCOPE],
       output: object({
         entries: listOf(
           object({
@@ -153,6 +158,8 @@ function reads(noun: Noun) {
             sizeBytes: optional(count(180)),
             /** How many members a collection has. Only in a preview, and not while a hash has expired fields that have not been removed yet. */
             members: optional(count(3)),
+            /** The first fields of a hash. Only with `previewFields`. */
+            fields: optional(listOf(object({ name: string('<field>'), value: string('<value>') }))),
           }),
         ),
         next: nullable(string('<key>')),

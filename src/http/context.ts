@@ -10,14 +10,12 @@ import type { ConsoleSession } from '../services/authorization/console-sessions.
 import type { LiveCommand } from '../services/changes/live-pages.ts'
 import type { Caller } from '../services/core/caller.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
-import type { OpenLongString } from '../services/keys/key-values.ts'
+import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 
-export interface HttpDeps extends Pick<
-  ServicesDeps,
-  'clock' | 'config' | 'log' | 'random' | 'reader' | 'replicator' | 'version'
-> {
+export interface HttpDeps
+  extends HeadReaders, Pick<ServicesDeps, 'clock' | 'config' | 'log' | 'random' | 'reader' | 'replicator' | 'version'> {
   readonly nodeId: string
   readonly logLevel: LogLevelControl
   readonly services: Services
@@ -25,7 +23,6 @@ export interface HttpDeps extends Pick<
   /** If null, the public and private listeners do not use TLS. */
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string
-  readonly openLongString: OpenLongString
   /** Null means that the backup location is empty. */
   readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>

@@ -23,7 +23,7 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { Founder, adoptRestored, freeSpace, openData, restoredNode } from '../recovery/recovery.ts'
-import { openLongString, runRequest, worksOverHttp } from '../redis/http-requests.ts'
+import { HEAD_READERS, runRequest, worksOverHttp } from '../redis/http-requests.ts'
 import { liveCommandsOf } from '../redis/live/sources.ts'
 import { runSubscription } from '../redis/http-subscriptions.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
@@ -207,7 +207,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const redisDeps = connectionDepsOf({ ...shared, log: redisLog, metrics: metrics.redis }, redisService)
   const http = createHttp({
     ...shared,
-    openLongString,
+    ...HEAD_READERS,
     onLocationChecked: (problem) => founding.report(problem),
     isRedisCommand: worksOverHttp,
     subscribeRedis: (request) => runSubscription(redisDeps, request),

@@ -1,5 +1,5 @@
 // Runs the commands of an HTTP request on a connection in memory, so that they have the permissions, limits and metrics of all others.
-// Also reads long strings for HTTP.
+// Also reads long strings and the first fields of hashes for HTTP.
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
@@ -7,8 +7,9 @@ import { asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
 import type { RedisRequest } from '../contract/redis-routes.ts'
-import type { OpenLongString } from '../services/keys/key-values.ts'
+import type { HeadReaders } from '../services/keys/key-values.ts'
 import { hasFlag, waitOf } from './commands/command.ts'
+import { Hash } from './commands/hash.ts'
 import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
 import { OverlayPages } from './executor/overlay-pages.ts'
@@ -17,12 +18,20 @@ import { RedisError } from './protocol/errors.ts'
 import { ReplyWriter } from './protocol/reply-writer.ts'
 import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
-import { decodeState } from './trees/collection.ts'
+import { Collection, decodeState } from './trees/collection.ts'
 import { readLong } from './trees/long-string.ts'
 
-export const openLongString: OpenLongString = (head, fetch) => {
-  const state = decodeState(head)
-  return (start, end) => readLong(state, new OverlayPages({ fetch, count: () => {}, visit: () => {} }), start, end)
+const pagesOf = (fetch: (key: Buffer) => Buffer | null) => new OverlayPages({ fetch, count: () => {}, visit: () => {} })
+
+export const HEAD_READERS: HeadReaders = {
+  openLongString(head, fetch) {
+    const state = decodeState(head)
+    return (start, end) => readLong(state, pagesOf(fetch), start, end)
+  },
+  firstFields(head, fetch, count, nowMs) {
+    const open = () => new Collection(decodeState(head), true, pagesOf(fetch))
+    return new Hash({ open, nowMs, notify: () => 0 }).first(count)
+  },
 }
 
 /**

@@ -22,7 +22,13 @@ const revisionOf = (answer: Answer): number => Number(answer.headers['x-insi-rev
 const errorOf = (answer: Answer): unknown => (answer.json() as { readonly error_type: string }).error_type
 
 interface Page {
-  readonly entries: readonly { key: string; value: string; revision: number; expires_at: string | null }[]
+  readonly entries: readonly {
+    key: string
+    fields?: unknown[]
+    value: string
+    revision: number
+    expires_at: string | null
+  }[]
   readonly next: string | null
   readonly as_of: number
 }
@@ -56,6 +62,36 @@ describe.each(['', 'cache/'])('under %j', (space) => {
       { value: '//////8=', encoding: 'base64', size_bytes: 9 },
     ])
     expect((await page(`${space}iterate/entries`)).entries[0]).not.toHaveProperty('size_bytes')
+  })
+
+  const redis = (...commands: unknown[][]): Promise<Answer> =>
+    node.call('public', '/pipeline', { token, body: [['SELECT', space === '' ? 0 : 1], ...commands] })
+
+  test('a preview has the first fields of each hash, in their order', async () => {
+    await redis(['HSET', 'a', 'name', 'ab😀cd', 'description', 'x', 'age', '7'], ['RPUSH', 'b', 'x'])
+    const { entries } = await page(`${space}iterate/entries?preview_bytes=5&preview_fields=2`)
+    expect(entries.map(({ fields }) => fields)).toEqual([
+      [
+        { name: 'name', value: 'ab' },
+        { name: 'descr', value: 'x' },
+      ],
+      undefined,
+    ])
+    expect((await page(`${space}iterate/entries?preview_bytes=5`)).entries[0]).not.toHaveProperty('fields')
+  })
+
+  test('a preview reads only a part of a long hash, and its page ends early', async () => {
+    const long = 'x'.repeat(300_000)
+    await redis(['HSET', 'h0', 'a', long, 'b', long])
+    await redis(...Array.from({ length: 14 }, (_, at) => ['COPY', 'h0', `h${at + 1}`]))
+    const path = `${space}iterate/entries?preview_bytes=1&preview_fields=9`
+    const first = await page(path)
+    expect(first.next).toBe(first.entries.at(-1)?.key)
+    const { entries, next } = await page(`${path}&after=${first.next}`)
+    expect(next).toBeNull()
+    expect([...first.entries, ...entries].map(({ fields }) => fields)).toEqual(
+      Array.from({ length: 15 }, () => [{ name: 'a', value: 'x' }]),
+    )
   })
 
   test('expire changes the expiry of a key and gives it a new revision', async () => {

@@ -641,6 +641,10 @@ insi-client:
       - string
     sizeBytes?: number
     members?: number
+    fields?:
+      ReadonlyArray of:
+        name: string
+        value: string
   FileChange:
     key: string
     size: number | null
@@ -1205,6 +1209,7 @@ insi-client:
         limit?: number
         reverse?: boolean
         previewBytes?: number
+        previewFields?: number
       returns:
         Promise of: as EntriesPage
     watch:
@@ -1288,6 +1293,7 @@ insi-client:
         limit?: number
         reverse?: boolean
         previewBytes?: number
+        previewFields?: number
       returns: AsyncGenerator<JsonEntry<Of>, void, any>
     live:
       required arguments: '1'
@@ -1560,6 +1566,7 @@ insi-client:
         limit?: number
         reverse?: boolean
         previewBytes?: number
+        previewFields?: number
       returns:
         Promise of: as EntriesPage
     watch:
@@ -1626,6 +1633,10 @@ insi-client:
       - string
     sizeBytes?: number
     members?: number
+    fields?:
+      ReadonlyArray of:
+        name: string
+        value: string
   LiveOptions:
     db?: number
     raw?: boolean
@@ -1643,7 +1654,7 @@ insi-client:
         fields: Readonly<Record<string, string | Uint8Array<ArrayBufferLike>>>
     gap: boolean
   LiveView:
-    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "string" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; }>>'
+    entries: 'ReadonlyMap<string, ObjectOf<{ readonly revision: Shape<number>; readonly expiresAt: Shape<string | null>; readonly key: Shape<string>; readonly value: Shape<string>; readonly encoding: Optional<"base64">; readonly type: Optional<"hash" | "list" | "set" | "stream" | "string" | "zset">; readonly sizeBytes: Optional<number>; readonly members: Optional<number>; readonly fields: Optional<readonly ObjectOf<{ readonly name: Shape<string>; readonly value: Shape<string>; }>[]>; }>>'
     changes:
       ReadonlyArray of: as KeyChange
   Lock:
@@ -2936,6 +2947,7 @@ insi/client:
         limit?: number
         reverse?: boolean
         previewBytes?: number
+        previewFields?: number
       returns:
         Promise of: as EntriesPage
     watch:

@@ -65,6 +65,7 @@ routes:
       limit: integer
       reverse: boolean
       preview_bytes: integer
+      preview_fields: integer
       db: integer
       key_encoding:
         - base64
@@ -84,6 +85,10 @@ routes:
           expires_at: string or null
           size_bytes?: integer
           members?: integer
+          fields?:
+            array of:
+              name: string
+              value: string
       next: string or null
       as_of: integer
   value.count:
@@ -430,6 +435,7 @@ routes:
       limit: integer
       reverse: boolean
       preview_bytes: integer
+      preview_fields: integer
       db: integer
       key_encoding:
         - base64
@@ -449,6 +455,10 @@ routes:
           expires_at: string or null
           size_bytes?: integer
           members?: integer
+          fields?:
+            array of:
+              name: string
+              value: string
       next: string or null
       as_of: integer
   cache.count:

@@ -5,7 +5,7 @@ import { insiError } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import { mayList, requireAccess } from '../../services/authorization/grants.ts'
-import type { KeyValueService, OpenLongString } from '../../services/keys/key-values.ts'
+import type { HeadReaders, KeyValueService } from '../../services/keys/key-values.ts'
 import { TEXT_END_BYTE, isMarked, nameOf, storedKeyOf } from '../../state/database-keys.ts'
 import type { GroupsPage } from '../../state/state-reader.ts'
 import type { Handlers } from '../context.ts'
@@ -14,18 +14,22 @@ import type { KeyScope } from '../key-scope.ts'
 import { PARAMETER_WORDS, invalidField } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 
-export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: OpenLongString): Handlers {
+export function listHandlers(routes: StoreRoutes, store: KeyValueService, readers: HeadReaders): Handlers {
+  const { firstFields: read, openLongString: open } = readers
   return {
     ...keysHandler(routes.iterate, store),
     ...routeHandler(
       routes.entries,
-      async ({ after, limit: wanted, prefix, previewBytes, reverse }, { caller, consistency, fields, signal }) => {
+      async (request, { caller, consistency, fields, signal }) => {
+        const { after, limit: wanted, prefix, previewBytes, previewFields: count, reverse } = request
         const [scope, limit] = [keyScopeOf(fields, routes.entries), wanted ?? ITERATE_LIMIT_DEFAULT]
         const pages = []
         for (const range of rangesOf(scope, prefix, after)) {
           pages.push(await store.entries(caller, { ...range, limit, reverse, signal }, consistency))
         }
-        const { hasMore, records } = merged(pages, limit, reverse)
+        const { hasMore, records: listed } = merged(pages, limit, reverse)
+        const hashes = count === null ? null : await store.firstFields(caller, { records: listed, count, read, signal })
+        const records = listed.slice(0, hashes?.length)
         const beginnings = new Map<Buffer, Buffer>()
         for (const { collection, key, revision } of records) {
           if (previewBytes === null || collection?.type !== 'string') continue
@@ -36,7 +40,7 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: 
             .catch(() => signal.throwIfAborted())
           if (found?.revision === revision) beginnings.set(key, found.value)
         }
-        const entries = records.map(({ collection, expiresAtMs, key, revision, value }) => {
+        const entries = records.map(({ collection, expiresAtMs, key, revision, value }, at) => {
           const { text, encoding } = encodeValue(
             previewBytes === null ? value : beginningOf(beginnings.get(key) ?? value, previewBytes),
           )
@@ -47,6 +51,10 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: 
             type: collection?.type,
             revision,
             expiresAt: timeOf(expiresAtMs),
+            fields: hashes?.[at]?.map(([name, one]) => ({
+              name: textOf(name, previewBytes),
+              value: textOf(one, previewBytes),
+            })),
             ...(collection?.type === 'string'
               ? { sizeBytes: collection.memberCount }
               : previewBytes !== null && {
@@ -55,7 +63,7 @@ export function listHandlers(routes: StoreRoutes, store: KeyValueService, open: 
                 }),
           }
         })
-        const next = hasMore ? (entries.at(-1)?.key ?? null) : null
+        const next = hasMore || records.length < listed.length ? (entries.at(-1)?.key ?? null) : null
         return { entries, next, asOf: Math.min(...pages.map(({ asOf }) => asOf)) }
       },
       PARAMETER_WORDS,
@@ -116,6 +124,12 @@ function beginningOf(value: Buffer, sizeBytesMax: number): Buffer {
   let end = sizeBytesMax
   while (end > Math.max(0, sizeBytesMax - 3) && ((value[end] ?? 0) & 0xc0) === 0x80) end -= 1
   return value.subarray(0, end)
+}
+
+/** `bytes` has one character for each byte. Those that are not UTF-8 become U+FFFD. */
+function textOf(bytes: string, sizeBytesMax: number | null): string {
+  const end = sizeBytesMax ?? bytes.length
+  return beginningOf(Buffer.from(bytes.slice(0, end + 1), 'latin1'), end).toString()
 }
 
 /** Lists keys without their values. */

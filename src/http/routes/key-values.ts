@@ -46,10 +46,10 @@ const PREFIX_BYTES = 400
 export function dataHandlers(deps: HttpDeps): Handlers {
   const { cache, values } = deps.services
   return {
-    ...listHandlers(VALUES, values, deps.openLongString),
+    ...listHandlers(VALUES, values, deps),
     [VALUES.get.name]: (ctx) => get(ctx, VALUES, values, deps.openLongString),
     ...writeHandlers(deps, VALUES, values, VALUE_WRITES),
-    ...listHandlers(CACHE, cache, deps.openLongString),
+    ...listHandlers(CACHE, cache, deps),
     [CACHE.get.name]: (ctx) => get(ctx, CACHE, cache, deps.openLongString),
     ...writeHandlers(deps, CACHE, cache, CACHE_WRITES),
     ...routeHandler(VALUES.bump, (request, { caller }) => values.bump(caller, request), payloadWords('bump')),

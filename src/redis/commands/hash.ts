@@ -17,12 +17,14 @@ const TIME_BYTES = 6
 /** So that a removal of expired fields fits into an ordinary commit. */
 const [REMOVED_COUNT_MAX, REMOVED_BYTES_MAX] = [200, 256 * 1024]
 
+type HashCall = Pick<Call, 'notify' | 'nowMs' | 'open'>
+
 export class Hash {
-  readonly #call: Call
+  readonly #call: HashCall
   readonly #key: string
   readonly #collection: Collection
 
-  constructor(call: Call, key = '') {
+  constructor(call: HashCall, key = '') {
     this.#call = call
     this.#key = key
     this.#collection = call.open(key, 'hash')
@@ -74,6 +76,16 @@ export class Hash {
 
   entries(): Iterable<Entry> {
     return this.#collection.details === '' ? this.range() : this.inOrder([...this.fields.range()])
+  }
+
+  /** Like entries(), but only looks at the first `count` fields. */
+  *first(count: number): Generator<Entry> {
+    const { fields } = this
+    const ranks = fields.count > ORDERED_COUNT_MAX ? null : this.#orderOf(fields.count)
+    for (let at = 0; at < Math.min(count, fields.count); at += 1) {
+      const entry = fields.at(ranks?.[at] ?? at)
+      if (entry !== undefined && !this.#isExpired(entry[0])) yield entry
+    }
   }
 
   /** `entries` follow each other in the tree. Leaves out the expired ones. */

@@ -46,6 +46,29 @@ export type OpenLongString = (
   fetch: (key: Buffer) => Buffer | null,
 ) => (start: number, end: number) => Buffer
 
+/** Reads what only the Redis commands can decode. */
+export interface HeadReaders {
+  readonly openLongString: OpenLongString
+  /** Names and values have one character for each byte. */
+  readonly firstFields: (...args: [...Parameters<OpenLongString>, count: number, nowMs: number]) => Iterable<Field>
+}
+
+type Field = readonly [name: string, value: string]
+
+/** A preview reads no more pages of a hash after this many bytes. */
+const PREVIEW_HASH_BYTES_MAX = 256 * 1024
+/** What a field counts toward the size of a page, besides its text. */
+const FIELD_BYTES = 32
+/** How much of the hashes is read before others get a turn. */
+const FIELDS_STEP_BYTES = 16 * 1024
+const HASH_TOO_LONG = new Error('the rest of the hash is left out')
+
+interface FieldsRequest extends Abortable {
+  readonly records: ListPage['records']
+  readonly count: number
+  readonly read: HeadReaders['firstFields']
+}
+
 export interface LongRequest extends Abortable {
   readonly key: Buffer
   readonly open: OpenLongString
@@ -179,6 +202,57 @@ export function createKeyValues({ clock, commandOf, proposer, readGate, replicat
     async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<FoundEntries> {
       const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
       return inTurn(caller, consistency, (lists, nowMs) => lists.list({ ...bounds, ...request }, nowMs))
+    },
+
+    /**
+     * The first fields of each listed hash. Null for other records, and for a hash that has gone or that this node does not have yet. Ends
+     * early once it has read as much as fits into a page.
+     */
+    firstFields(caller: Caller, { count, read, records, signal }: FieldsRequest): Promise<(Field[] | null)[]> {
+      return pages.run(caller.entityId, async () => {
+        const frozen = await readGate.freeze(caller, 'local', space)
+        const nowMs = clock.nowMs()
+        let [readBytes, pausedAtBytes] = [0, 0]
+        const get = (key: Buffer): StoredRecord | undefined => {
+          const record = frozen.get(space, caller.entityId, key, nowMs)
+          readBytes += record?.value.length ?? 0
+          return record
+        }
+        const fieldsOf = (key: Buffer, revision: number): Field[] | null => {
+          const endBytes = readBytes + PREVIEW_HASH_BYTES_MAX
+          const fetch = (page: Buffer): Buffer | null => {
+            if (readBytes > endBytes) throw HASH_TOO_LONG
+            return get(page)?.value ?? null
+          }
+          const fields: Field[] = []
+          try {
+            const head = get(key)
+            if (head?.collection?.type !== 'hash' || head.revision < revision) return null
+            for (const field of read(head.value, fetch, count, nowMs)) {
+              fields.push(field)
+              readBytes += FIELD_BYTES
+            }
+          } catch (error) {
+            // A damaged page must not hide the other keys.
+            if (error !== HASH_TOO_LONG && !(error instanceof InsiError && error.code === 'VALUE_LOST')) throw error
+          }
+          return fields
+        }
+        try {
+          const found = []
+          for (const { collection, key, revision } of records) {
+            found.push(collection?.type === 'hash' ? fieldsOf(key, revision) : null)
+            if (readBytes > ENTRIES_PAGE_BYTES_MAX) break
+            if (readBytes - pausedAtBytes < FIELDS_STEP_BYTES) continue
+            pausedAtBytes = readBytes
+            await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
+            signal?.throwIfAborted()
+          }
+          return found
+        } finally {
+          await frozen.close()
+        }
+      })
     },
 
     /** Number of keys with the prefix. */

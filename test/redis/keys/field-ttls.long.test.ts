@@ -109,6 +109,10 @@ describe.each([
     expect(await client.line('SORT l BY none GET *->old GET *->a')).toEqual([null, '3'])
     expect(sorted(await client.line('HRANDFIELD h 9'))).toEqual(sorted(live))
     expect(await json(`${route}/iterate/entries?prefix=h&preview_bytes=1`)).not.toHaveProperty('entries.0.members')
+    expect(await json(`${route}/iterate/entries?prefix=h&preview_fields=9`)).toHaveProperty(
+      'entries.0.fields',
+      live.map((name) => ({ name, value: expect.any(String) })),
+    )
   })
 
   test('writes treat such a field as missing, and the key ends with its last live field', async () => {

@@ -16,7 +16,7 @@ import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { openLongString, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
+import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
 import { runSubscription } from '../../../src/redis/http-subscriptions.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
@@ -139,7 +139,7 @@ export class HttpNode {
     this.connectionDeps = connectionDepsOf(redisDeps, this.redis)
     this.listeners = createHttp({
       ...deps,
-      openLongString,
+      ...HEAD_READERS,
       onLocationChecked: () => {},
       isRedisCommand: worksOverHttp,
       subscribeRedis: (request) => runSubscription(this.connectionDeps, request),
