@@ -53,9 +53,7 @@ const runbooks: Plugin = {
     onLoad({ filter: /./, namespace: 'runbooks' }, () => {
       const texts = Object.keys(CURES).map((name) => {
         const text = readFileSync(path.join(ROOT, `docs/runbooks/${name}.md`), 'utf8')
-        // The console calls them entities.
-        const shown = text.slice(text.indexOf('Paste one of these')).replaceAll(/\ba tenant\b/g, 'an entity')
-        return [name, shown] as const
+        return [name, text.slice(text.indexOf('Paste one of these'))] as const
       })
       return { contents: JSON.stringify(Object.fromEntries(texts)), loader: 'json' }
     })

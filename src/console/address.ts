@@ -38,5 +38,7 @@ export function useView(): View {
 }
 
 function viewOf(hash: string): View {
-  return Object.fromEntries(new URLSearchParams(hash.slice(1)))
+  const view = Object.fromEntries(new URLSearchParams(hash.slice(1)))
+  // Bookmarks can have the earlier name of this page.
+  return view['page'] === 'entities' ? { ...view, page: 'tenants' } : view
 }

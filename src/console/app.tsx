@@ -11,7 +11,6 @@ import { isIssued } from '../contract/key-shapes.ts'
 import { linkTo, useView } from './address.ts'
 import { AuditLogPage } from './audit-page.tsx'
 import { ClusterPage } from './cluster-page.tsx'
-import { EntitiesPage } from './entities-page.tsx'
 import { EventsPage } from './events-page.tsx'
 import { FilesPage } from './files-page.tsx'
 import { nameText } from './format.ts'
@@ -20,6 +19,7 @@ import { ApiKeysPage } from './keys-page.tsx'
 import { ActionForm, Button, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
 import { insi, lookAt, may, mayList, otherTabs, impatient, signIn, signOut } from './session.ts'
 import type { Identity } from './session.ts'
+import { TenantsPage } from './tenants-page.tsx'
 import { showOffersOf } from './undo.tsx'
 import { UsagePage } from './usage-page.tsx'
 
@@ -50,7 +50,7 @@ const TABS: readonly Tab[] = [
     Page: ApiKeysPage,
   },
   { page: 'usage', title: 'Usage', isFor: (identity) => !isRoot(identity), Page: UsagePage },
-  { page: 'entities', title: 'Entities', isFor: isRoot, Page: EntitiesPage },
+  { page: 'tenants', title: 'Tenants', isFor: isRoot, Page: TenantsPage },
   { page: 'audit', title: 'Audit log', isFor: isRoot, Page: AuditLogPage },
   { page: 'cluster', title: 'Cluster', isFor: isRoot, Page: ClusterPage },
 ]
@@ -121,7 +121,7 @@ function Frame({ identity, onChange, onSignOut }: FrameProps) {
   )
 }
 
-/** Shows root the data of an entity. */
+/** Shows root the data of a tenant. */
 function Tenant({ id }: { readonly id: string }) {
   const { error, value: identity } = useLoaded(() => lookAt(id), [id])
   // Before the pages of root appear again.
@@ -129,7 +129,7 @@ function Tenant({ id }: { readonly id: string }) {
   return (
     <>
       <p class="path">
-        <a href={linkTo({ page: 'entities', tenant: '' })}>← all entities</a>
+        <a href={linkTo({ page: 'tenants', tenant: '' })}>← all tenants</a>
         {identity === undefined ? null : <strong>{nameText(identity.entity)}</strong>}
       </p>
       <Problem error={error} />
@@ -208,7 +208,7 @@ function SignIn({ error, onDone }: { readonly error: unknown; readonly onDone: (
           API key
           <input name="key" type="password" autocomplete="current-password" spellcheck={false} required autofocus />
           <small>
-            The key of an app shows its data. The root key (<code>insic root-key</code>) also shows the cluster.
+            The API key of a tenant shows its data. The root key (<code>insic root-key</code>) also shows the cluster.
           </small>
         </label>
       </ActionForm>

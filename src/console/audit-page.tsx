@@ -6,7 +6,7 @@ import { nameText, time } from './format.ts'
 import { Button, Empty, Filter, Problem, Table, useLoaded } from './parts.tsx'
 import { insi } from './session.ts'
 
-const COLUMNS = ['Time', 'Action', 'Entity', 'What', 'By', 'Address', 'Details']
+const COLUMNS = ['Time', 'Action', 'Tenant', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50
 
 export function AuditLogPage() {
@@ -15,8 +15,8 @@ export function AuditLogPage() {
     <>
       <div class="bar">
         <Filter
-          label="Entity"
-          placeholder="Entity name"
+          label="Tenant"
+          placeholder="Tenant name"
           value={entity}
           onChange={(text) => open({ page: 'audit', entity: text })}
         />

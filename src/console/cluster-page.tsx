@@ -95,7 +95,7 @@ function factsOf({ cluster, entities, nodeId, version }: Overview): Facts {
   return [
     ['Leader', cluster?.leader ?? 'none'],
     ['Failures tolerated', number(cluster?.quorum.margin)],
-    ['Entities', number(entities.active)],
+    ['Tenants', number(entities.active)],
     ['On disk', sizeText(entities.diskBytes)],
     ['Cache', sizeText(entities.memoryBytes)],
     ['Subscribers', number(entities.subscribers)],
@@ -137,9 +137,9 @@ function Operations({ onChange }: { readonly onChange: () => void }) {
           disabled={received !== null}
           onClick={() => void backUp()}
         />
-        <FormButton label="Restore" class="secondary" submit="Choose an entity" action={chooseEntity}>
+        <FormButton label="Restore" class="secondary" submit="Choose a tenant" action={chooseTenant}>
           <p>
-            You can restore a single entity from a backup while the cluster keeps running. All others stay as they are.
+            You can restore a single tenant from a backup while the cluster keeps running. All others stay as they are.
           </p>
           <p>
             To restore everything, start a new cluster from the backup: <code>insid restore --help</code>
@@ -158,8 +158,8 @@ function Operations({ onChange }: { readonly onChange: () => void }) {
   )
 }
 
-async function chooseEntity(): Promise<void> {
-  location.hash = linkTo({ page: 'entities' })
+async function chooseTenant(): Promise<void> {
+  location.hash = linkTo({ page: 'tenants' })
 }
 
 type Action = 'transfer' | 'demote' | 'promote' | 'remove'

@@ -1,4 +1,4 @@
-// Shows the blobs, and uploads files that are dropped or chosen.
+// Shows the files, and uploads files that are dropped or chosen.
 import { useEffect, useState } from 'preact/hooks'
 import { ClientError } from '../client/errors.ts'
 import { sizeText } from '../client/monitoring.ts'

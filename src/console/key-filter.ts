@@ -114,6 +114,17 @@ function regExpOf(glob: string): RegExp {
   return new RegExp(`^${first}${rest.join('')}$`, 'su')
 }
 
+/** How much of each value or field a list has. */
+export const PREVIEW_BYTES = 160
+/** How many fields of each hash a list shows, and how many a search looks at. */
+export const [SHOWN_FIELDS, SEARCHED_FIELDS] = [4, 50]
+
+/** The beginning of a value, or those of the first fields of a hash. Only those that contain `part`, in any case. */
+export function textsOf({ encoding, fields, value }: StoredEntry, part = ''): string[] {
+  const texts = fields?.map((field) => `${field.name}: ${field.value}`) ?? (encoding === undefined ? [value] : [])
+  return texts.filter((text) => text.toLowerCase().includes(part.toLowerCase()))
+}
+
 export function filterOf({ find, size, ttl, type, value }: Query, folder: string): (row: Row) => boolean {
   const hasName = nameFilterOf(find, folder)
   return ({ entry, path }) =>
@@ -123,7 +134,7 @@ export function filterOf({ find, size, ttl, type, value }: Query, folder: string
       : (type === '' || typeOf(entry) === type) &&
         (ttl === '' || hasTtl(entry, ttl)) &&
         (size === '' || (entry.sizeBytes ?? 0) >= Number.parseInt(size) * 1024) &&
-        (value === '' || (entry.encoding === undefined && entry.value.toLowerCase().includes(value.toLowerCase()))))
+        (value === '' || textsOf(entry, value).length > 0))
 }
 
 /** With numbers in their order, so that `order:9` comes before `order:10`. */
@@ -132,7 +143,7 @@ const ORDERS = new Map<string, (one: StoredEntry, other: StoredEntry) => number>
   ['type', (one, other) => compare(TYPES[typeOf(one)], TYPES[typeOf(other)])],
   ['size', (one, other) => (one.sizeBytes ?? 0) - (other.sizeBytes ?? 0)],
   ['ttl', (one, other) => endMsOf(one) - endMsOf(other)],
-  ['value', (one, other) => compare(one.value, other.value)],
+  ['value', (one, other) => compare(one.fields?.[0]?.value ?? one.value, other.fields?.[0]?.value ?? other.value)],
 ])
 
 /** `sort` is a column, with `-` before it for descending order. Empty means by name. */

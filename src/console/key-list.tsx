@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { linkTo, open, replace, useView } from './address.ts'
 import { counted, nameText, nounOf, number } from './format.ts'
-import { CHOICES, queryOf } from './key-filter.ts'
+import { CHOICES, PREVIEW_BYTES, SEARCHED_FIELDS, queryOf } from './key-filter.ts'
 import type { Query, Row } from './key-filter.ts'
 import { Columns, KeyRows } from './key-rows.tsx'
 import type { Chosen, Sizes } from './key-rows.tsx'
@@ -120,7 +120,7 @@ export function KeyBrowser(props: BrowserProps) {
                 onChange={() => setChosen(new Map(hasAll ? [] : rows.map((row) => [row.path, row])))}
               />{' '}
               {chosen.size === 0
-                ? countText(rows, value?.hasMore === true, nounOf(page))
+                ? countText(rows, sizes, value?.hasMore === true, nounOf(page))
                 : `${number(chosen.size)} chosen`}
             </label>
           )}
@@ -136,7 +136,14 @@ export function KeyBrowser(props: BrowserProps) {
         )}
         {value?.hasMore === true ? <Button label="Show more" class="small secondary" onClick={showMore} /> : null}
         {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : isSearch(query) ? (
-          <Empty title={nothingText(query, nounOf(page))} />
+          <Empty title={nothingText(query, nounOf(page))}>
+            {query.value === '' ? null : (
+              <p>
+                The search covers the first {PREVIEW_BYTES} bytes of each value, and of the first {SEARCHED_FIELDS}{' '}
+                fields of each hash. To search a whole hash, list, set or stream, open it.
+              </p>
+            )}
+          </Empty>
         ) : (
           empty
         )}
@@ -154,18 +161,20 @@ export function KeyBrowser(props: BrowserProps) {
 }
 
 function nothingText({ find, ...others }: Query, noun: string): string {
+  if (others.value !== '') return `The search did not find “${others.value}”.`
   if (isSearch({ ...others, find: '', sort: '' }) || find === '') return `There are no such ${noun}s.`
   return `No ${noun} ${find.includes('*') ? 'matches' : 'contains'} “${find}”.`
 }
 
-function countText(rows: readonly Row[], hasMore: boolean, noun: string): string {
-  const folderCount = rows.filter(({ isFolder }) => isFolder).length
-  const keyCount = rows.length - folderCount
-  const parts = [
-    ...(folderCount === 0 ? [] : [counted(folderCount, 'group')]),
-    ...(keyCount === 0 ? [] : [counted(keyCount, noun)]),
-  ]
-  return `${hasMore ? 'The first ' : ''}${parts.join(', ')}`
+/** Example: `53,000 keys in 9 groups, and 2 other keys`. */
+function countText(rows: readonly Row[], sizes: Sizes | undefined, hasMore: boolean, noun: string): string {
+  const start = hasMore ? 'The first ' : ''
+  const counts = rows.filter(({ isFolder }) => isFolder).map(({ path }) => sizes?.get(path)?.keys ?? Number.NaN)
+  if (counts.length === 0) return start + counted(rows.length, noun)
+  const groupedCount = counts.reduce((sum, count) => sum + count)
+  const grouped = Number.isNaN(groupedCount) ? '' : `${counted(groupedCount, noun)} in `
+  const others = rows.length === counts.length ? '' : `, and ${counted(rows.length - counts.length, `other ${noun}`)}`
+  return start + grouped + counted(counts.length, 'group') + others
 }
 
 const FILTERS = [
@@ -195,8 +204,8 @@ function Filters({ page, prefix }: { readonly page: string; readonly prefix: str
         </select>
       ))}
       <input
-        aria-label="Find in the beginning of values"
-        placeholder="Find in the beginning of values"
+        aria-label="Find in values and hash fields"
+        placeholder="Find in values and hash fields"
         class={query.value === '' ? '' : 'active'}
         value={query.value}
         spellcheck={false}

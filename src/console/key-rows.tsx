@@ -6,7 +6,7 @@ import { sizeText } from '../client/monitoring.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { linkTo, replace, useView } from './address.ts'
 import { counted, duration, hexOf, nameText, nounOf } from './format.ts'
-import { TYPES, queryOf, typeOf } from './key-filter.ts'
+import { TYPES, queryOf, textsOf, typeOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { folderOf } from './key-tree.ts'
 
@@ -45,7 +45,7 @@ export function Columns() {
   )
 }
 
-function TypeBadge({ type }: { readonly type: keyof typeof TYPES }) {
+export function TypeBadge({ type }: { readonly type: keyof typeof TYPES }) {
   return <span class={`badge is-${type}`}>{TYPES[type]}</span>
 }
 
@@ -113,7 +113,7 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
                 <span class="size">{bytes === undefined ? null : sizeText(bytes)}</span>
               </>
             ) : (
-              <Cells entry={entry} />
+              <Cells entry={entry} wanted={query.value} />
             )}
           </li>
         )
@@ -122,9 +122,11 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
   )
 }
 
-function Cells({ entry }: { readonly entry: StoredEntry }) {
-  const { encoding, expiresAt, members, sizeBytes = 0, value } = entry
-  const text = encoding === undefined ? nameText(value.replaceAll(/\s+/g, ' ')) : hexOf(bytesOf(entry))
+/** During a search, a hash shows the fields that contain `wanted`. */
+function Cells({ entry, wanted }: { readonly entry: StoredEntry; readonly wanted: string }) {
+  const { encoding, expiresAt, members, sizeBytes = 0 } = entry
+  const text =
+    encoding === undefined ? nameText(textsOf(entry, wanted).join(', ').replaceAll(/\s+/g, ' ')) : hexOf(bytesOf(entry))
   return (
     <>
       <span class="type">
@@ -134,7 +136,7 @@ function Cells({ entry }: { readonly entry: StoredEntry }) {
       <span class="ttl">
         {expiresAt === null ? 'none' : <b>{duration(Math.max(0, Date.parse(expiresAt) - Date.now()))}</b>}
       </span>
-      <span class="preview">{members === undefined ? text : <i>{counted(members, 'member')}</i>}</span>
+      <span class="preview">{members === undefined || text !== '' ? text : <i>{counted(members, 'member')}</i>}</span>
     </>
   )
 }

@@ -9,6 +9,7 @@ import { DatabaseChoice, placeOf, storeOf, useDatabases } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { nameText, ttlOf } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
+import { PREVIEW_BYTES, SEARCHED_FIELDS, SHOWN_FIELDS } from './key-filter.ts'
 import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf, namesIn } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
@@ -20,8 +21,7 @@ import { drafts, ValueField, valueOf } from './value-field.tsx'
 
 /** Changes that arrive faster are shown together. */
 const REFRESH_INTERVAL_MS = 500
-const PREVIEW_BYTES = 160
-const ENTITIES_SHOWN = 10
+const TENANTS_SHOWN = 10
 
 interface PageProps {
   readonly identity: Identity
@@ -39,10 +39,10 @@ function DatabasePage(props: PageProps & { readonly page: StoreName }) {
 function StorePage({ db, identity, page }: PageProps & Place) {
   const store = useMemo(() => storeOf({ page, db }), [insi, page, db])
   const readable = identity.keyPrefixes?.[0] ?? ''
-  const { key, prefix = readable } = useView()
+  const { key, prefix = readable, value = '' } = useView()
   // The server ignores one star at the end of a prefix.
   const list: ListKeys = (start, options) => store.iterate(`${start}*`, options)
-  const source = { page, list, listRows: rowsIn(store, list) }
+  const source = { page, list, listRows: rowsIn(store, list, value === '' ? SHOWN_FIELDS : SEARCHED_FIELDS) }
   const level = useLevel(source, prefix)
   const { reload } = level
   const { sizes } = useSizes(store, page, prefix)
@@ -87,10 +87,10 @@ function StorePage({ db, identity, page }: PageProps & Place) {
   )
 }
 
-function rowsIn(store: KeyValueStore, list: ListKeys): ListRows {
+function rowsIn(store: KeyValueStore, list: ListKeys, previewFields: number): ListRows {
   return async (prefix, page) => {
     const found = await store
-      .entries(`${prefix}*`, { ...page, previewBytes: PREVIEW_BYTES })
+      .entries(`${prefix}*`, { ...page, previewBytes: PREVIEW_BYTES, previewFields })
       .catch(unless('VALUE_LOST'))
     // A damaged value must not hide its key, or the others.
     if (found === undefined) return namesIn(list)(prefix, page)
@@ -141,7 +141,7 @@ function useChanges(
   }, [store, prefixes.join('\0'), isVisible, onChange])
 }
 
-/** Leads to the databases that have keys, and leads root to the entities that have data. */
+/** Leads to the databases that have keys, and leads root to the tenants that have data. */
 function NothingHere({ db, identity, page, prefix }: PageProps & Place & { readonly prefix: string }) {
   const others = useDatabases(page, prefix).filter((number) => placeOf(page, number).db !== db)
   const { value: entities = [] } = useLoaded(
@@ -162,18 +162,18 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
   const links = [
     ...others.map((number) => [`Database ${number}`, 'has keys', { ...placeOf(page, number), prefix }] as const),
     ...entities
-      .slice(0, ENTITIES_SHOWN)
+      .slice(0, TENANTS_SHOWN)
       .map(
         ({ bytes, name, token }) =>
           [nameText(name), sizeText(bytes), { page, tenant: token.slice(0, KEY_ID_CHARS) }] as const,
       ),
-    ...(entities.length > ENTITIES_SHOWN ? [['All entities', '', { page: 'entities' }] as const] : []),
+    ...(entities.length > TENANTS_SHOWN ? [['All tenants', '', { page: 'tenants' }] as const] : []),
   ]
   const nothing =
     others.length > 0
       ? 'This database is empty.'
       : entities.length > 0
-        ? 'Root has no keys here, but entities have data.'
+        ? 'Root has no keys here, but tenants have data.'
         : page === 'cache'
           ? 'The cache is empty.'
           : 'There are no values yet.'

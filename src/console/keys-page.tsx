@@ -1,8 +1,9 @@
-// Lists, creates and deletes an entity's API keys.
+// Lists, creates and deletes a tenant's API keys.
 import { useState } from 'preact/hooks'
 import type { KeyInfo, RuleInfo } from '../client/keys.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
+import { KEY_USE_RESOLUTION_MS } from '../contract/limits.ts'
 import { nameText, typedDurationMs, time } from './format.ts'
 import { CopyButton, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
 import { insi } from './session.ts'
@@ -27,7 +28,7 @@ export function ApiKeysPage() {
   return (
     <>
       <div class="bar">
-        <p class="dim">Give each app and page its own key with only the permissions it needs.</p>
+        <p class="dim">Give each app and page its own API key with only the permissions it needs.</p>
         <NewApiKey
           onDone={(key) => {
             setCreated(key)
@@ -38,7 +39,7 @@ export function ApiKeysPage() {
       <Problem error={error} />
       {created === null ? null : (
         <p role="status" class="notice">
-          Copy the new key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
+          Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
       <Table label="API keys" columns={['Name', 'May', 'Only', 'Last used', 'Expires']} hasActions>
@@ -46,7 +47,7 @@ export function ApiKeysPage() {
           <tr key={key.id}>
             <td title={key.id}>
               {key.kind === 'entity' ? (
-                <em>{key.name.startsWith('chosen') ? 'the chosen key' : 'the entity’s own key'}</em>
+                <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s own API key'}</em>
               ) : (
                 nameText(key.name)
               )}
@@ -61,14 +62,14 @@ export function ApiKeysPage() {
                 <div>{nameText(restrictionsOf(rule).join(', ')) || '\u00a0'}</div>
               ))}
             </td>
-            <td>{key.lastUsedAt === null ? 'never' : time(key.lastUsedAt)}</td>
+            <td>{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
             <td>{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
             <td>
               {key.kind === 'entity' ? null : (
                 <FormButton
                   label="Delete"
                   class="small secondary outline"
-                  title={`Delete the key “${key.name}”?`}
+                  title={`Delete the API key “${key.name}”?`}
                   isDangerous
                   action={() => remove(key)}
                 >
@@ -83,6 +84,12 @@ export function ApiKeysPage() {
   )
 }
 
+/** The cluster only records the hour in which an API key was used. */
+function periodText(start: string): string {
+  const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+  return format.formatRange(Date.parse(start), Date.parse(start) + KEY_USE_RESOLUTION_MS)
+}
+
 type ListedRule = Omit<RuleInfo, 'permissions'>
 
 function restrictionsOf(rule: ListedRule): string[] {
@@ -91,7 +98,7 @@ function restrictionsOf(rule: ListedRule): string[] {
   return [spacesOf(rule), keyPrefixes, topics, uploadTypes, sizes].flatMap((texts) => texts ?? [])
 }
 
-/** What the key may use. Empty if there is no restriction. */
+/** What the API key may use. Empty if there is no restriction. */
 function spacesOf({ spaces }: ListedRule): string[] {
   if (!spaces || spaces.length === SPACES.length) return []
   return spaces.length === 0 ? ['events'] : SPACES.filter((one) => spaces.includes(one)).map((one) => SPACE_NAMES[one])

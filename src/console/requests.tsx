@@ -24,7 +24,7 @@ const LATENCIES: readonly ChartLine<TotalLoad>[] = [
   { label: 'Writes, median', color: '--line-2', isDashed: true, valueOf: ({ writes }) => writes.p50Ms },
 ]
 
-const SLOW_COLUMNS = ['Time', 'Request', 'Entity', 'Took', 'Longest parts, in ms', 'Status', 'Node', 'Request ID']
+const SLOW_COLUMNS = ['Time', 'Request', 'Tenant', 'Took', 'Longest parts, in ms', 'Status', 'Node', 'Request ID']
 const SLOW_SHOWN = 20
 const STEPS_SHOWN_MIN = 30
 

@@ -9,7 +9,7 @@ interface Offer {
   readonly role: 'status' | 'alert'
   readonly text: string
   readonly undo?: () => void
-  /** The entity whose data it changes. */
+  /** The tenant whose data it changes. */
   readonly entity: string
   /** What it changes. A new offer replaces older ones for the same thing, which could not be undone anymore. */
   readonly target: string
@@ -19,7 +19,7 @@ const offers = new Set<Offer>()
 let current = ''
 let area: HTMLElement | undefined
 
-/** Shows only offers for this entity, because undoing something changes the data of whoever is signed in. */
+/** Shows only offers for this tenant, because undoing something changes the data of whoever is signed in. */
 export function showOffersOf(entity: string): void {
   current = entity
   show()

@@ -57,7 +57,7 @@ export interface FormDraft {
   readonly start?: StoredValue | undefined
 }
 
-/** By form. The names include the entity, because the next user of this tab may have another one. */
+/** By form. The names include the tenant, because the next user of this tab may have another one. */
 export const drafts = new Map<string, FormDraft>()
 
 addEventListener('beforeunload', (event) => {

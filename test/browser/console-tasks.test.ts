@@ -87,17 +87,17 @@ test('see which tenant fills the disk, and with what', async () => {
   const { key } = await root.entities.create('blog')
   await root.withKey(key).values.set('draft:1', 'x'.repeat(500_000))
   const page = await signedIn(cluster.rootKey)
-  await click(page, 'Entities')
+  await click(page, 'Tenants')
   await eventually('the largest tenant comes first', async () =>
     (await page.run("return document.querySelector('td a')?.textContent")) === 'blog' ? true : undefined,
   )
   await click(page, 'blog')
-  await shows(page, '← all entities')
+  await shows(page, '← all tenants')
   await click(page, 'draft:')
   await click(page, '1')
   await shows(page, 'Revision')
-  await click(page, '← all entities')
-  await shows(page, 'New entity')
+  await click(page, '← all tenants')
+  await shows(page, 'New tenant')
 })
 
 test('delete 2,000 old sessions', async () => {
@@ -111,7 +111,7 @@ test('delete 2,000 old sessions', async () => {
   }
   const page = await signedIn(shopKey)
   await click(page, 'session:')
-  await shows(page, '2,000')
+  await shows(page, '4,000 keys in 2 groups')
   await click(page, 'Choose session:2024:')
   await shows(page, '1 chosen')
   await press(page, 'Delete')
@@ -177,10 +177,15 @@ test('find a failed BullMQ job, and read its error', async () => {
   await page.type('*failed')
   await click(page, 'bull:mail:failed')
   await shows(page, 'to-bob')
-  await page.run("document.querySelector('input[type=search]').select()")
-  await page.type('*to-bob')
-  await click(page, 'bull:mail:to-bob')
+  await page.run("location.hash = '#page=values&prefix=bull:mail:'")
+  await shows(page, 'name: welcome, data: "ada"')
+  await page.run("document.querySelector('.filters input').focus()")
+  await page.type('Mailbox full')
+  await shows(page, 'failedReason: <b>mailbox full</b>')
+  await click(page, 'to-bob')
   await shows(page, 'failedReason\t<b>mailbox full</b>')
+  await page.resize(390)
+  expect(await page.run("return document.querySelector('.member-value').clientWidth")).toBeGreaterThan(300)
 })
 
 test('find, change, add and remove members of each type, and run a command', async () => {
@@ -294,6 +299,10 @@ test('see that files fill the disk of a tenant', async () => {
   await click(page, 'Usage')
   await shows(page, 'photos/')
   expect(await page.run("return document.querySelector('tbody tr').textContent")).toContain('3.0 MiB')
+  await page.resize(390)
+  expect(
+    await page.run("const table = document.querySelector('.wide'); return table.scrollWidth - table.clientWidth"),
+  ).toBe(0)
 })
 
 test('look at a long member and a long string, which cannot be edited, and delete the string', async () => {

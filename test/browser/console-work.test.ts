@@ -149,7 +149,7 @@ test('each of several deletions can be undone', async () => {
   )
 })
 
-test('a deletion cannot be undone in the data of another entity', async () => {
+test('a deletion cannot be undone in the data of another tenant', async () => {
   const { key: otherKey } = await root.entities.create('other-shop')
   await insi.values.set('secret', 'x')
   const page = await opened('#page=values&key=secret')
@@ -245,7 +245,7 @@ test('a new API key remains visible when an old one is deleted', async () => {
   const page = await opened('#page=keys')
   await press(page, 'New API key')
   await submit(page, { name: 'new' })
-  await shows(page, 'Copy the new key now')
+  await shows(page, 'Copy the new API key now')
   await shows(page, 'new\t')
   await page.run(`document.querySelector('td[title="${id}"]').closest('tr').querySelector('button').click()`)
   await shows(page, 'Everything that uses it')
@@ -255,7 +255,7 @@ test('a new API key remains visible when an old one is deleted', async () => {
     'the row is gone',
     async () => (await page.run(`return document.querySelector('td[title="${id}"]')`)) === null,
   )
-  expect(await text(page)).toContain('Copy the new key now')
+  expect(await text(page)).toContain('Copy the new API key now')
 })
 
 test('typing into the key search adds no steps to the history', async () => {

@@ -166,12 +166,13 @@ async function choose(page: Page, file: Buffer): Promise<void> {
     input.dispatchEvent(new Event('change', { bubbles: true }))`)
 }
 
-test('root restores an entity from a backup file, next to the live one and in its place', async () => {
+test('root restores a tenant from a backup file, next to the live one and in its place', async () => {
   await insi.values.set('restored', 'old')
   const url = `${urlOf('node0', 'privatePort')}/db/api/v1/cluster/backup`
   const answer = await fetch(url, { headers: { Authorization: cluster.rootKey } })
   const backup = Buffer.from(await answer.arrayBuffer())
   await insi.values.set('restored', 'new')
+  // The earlier address of the page.
   const page = await signedIn(cluster.rootKey, 'node0', '#page=entities')
   await press(page, 'Restore')
   await choose(page, backup)
@@ -271,7 +272,7 @@ test('deleting the API key in use signs the user out', async () => {
   await press(page, 'New API key')
   await page.run("document.querySelector('[name=manage]').click()")
   await submit(page, { name: 'manager' })
-  await shows(page, 'Copy the new key now')
+  await shows(page, 'Copy the new API key now')
   const created = String(await page.run("return document.querySelector('.notice code').textContent"))
   await signOut(page)
   const other = await signedIn(created, 'node0', '#page=keys')
@@ -299,11 +300,11 @@ test('root sees the cluster, and what a change does to its quorum', async () => 
   await signOut(page)
 })
 
-test('root sees who created a key, and can filter by entity', async () => {
+test('root sees who created a key, and can filter by tenant', async () => {
   const page = await signedIn(cluster.rootKey, 'node0', '#page=audit')
   await shows(page, 'entity.create')
   await page.run(`
-    const field = document.querySelector('input[aria-label="Entity"]')
+    const field = document.querySelector('input[aria-label="Tenant"]')
     field.value = 'nobody'
     field.dispatchEvent(new Event('change', { bubbles: true }))`)
   await shows(page, 'There are no changes to nobody.')
@@ -353,7 +354,7 @@ test('every page is accessible, on a desktop and on a phone', async () => {
     cache: '',
     files: '',
     events: '',
-    entities: 'shop',
+    tenants: 'shop',
     audit: 'entity.create',
     cluster: 'node2',
   }

@@ -133,7 +133,7 @@ function Members({ kind, mayWrite, name, place }: ViewProps & { readonly kind: C
               <Downloads reply={member.name} />
             </td>
             {member.value === undefined ? null : (
-              <td>
+              <td class="member-value">
                 <JobLink collection={name} id={kind === KINDS.list && member.value}>
                   <MemberValue text={shortened(member.value)} />
                 </JobLink>

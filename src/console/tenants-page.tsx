@@ -1,4 +1,4 @@
-// Lists entities with their usage. Root can create, limit, restore and delete them here.
+// Lists tenants with their usage. Root can create, limit, restore and delete them here.
 import { useState } from 'preact/hooks'
 import type { CreatedEntity } from '../client/entities.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
@@ -25,7 +25,7 @@ import {
 } from './parts.tsx'
 import { insi } from './session.ts'
 
-const PAGE_ENTITIES = 50
+const PAGE_TENANTS = 50
 const RESOURCES = [
   ['diskBytes', 'Disk', sizeText],
   ['memoryBytes', 'Memory', sizeText],
@@ -40,10 +40,10 @@ const LIMIT_FIELDS = [
   ['subscribers', 'Subscribers', 1],
 ] as const
 
-export function EntitiesPage() {
+export function TenantsPage() {
   const { sort = 'diskBytes', find = '' } = useView()
   const { error, reload, value: page } = useLoaded((signal) => insi.insight.entities({ limit: 0, signal }), [])
-  const [shownCount, setShownCount] = useState(PAGE_ENTITIES)
+  const [shownCount, setShownCount] = useState(PAGE_TENANTS)
   const found = (page?.entities ?? []).filter(({ name }) => name.toLowerCase().includes(find.toLowerCase()))
   const entities = found.toSorted((one, other) => compare(one, other, sort))
   const [created, setCreated] = useState<CreatedEntity | null>(null)
@@ -55,16 +55,16 @@ export function EntitiesPage() {
     <>
       <div class="bar">
         <Filter
-          label="Find entities"
-          placeholder="Find entities"
+          label="Find tenants"
+          placeholder="Find tenants"
           value={find}
-          onChange={(text) => replace({ page: 'entities', sort, find: text })}
+          onChange={(text) => replace({ page: 'tenants', sort, find: text })}
         />
         <label>
           Sort by{' '}
           <select
             value={sort}
-            onChange={({ currentTarget }) => open({ page: 'entities', sort: currentTarget.value, find })}
+            onChange={({ currentTarget }) => open({ page: 'tenants', sort: currentTarget.value, find })}
           >
             {RESOURCES.map(([resource, title]) => (
               <option key={resource} value={resource}>
@@ -74,19 +74,19 @@ export function EntitiesPage() {
             <option value="name">Name</option>
           </select>
         </label>
-        <FormButton label="New entity" submit="Create" action={create}>
+        <FormButton label="New tenant" submit="Create" action={create}>
           <LabeledInput label="Name of the app or customer" name="name" required autofocus />
         </FormButton>
       </div>
       {created === null ? null : (
         <p role="status" class="notice">
           Its API key is <code>{created.key}</code> <CopyButton text={created.key} />
-          {created.sameName === undefined ? null : ' Another entity has the same name. They do not share data.'}
+          {created.sameName === undefined ? null : ' Another tenant has the same name. They do not share data.'}
         </p>
       )}
       <Problem error={error} />
       {entities.length > 0 ? (
-        <Table label="Entities" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions>
+        <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions>
           {entities.slice(0, shownCount).map((entity) => (
             <EntityRow key={entity.keyUuid} entity={entity} onChange={reload} />
           ))}
@@ -94,12 +94,12 @@ export function EntitiesPage() {
       ) : page === undefined ? null : find !== '' ? (
         <Empty title={`No name contains “${find}”.`} />
       ) : (
-        <Empty title="There are no entities yet.">
+        <Empty title="There are no tenants yet.">
           <p>Each app or customer gets its own data, API keys and limits.</p>
         </Empty>
       )}
       {entities.length > shownCount ? (
-        <Button label="Show more" class="secondary" onClick={() => setShownCount(shownCount + PAGE_ENTITIES)} />
+        <Button label="Show more" class="secondary" onClick={() => setShownCount(shownCount + PAGE_TENANTS)} />
       ) : null}
     </>
   )
@@ -172,7 +172,7 @@ function Limits({ entity: { declared, name, token, usage }, onChange }: EntityPr
 
 function Deletion({ entity: { name, token }, onChange }: EntityProps) {
   const remove = async (field: (name: string) => string): Promise<void> => {
-    if (field('name') !== name) throw new Error("This is not the entity's name.")
+    if (field('name') !== name) throw new Error("This is not the tenant's name.")
     await insi.entities.delete(token)
     onChange()
   }
@@ -197,9 +197,9 @@ function Deletion({ entity: { name, token }, onChange }: EntityProps) {
 }
 
 const PROGRESS_INTERVAL_MS = 1_000
-const CONFIRM = "Everything written since the backup will be lost. To confirm, enter the entity's name."
+const CONFIRM = "Everything written since the backup will be lost. To confirm, enter the tenant's name."
 const NOT_IN_BACKUP =
-  'The backup does not contain this entity, or its API key has been rotated since then. Restore it as a new entity instead.'
+  'The backup does not contain this tenant, or its API key has been rotated since then. Restore it as a new tenant instead.'
 
 function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
   const [backup, setBackup] = useState<File | null>(null)
@@ -207,7 +207,7 @@ function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
   const [restored, setRestored] = useState<RestoredEntity | null>(null)
   const restore = async (field: (name: string) => string): Promise<void> => {
     if (backup === null) return
-    if (isInPlace && field('name') !== name) throw new Error("This is not the entity's name.")
+    if (isInPlace && field('name') !== name) throw new Error("This is not the tenant's name.")
     try {
       // Several tenants can have the same name, and the data of one must never replace that of another.
       const [source, target] = isInPlace ? [keyUuid, {}] : [name, { as: field('name') }]
@@ -243,7 +243,7 @@ function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
           <legend class="hidden">Where to restore it</legend>
           <label>
             <input type="radio" name="place" checked={!isInPlace} onChange={() => setInPlace(false)} />
-            Next to it, as a new entity
+            Next to it, as a new tenant
           </label>
           <label>
             <input type="radio" name="place" checked={isInPlace} onChange={() => setInPlace(true)} />
@@ -252,7 +252,7 @@ function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
         </fieldset>
         <LabeledInput
           key={String(isInPlace)}
-          label={isInPlace ? CONFIRM : 'Name of the new entity'}
+          label={isInPlace ? CONFIRM : 'Name of the new tenant'}
           name="name"
           required
           autocomplete="off"
@@ -264,7 +264,7 @@ function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
   )
 }
 
-/** The cluster restores one entity at a time, so the usage of that entity shows the progress. */
+/** The cluster restores one tenant at a time, so the usage of that tenant shows the progress. */
 function Progress() {
   const { reload, value } = useLoaded((signal) => insi.insight.entities({ signal }), [])
   useInterval(reload, PROGRESS_INTERVAL_MS)
