@@ -3,7 +3,7 @@
 #   docker build -t insi .
 #   echo "INSI_INSTANCE_SECRET=$(openssl rand -base64 32)" > examples/.env
 #   docker compose --file examples/compose.cluster.yaml up --detach
-#   docker compose --file examples/compose.cluster.yaml exec node0 insic --config /etc/insi/cluster.yaml --root api add myapp
+#   docker compose --file examples/compose.cluster.yaml exec node0 insic --config /etc/insi/cluster.yaml tenant ensure myapp
 #
 # Applications use http://localhost:8080. The console is on http://localhost:8081, Prometheus on http://localhost:9090, and Grafana
 # on http://localhost:3000 (user and password: admin). Redis clients use port 6379. If another program uses that port, set REDIS_PORT to

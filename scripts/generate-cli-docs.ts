@@ -1,10 +1,11 @@
 // Renders docs/CLI.md from the command table.
 import type { CliCommand } from '../src/cli/command.ts'
 import { nameOf, EXIT } from '../src/cli/command.ts'
-import { GROUPS } from '../src/cli/commands.ts'
+import { COMMANDS, GROUPS } from '../src/cli/commands.ts'
 import { flagWord } from '../src/cli/flags.ts'
 import type { FlagSpec } from '../src/cli/flags.ts'
 import { GLOBAL_FLAGS } from '../src/cli/command-line.ts'
+import { REPLACED_COMMANDS } from '../src/cli/table/admin.ts'
 import { MODES, PRECEDENCE, SCHEME_RULE, SHELL, VARIABLES, usageLine } from '../src/cli/usage.ts'
 import { code, markdownFile, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
@@ -58,6 +59,14 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     ),
     '## Commands',
     ...GROUPS.flatMap((group) => [`### ${group.title}`, ...group.commands.flatMap(renderCommand)]),
+    '## Older commands',
+    'These names still work, and so does `--entity` for `--tenant`:',
+    table(
+      ['Older name', 'Today'],
+      COMMANDS.flatMap((one) => (one.formerName === undefined ? [] : [[code(one.formerName), code(nameOf(one))]])),
+    ),
+    'The following commands also still work, but `insic help` does not list them.',
+    ...REPLACED_COMMANDS.flatMap(renderCommand),
   ]
   return markdownFile('docs/CLI.md', parts.join('\n\n'))
 }

@@ -90,7 +90,7 @@ function optionTables(): string {
   return [
     `### Top-level options\n\n${tableOf(top)}`,
     `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE_OPTIONS))}`,
-    `### entities\n\n${ENTITIES_DESCRIPTION} Options of each entity, under \`entities.<name>\`:\n\n${table(
+    `### entities\n\n${ENTITIES_DESCRIPTION} Options of each tenant, under \`entities.<name>\`:\n\n${table(
       ['Option', 'snake_case', 'Unit', 'Meaning'],
       optionsOf(ENTITY_OPTIONS).map(({ description, name, path, unit }) => [
         code(name),

@@ -290,8 +290,8 @@ groups:
           namespace: insi
           release: insi
         annotations:
-          summary: The declarations of {{ $value }} entities cannot be applied.
-          description: The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.
+          summary: The declarations of {{ $value }} tenants cannot be applied.
+          description: The node's log names the tenant and the reason. Correct `entities` in the configuration, and give all nodes the same file.
           runbook: docs/runbooks/InsiDeclarationRefused.md
       - alert: InsiVersionSkew
         expr: count(count by (version) (insi_build_info{namespace="insi",pod!=""})) > 1
@@ -492,7 +492,7 @@ groups:
           namespace: insi
           release: insi
         annotations:
-          summary: '{{ $labels.pod }} is missing the files of {{ $value | humanize }} blobs.'
+          summary: '{{ $labels.pod }} is missing the content of {{ $value | humanize }} files.'
           description: It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.
           runbook: docs/runbooks/InsiBlobsMissing.md
       - alert: InsiLogArchiveBehind

@@ -235,7 +235,7 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     severity: 'warning',
     for: '30m',
     expression: `max by (pod) (${ours('insi_blobs_missing')}) > 0`,
-    summary: '{{ $labels.pod }} is missing the files of {{ $value | humanize }} blobs.',
+    summary: '{{ $labels.pod }} is missing the content of {{ $value | humanize }} files.',
     advice:
       'It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.',
     companions: ['InsiNodeDown', 'InsiMemberMissing', 'InsiLearnerStuck', 'InsiDiskLow', 'InsiDiskFull'],
@@ -245,7 +245,7 @@ export const DISK_ALERTS: readonly AlertRule[] = [
         series: onNodes('insi_blobs_missing', ['0x60', '0x4 3x56']),
         pendingAtMinute: 20,
         atMinute: 40,
-        fires: [{ labels: { pod: 'RELEASE-1' }, summary: 'RELEASE-1 is missing the files of 3 blobs.' }],
+        fires: [{ labels: { pod: 'RELEASE-1' }, summary: 'RELEASE-1 is missing the content of 3 files.' }],
       },
       {
         when: 'new files always arrive within minutes',

@@ -345,7 +345,7 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     severity: 'warning',
     for: '15m',
     expression: `max(${ours('insi_declarations_refused')}) > 0`,
-    summary: 'The declarations of {{ $value }} entities cannot be applied.',
+    summary: 'The declarations of {{ $value }} tenants cannot be applied.',
     advice: CURES.InsiDeclarationRefused,
     cases: [
       {
@@ -353,7 +353,7 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
         series: [onPod('insi_declarations_refused', 'RELEASE-0', lasting(2, 40))],
         pendingAtMinute: 5,
         atMinute: 20,
-        fires: [{ labels: {}, summary: 'The declarations of 2 entities cannot be applied.' }],
+        fires: [{ labels: {}, summary: 'The declarations of 2 tenants cannot be applied.' }],
       },
       {
         when: 'the nodes have different files during a rolling restart',

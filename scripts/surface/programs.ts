@@ -5,7 +5,7 @@ import { buildProgram as buildInsid } from '../../src/bin/insid/main.ts'
 import { EXIT as RECONCILER_EXIT, buildProgram as buildReconciler } from '../../src/bin/reconciler/flags.ts'
 import { nameOf, EXIT } from '../../src/cli/command.ts'
 import type { CliCommand } from '../../src/cli/command.ts'
-import { COMMANDS } from '../../src/cli/commands.ts'
+import { ALL_COMMANDS } from '../../src/cli/commands.ts'
 import { flagWord } from '../../src/cli/flags.ts'
 import type { FlagSpec } from '../../src/cli/flags.ts'
 import { GLOBAL_FLAGS } from '../../src/cli/command-line.ts'
@@ -15,7 +15,7 @@ import type { Surface, SurfaceMap } from './surface.ts'
 export const programSurface = (): SurfaceMap => ({
   insic: {
     flags: Object.fromEntries(GLOBAL_FLAGS.map(insicFlag)),
-    commands: Object.fromEntries(COMMANDS.map((command) => [nameOf(command), insicCommand(command)])),
+    commands: Object.fromEntries(ALL_COMMANDS.map((command) => [nameOf(command), insicCommand(command)])),
     'exit codes': exitCodes(EXIT),
   },
   insid: programOf(buildInsid(() => undefined)),
@@ -35,9 +35,12 @@ function insicCommand({ access, args, flags = [] }: CliCommand): SurfaceMap {
       args.map(({ usage }) => usage),
       access === 'root' ? ['--root'] : [],
     ),
-    ...(flags.length === 0 ? {} : { flags: Object.fromEntries(flags.map(insicFlag)) }),
+    ...(flags.length === 0 ? {} : { flags: Object.fromEntries(flags.flatMap(withFormerName).map(insicFlag)) }),
   }
 }
+
+const withFormerName = (flag: FlagSpec): FlagSpec[] =>
+  flag.formerName === undefined ? [flag] : [flag, { ...flag, name: flag.formerName }]
 
 const insicFlag = (flag: FlagSpec): [string, Surface] => [
   flagWord(flag),

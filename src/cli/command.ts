@@ -39,6 +39,8 @@ export type Access = 'nothing' | 'configuration' | 'key' | 'root' | 'implied-roo
 export interface CliCommand {
   /** The words of its name, such as `cache` and `get`. */
   readonly path: readonly string[]
+  /** The name that it had before, which still works. */
+  readonly formerName?: string
   readonly summary: string
   readonly details?: string
   readonly args: readonly Argument[]
@@ -78,6 +80,14 @@ export function commandsOf(
     failure: failureText(name),
     ...definition,
   }))
+}
+
+/** The command under its former name, if it has one. Its messages use that name, because scripts may search for them. */
+export function underFormerName({ formerName, ...command }: CliCommand): CliCommand[] {
+  if (formerName === undefined) return []
+  const failure = command.failure === failureText(nameOf(command)) ? failureText(formerName) : command.failure
+  const rootName = formerName.startsWith('admin insight ') ? 'admin insight' : formerName
+  return [{ ...command, path: formerName.split(' '), failure, rootName }]
 }
 
 /** The default failure message of a command. */

@@ -1,6 +1,7 @@
 // The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
+import { underFormerName } from './command.ts'
 import type { CliCommand } from './command.ts'
-import { ADMIN_COMMANDS, ALIAS_COMMANDS, KEY_COMMANDS, OWN_KEY_COMMANDS } from './table/admin.ts'
+import { KEY_COMMANDS, REPLACED_COMMANDS, TENANT_COMMANDS } from './table/admin.ts'
 import { BLOB_COMMANDS } from './table/blobs.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
 import { EVENT_COMMANDS } from './table/events.ts'
@@ -21,15 +22,13 @@ export interface CommandGroup {
 const TABLE: Readonly<Record<string, readonly CliCommand[]>> = {
   Values: VALUE_COMMANDS,
   Cache: CACHE_COMMANDS,
-  Blobs: BLOB_COMMANDS,
+  Files: BLOB_COMMANDS,
   'Several operations at once': TRANSACTION_COMMANDS,
   'Collections and other Redis commands': REDIS_COMMANDS,
   Locks: LOCK_COMMANDS,
   Events: EVENT_COMMANDS,
-  'Tenants and limits': KEY_COMMANDS,
-  'Keys with permissions': OWN_KEY_COMMANDS,
-  Aliases: ALIAS_COMMANDS,
-  Administration: ADMIN_COMMANDS,
+  'Tenants and quotas': TENANT_COMMANDS,
+  'API keys': KEY_COMMANDS,
   Cluster: CLUSTER_COMMANDS,
   Monitoring: OBSERVING_COMMANDS,
   Contexts: CONTEXT_COMMANDS,
@@ -38,7 +37,16 @@ const TABLE: Readonly<Record<string, readonly CliCommand[]>> = {
 
 export const GROUPS: readonly CommandGroup[] = Object.entries(TABLE).map(([title, commands]) => ({ title, commands }))
 
+/** The commands that help lists and shells complete. */
 export const COMMANDS: readonly CliCommand[] = GROUPS.flatMap((group) => group.commands)
+
+/** These still work, but only the help of their own group lists them. */
+export const OLDER_GROUP: CommandGroup = {
+  title: 'Older commands',
+  commands: [...REPLACED_COMMANDS, ...COMMANDS.flatMap(underFormerName)],
+}
+
+export const ALL_COMMANDS: readonly CliCommand[] = [...COMMANDS, ...OLDER_GROUP.commands]
 
 /** What the user typed: a command with the words after its name, a group of commands, or something unknown. */
 export type FoundCommand =
@@ -48,10 +56,13 @@ export type FoundCommand =
 
 /** Finds the command at the start of `words`. */
 export function findCommand(words: readonly string[]): FoundCommand {
-  const command = COMMANDS.find((candidate) => startsWith(words, candidate.path))
+  const command = ALL_COMMANDS.find((candidate) => startsWith(words, candidate.path))
   if (command !== undefined) return { type: 'command', command, rest: words.slice(command.path.length) }
   let depth = 0
-  while (depth < words.length && COMMANDS.some((candidate) => startsWith(candidate.path, words.slice(0, depth + 1)))) {
+  while (
+    depth < words.length &&
+    ALL_COMMANDS.some((candidate) => startsWith(candidate.path, words.slice(0, depth + 1)))
+  ) {
     depth++
   }
   if (depth === 0) return { type: 'unknown' }
@@ -60,9 +71,9 @@ export function findCommand(words: readonly string[]): FoundCommand {
 
 /** The words that can follow `path` in command names. */
 export function wordsAfter(path: readonly string[]): string[] {
-  const next = COMMANDS.filter((command) => startsWith(command.path, path)).flatMap(
-    (command) => command.path[path.length] ?? [],
-  )
+  const next = (path.length === 0 ? COMMANDS : ALL_COMMANDS)
+    .filter((command) => startsWith(command.path, path))
+    .flatMap((command) => command.path[path.length] ?? [])
   return [...new Set(next)]
 }
 

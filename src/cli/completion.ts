@@ -20,12 +20,15 @@ export interface CompletedProgram {
   /** The flags before the command. */
   readonly flags: readonly FlagSpec[]
   readonly commands: readonly CompletedCommand[]
+  /** These are completed only after their first word. */
+  readonly older?: readonly CompletedCommand[]
 }
 
 type Offer = readonly [word: string, meaning: string]
 
 /** Completions for the last one of `words`, one per line, each followed by a tab and its meaning if it has one. */
-export function offersFor({ flags, commands }: CompletedProgram, words: readonly string[]): string {
+export function offersFor({ flags, commands, older = [] }: CompletedProgram, words: readonly string[]): string {
+  const all = [...commands, ...older]
   const typed = words.slice(0, -1)
   const current = words.at(-1) ?? ''
   const path: string[] = []
@@ -39,7 +42,7 @@ export function offersFor({ flags, commands }: CompletedProgram, words: readonly
       if (at === typed.length) return valuesOf(flag, current)
     } else if (!word.startsWith('-') && (word !== 'help' || path.length > 0)) {
       path.push(word)
-      command ??= commands.find((candidate) => candidate.path.join(' ') === path.join(' '))
+      command ??= all.find((candidate) => candidate.path.join(' ') === path.join(' '))
       available = command?.flags ?? flags
     }
   }
@@ -49,7 +52,7 @@ export function offersFor({ flags, commands }: CompletedProgram, words: readonly
   }
   const choices = command?.args[path.length - command.path.length]?.choices
   if (choices !== undefined) return matching(offersOf(choices), current)
-  return command === undefined ? matching(wordsAfter(path, commands), current) : ''
+  return command === undefined ? matching(wordsAfter(path, path.length === 0 ? commands : all), current) : ''
 }
 
 function valuesOf({ choices = [], placeholder }: FlagSpec, current: string): string {

@@ -137,9 +137,7 @@ async function askForKey({ output, input }: CommandContext): Promise<string> {
   if (text.trim() === '') throw new CommandFailure(['Error: no API key. Type it, or write it to stdin.'])
   const key = apiKeyIn(text) ?? (NO_CHOSEN_KEY.test(text.trim()) ? undefined : secretOf(text))
   if (key !== undefined) return key
-  throw new CommandFailure([
-    'Error: this is not an API key. To create one, run: insic admin ensure-key NAME --key-only',
-  ])
+  throw new CommandFailure(['Error: this is not an API key. To create one, run: insic tenant ensure NAME --key-only'])
 }
 
 /** The first line, or as many as needed for a key. Whoever writes them may not end the input. */

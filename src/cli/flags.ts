@@ -3,6 +3,8 @@
 
 export interface FlagSpec {
   readonly name: string
+  /** The name that it had before, which still works. */
+  readonly formerName?: string
   readonly type: 'text' | 'boolean' | 'integer'
   /** The default value. It also appears in the list of flags. */
   readonly defaultText?: string
@@ -58,18 +60,18 @@ export function parseFlags(specs: readonly FlagSpec[], words: readonly string[])
     at++
     if (word === '--') break
     const { name, inlineText } = splitFlag(word)
-    const spec = specs.find((candidate) => candidate.name === name)
+    const spec = specs.find((candidate) => candidate.name === name || candidate.formerName === name)
     if (spec === undefined) {
       if (name === 'h' || name === 'help') return { values, rest: [], isHelp: true }
       throw new FlagFailure(`flag provided but not defined: -${name}`)
     }
     if (spec.type === 'boolean') {
-      add(name, parseBoolean(spec, inlineText ?? 'true'))
+      add(spec.name, parseBoolean(spec, inlineText ?? 'true'))
       continue
     }
     const text = inlineText ?? words[at++]
     if (text === undefined) throw new FlagFailure(`flag needs an argument: -${name}`)
-    add(name, spec.type === 'integer' ? parseInteger(spec, text) : parseText(spec, text))
+    add(spec.name, spec.type === 'integer' ? parseInteger(spec, text) : parseText(spec, text))
   }
   return { values, rest: words.slice(at), isHelp: false }
 }

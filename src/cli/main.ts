@@ -17,7 +17,7 @@ import {
   parseGlobalFlags,
 } from './command-line.ts'
 import type { CommandWords, GlobalOptions } from './command-line.ts'
-import { COMMANDS, findCommand } from './commands.ts'
+import { COMMANDS, OLDER_GROUP, findCommand } from './commands.ts'
 import { OFFERS_COMMAND, offersFor } from './completion.ts'
 import { Connector } from './connector.ts'
 import { applyContext } from './contexts.ts'
@@ -40,7 +40,7 @@ export async function runCli(words: readonly string[], process: CliProcess, acti
   const { stdout, stderr, isColored, clock = systemClock } = process
   const output = new Output({ stdout, stderr, isColored, clock })
   if (words[0] === OFFERS_COMMAND) {
-    stdout.write(offersFor({ flags: GLOBAL_FLAGS, commands: COMMANDS }, words.slice(1)))
+    stdout.write(offersFor({ flags: GLOBAL_FLAGS, commands: COMMANDS, older: OLDER_GROUP.commands }, words.slice(1)))
     return EXIT.success
   }
   if (words[0] === '--version') return runCli(['version'], process)

@@ -3,7 +3,7 @@ import { nearestName } from '../config/spelling.ts'
 import { nameOf } from './command.ts'
 import type { CliCommand } from './command.ts'
 import { argumentsText, GLOBAL_FLAGS } from './command-line.ts'
-import { GROUPS, COMMANDS, wordsAfter } from './commands.ts'
+import { ALL_COMMANDS, GROUPS, COMMANDS, OLDER_GROUP, wordsAfter } from './commands.ts'
 import type { FoundCommand } from './commands.ts'
 import { describeFlags, flagUsage } from './flags.ts'
 import type { FlagSpec } from './flags.ts'
@@ -20,6 +20,8 @@ export const MODES: Readonly<Record<string, string>> = {
 
 export const SHELL =
   'On a terminal, insic without a command opens an interactive shell, which also runs Redis commands.'
+
+const OLDER_COMMANDS_NOTE = 'The commands of earlier versions still work. See "Older commands" in docs/CLI.md.'
 
 export const PRECEDENCE =
   'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY is set, (4) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists, (5) INSI_URL, (6) localhost:8080 and localhost:8081. insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends a key from the environment to other machines only if --config names the file.'
@@ -62,8 +64,8 @@ const FIRST_COMMANDS: Readonly<Record<string, string>> = {
   'watch <prefix>': 'Print changes live.',
   'publish <topic> <data>': 'Publish an event.',
   'subscribe <topic>': 'Print events live.',
-  'blob upload <key> <file>': 'Store a file.',
-  'admin ensure-key <name>': 'Get an API key.',
+  'file upload <key> <file>': 'Store a file.',
+  'tenant ensure <name>': 'Create a tenant.',
   '--root top': 'Show nodes and their load.',
 }
 
@@ -82,17 +84,19 @@ export function shortHelp(): string {
       '-o json <command>': 'Print JSON, for scripts.',
     }),
     '',
-    'insic uses the key in INSI_API_KEY, or the root key with',
-    '--root. On a terminal, insic alone opens a shell.',
+    'insic uses the API key in INSI_API_KEY, or the root key',
+    'with --root. On a terminal, insic alone opens a shell.',
   ].join('\n')
 }
 
 /** Help for insic, or for the commands in the group `path`. */
 export function usageText(path: readonly string[] = []): string {
-  const groups = GROUPS.map((group) => ({
-    ...group,
-    commands: group.commands.filter((command) => path.every((word, at) => command.path[at] === word)),
-  })).filter((group) => group.commands.length > 0)
+  const groups = [...GROUPS, ...(path.length === 0 ? [] : [OLDER_GROUP])]
+    .map((group) => ({
+      ...group,
+      commands: group.commands.filter((command) => path.every((word, at) => command.path[at] === word)),
+    }))
+    .filter((group) => group.commands.length > 0)
   const lines = ['Usage: insic [flags] <command> [args...]', '']
   if (path.length === 0) {
     lines.push(
@@ -116,6 +120,7 @@ export function usageText(path: readonly string[] = []): string {
     }
     lines.push('')
   }
+  if (path.length === 0) lines.push(OLDER_COMMANDS_NOTE)
   lines.push('Run insic <command> --help for details and examples. Add -o json to any command for JSON output.', SHELL)
   return lines.join('\n')
 }
@@ -184,7 +189,7 @@ const NAMES_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
 
 /** The command name that the user probably meant by `word` after `path`. */
 function suggestionFor(path: readonly string[], word: string): string | undefined {
-  const names = COMMANDS.map(nameOf)
+  const names = (path.length === 0 ? COMMANDS : ALL_COMMANDS).map(nameOf)
   const prefix = path.map((one) => `${one} `).join('')
   const typed = word.toLowerCase()
   const same = Object.entries(NAMES_ELSEWHERE).find(([, others]) => others.includes(typed))?.[0]
@@ -213,7 +218,7 @@ export function complainUnknown(
   if (output.isTerminal || format === 'json') {
     const what =
       given === undefined ? `${group} is not a complete command` : `there is no command '${[...path, given].join(' ')}'`
-    const meant = COMMANDS.find((command) => nameOf(command) === suggestion)
+    const meant = ALL_COMMANDS.find((command) => nameOf(command) === suggestion)
     const choice = path.length === 0 ? undefined : `Use ${group} with one of: ${wordsAfter(path).join(', ')}`
     const advice = meant === undefined ? choice : `Did you mean: ${usageLine(meant)}`
     if (format === 'json') {

@@ -162,7 +162,7 @@ export async function tokenOf(
   const { apiKey, clock } = http
   requireArgument(
     typeof apiKey === 'string' && (GENERATED_KEY.test(apiKey) || !isIssued(apiKey)),
-    'tokens need an API key of an entity, not the root key or a token',
+    'tokens need an API key of a tenant, not the root key or a token',
   )
   requireArgument(allow !== undefined || rule.permissions !== undefined, 'permissions are missing')
   requireArgument(

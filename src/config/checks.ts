@@ -65,7 +65,7 @@ function checkRootPrefix(draft: Draft, faults: Fault[]): void {
   if (prefix === undefined) return
   if (/[/\0]|^\.\.?$/.test(prefix)) {
     const message =
-      'rootPrefix must be a valid name for a directory, because each node has a directory for the blobs of root'
+      'rootPrefix must be a valid name for a directory, because each node has a directory for the files of root'
     faults.push({ location: draft.locationOf('rootPrefix'), message })
   }
   if (!RESERVED_PREFIXES.includes(prefix) && !UUID_PATTERN.test(prefix)) return

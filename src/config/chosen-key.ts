@@ -22,13 +22,13 @@ export function chosenKeyFault(key: string, { instanceSecret, previousInstanceSe
   if (!key.isWellFormed() || /[\uFFFD\0]/.test(key)) return 'is not valid UTF-8'
   if (key.endsWith('\n')) return 'ends with an empty line'
   if (GENERATED_KEY.test(key.trim())) {
-    return 'begins with insi_, which is reserved for generated keys. To keep such a key, leave it out and set the ID of its entity'
+    return 'begins with insi_, which is reserved for generated keys. To keep such a key, leave it out and set the ID of its tenant'
   }
   if (SIGNED_TOKEN.test(key)) return 'looks like a signed token'
   if (key === CONSOLE_API_KEY || key.startsWith(`${CONSOLE_API_KEY}:insi_`)) return 'is reserved for the console'
   const secrets = [instanceSecret ?? [], previousInstanceSecret ?? []].flat()
   const opensAll = secrets.some((secret) => key.trim() === secret.trim() || key.trim() === rootKeyOf(secret))
-  return opensAll ? 'is the instance secret or the root key, which give access to all entities' : null
+  return opensAll ? 'is the instance secret or the root key, which give access to all tenants' : null
 }
 
 /** Whether other machines can connect to a node. Only if they cannot, a key may be easy to guess. */

@@ -119,7 +119,7 @@ function readEntities(entities: SourceNode, found: RawConfig['entities'], faults
     const values = new Map<string, RawValue>()
     const where = `${ENTITIES}.${key}`
     if (!isName || Array.from(key).length > NAME_CHARS_MAX) {
-      fail(location, `the name of an entity must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
+      fail(location, `the name of a tenant must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
     } else if (node.type === 'map') readSection(node, ENTITY_OPTIONS, { where, otherKeys: [], values, faults })
     else if (node.value !== null) fail(node.location, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
     for (const entry of node.type === 'map' ? node.entries : []) {

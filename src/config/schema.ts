@@ -58,7 +58,7 @@ const UNUSED = { description: 'Not used. Accepted for compatibility with existin
 /** Node IDs are used as directory names. */
 export const NODE_ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
 
-const SAME_LIMIT = { description: 'As in entityDefaults. Default: unchanged, or that default for a new entity.' }
+const SAME_LIMIT = { description: 'As in entityDefaults. Default: unchanged, or that default for a new tenant.' }
 
 function limiter(name: string, routes: string, defaultLimit: number | 'unlimited') {
   return section(`Rate limit per client address for ${routes}.`, {
@@ -115,7 +115,7 @@ const sessionsSchema = section('Event subscribers.', {
   }),
   maxConnections: option(integer({ min: 1, max: 1_000_000, unit: 'connections' }).prefault(100_000), {
     description:
-      'Maximum number of subscribers per node, across all entities. Each also needs a connection. Subscribers and watches over HTTP can have 80% of limits.connectionsMax.',
+      'Maximum number of subscribers per node, across all tenants. Each also needs a connection. Subscribers and watches over HTTP can have 80% of limits.connectionsMax.',
     missing: 'sessions.maxConnections is missing or invalid in config',
   }),
 })
@@ -125,7 +125,7 @@ const eventsSchema = section('Published events.', {
     description: 'How long events are kept, so that subscribers can catch up after a disconnect.',
   }),
   retainSize: option(size({ minBytes: 1, maxBytes: 64 * 1_024 * MIB }).prefault(64 * MIB), {
-    description: 'Maximum size of the events kept for each entity. The oldest are removed first.',
+    description: 'Maximum size of the events kept for each tenant. The oldest are removed first.',
   }),
   allowedOrigins: option(addressList(ORIGIN_PATTERN, ORIGINS).optional(), {
     description: 'Former name of `allowedOrigins`.',
@@ -133,8 +133,8 @@ const eventsSchema = section('Published events.', {
   }),
 })
 
-const entityDefaultsSchema = section('Default limits for new entities.', {
-  disk: option(sizeOrUnlimited().prefault('1GiB'), { description: 'Size of keys, values and blobs.' }),
+const entityDefaultsSchema = section('Default limits for new tenants.', {
+  disk: option(sizeOrUnlimited().prefault('1GiB'), { description: 'Size of keys, values and files.' }),
   memory: option(sizeOrUnlimited().prefault('250MiB'), { description: 'Size of keys and values in the cache.' }),
   eventsPerDay: option(amount('events').prefault(250_000_000), { description: 'Events published within 24 hours.' }),
   subscribers: option(amount('subscribers').prefault(100_000), {
@@ -153,26 +153,28 @@ const entityDefaultsSchema = section('Default limits for new entities.', {
 export const entitySchema = z
   .strictObject({
     apiKey: option(string().optional(), {
-      description: 'An API key of your choice. Without one, the entity only has its generated key.',
+      description: 'An API key of your choice. Without one, the tenant only has its generated API key.',
       secret: true,
     }),
-    apiKeyFile: option(string().optional(), { description: 'File with that key. It is read when the node starts.' }),
-    id: option(string({ pattern: KEY_UUID, expected: 'the key UUID of an entity' }).optional(), {
-      description: 'The key UUID of an existing entity, to take it over or to rename it.',
+    apiKeyFile: option(string().optional(), {
+      description: 'File with that API key. It is read when the node starts.',
+    }),
+    id: option(string({ pattern: KEY_UUID, expected: 'the key UUID of a tenant' }).optional(), {
+      description: 'The key UUID of an existing tenant, to take it over or to rename it.',
       secret: true,
     }),
     cacheDatabases: option(numberList(DATABASE_COUNT - 1).optional(), {
       description:
-        'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or [1] for a new entity.',
+        'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or [1] for a new tenant.',
     }),
     flushProtection: option(boolean().optional(), {
       description:
-        'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new entity.',
+        'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new tenant.',
     }),
     keyOverlap: option(duration({ minMs: 0, maxMs: KEY_OVERLAP_MS_MAX }).optional(), {
-      description: 'How long the previous key stays valid after you change it. Default: it stops working at once.',
+      description: 'How long the previous API key stays valid after you change it. Default: it stops working at once.',
     }),
-    limits: section('Limits that are left out keep their values. A new entity gets those of entityDefaults.', {
+    limits: section('Limits that are left out keep their values. A new tenant gets those of entityDefaults.', {
       disk: option(sizeOrUnlimited().optional(), SAME_LIMIT),
       memory: option(sizeOrUnlimited().optional(), SAME_LIMIT),
       eventsPerDay: option(amount('events').optional(), SAME_LIMIT),
@@ -181,7 +183,7 @@ export const entitySchema = z
       eventRequestsPerSecond: option(amount('requests/s').optional(), SAME_LIMIT),
     }),
   })
-  .meta({ description: 'One entity.' })
+  .meta({ description: 'One tenant.' })
 
 const limitsSchema = section('Limits and timeouts of each node.', {
   valueSizeMax: option(size({ minBytes: 1, maxBytes: LONG_VALUE_BYTES_MAX }).optional(), {
@@ -293,7 +295,7 @@ export const clusterSchema = z.strictObject({
     secret: true,
   }),
   defaultApiKey: option(string().optional(), {
-    description: 'Declares the entity `default` with this API key. See [Declared entities](#declared-entities).',
+    description: 'Declares the tenant `default` with this API key. See [Declared tenants](#declared-entities).',
     secret: true,
   }),
   rootPrefix: option(string().prefault('root'), {
@@ -321,7 +323,7 @@ export const clusterSchema = z.strictObject({
   }),
   newNodesDomain: option(string().optional(), UNUSED),
   tls: section(
-    'Certificate for the public and the private listener. Without it, they use plain HTTP, unless serverMustUseTLS is set.',
+    'Certificate for the public, the private and the Redis listener. Without it, they use no TLS, unless serverMustUseTLS is set.',
     {
       cert: option(string().optional(), { description: 'PEM file with the certificate, followed by its chain.' }),
       key: option(string().optional(), { description: 'PEM file with the private key.' }),
@@ -355,10 +357,10 @@ export const clusterSchema = z.strictObject({
     }),
     eviction: option(choice(['refuse', 'evict']).prefault('evict'), {
       description:
-        'What to do when an entity reaches its memory limit, or the whole cache a quarter of the heap: remove the entries that were not used for longest (evict), or reject the write (refuse).',
+        'What to do when a tenant reaches its memory limit, or the whole cache a quarter of the heap: remove the entries that were not used for longest (evict), or reject the write (refuse).',
     }),
   }),
-  rateLimiters: section('Rate limits per client address and node, in addition to the limits of each entity.', {
+  rateLimiters: section('Rate limits per client address and node, in addition to the limits of each tenant.', {
     values: limiter('values', 'values', 'unlimited'),
     cache: limiter('cache', 'the cache', 'unlimited'),
     events: limiter('events', 'events', 'unlimited'),
@@ -413,21 +415,21 @@ export const clusterSchema = z.strictObject({
       flag: '--log-format',
     }),
   }),
-  metrics: section('Metrics of individual entities. They are served on `/metrics/entities`, not on `/metrics`.', {
+  metrics: section('Metrics of individual tenants. They are served on `/metrics/entities`, not on `/metrics`.', {
     entities: option(boolean().prefault(false), {
       description:
-        'Serve `/metrics/entities` on the private and ops listeners. It contains names, and can be read without a key.',
+        'Serve `/metrics/entities` on the private and ops listeners. It contains names, and can be read without an API key.',
     }),
     entitiesTop: option(integer({ min: 0, max: 1_000, unit: 'entities' }).prefault(50), {
       description:
-        'Number of entities to list individually, starting with those that use the most bytes. All others are combined as `other`.',
+        'Number of tenants to list individually, starting with those that use the most bytes. All others are combined as `other`.',
     }),
   }),
   entityDefaults: entityDefaultsSchema,
   limits: limitsSchema,
   raft: raftSchema,
   entities: z.record(z.string(), entitySchema).optional().meta({
-    description: 'Entities that the cluster creates and keeps up to date, by name.',
+    description: 'Tenants that the cluster creates and keeps up to date, by name.',
   }),
   nodes: z.record(z.string().regex(NODE_ID_PATTERN), nodeSchema).meta({
     description: 'The nodes by ID. The ID is also used as the name of the data directory.',

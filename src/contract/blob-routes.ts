@@ -12,7 +12,7 @@ import {
 } from './route.ts'
 import { count, listOf, memberOf, nullable, object, optional, string, time } from './shape.ts'
 
-const OVERWRITE = optionalField('overwrite', 'boolean', 'If true, replace an existing blob.')
+const OVERWRITE = optionalField('overwrite', 'boolean', 'If true, replace an existing file.')
 const UPLOAD = requiredField(
   'upload',
   'name',
@@ -123,7 +123,7 @@ export const BLOBS = {
     fields: [KEY, UPLOAD, OVERWRITE],
     header: REVISION_HEADER,
     errors: ['UPLOAD_INCOMPLETE', ...COMMIT_ERRORS],
-    meaning: 'Stores a complete upload as the blob of a key.',
+    meaning: 'Stores a complete upload as the file of a key.',
   }),
   uploads: route('read', group('blob', 'write'), {
     name: 'blob.uploads',
@@ -200,7 +200,7 @@ export const BLOBS = {
     path: '/blob/iterate/prefix',
     fields: [PREFIX, AFTER_KEY, OFFSET, COUNT],
     output: memberOf('data', listOf(string('<key>'))),
-    meaning: 'Lists blob keys in byte order. A page ends early at 4 MiB, as for values.',
+    meaning: 'Lists file keys in byte order. A page ends early at 4 MiB, as for values.',
   }),
   entries: route('read', group('blob', 'read'), {
     name: 'blob.entries',

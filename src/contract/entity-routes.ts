@@ -66,7 +66,7 @@ export const PING = route('node', TENANT, {
     uptime: string('2m53.8s'),
   }),
   meaning:
-    'Checks that a key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [keys with permissions](#keys-with-permissions).',
+    'Checks that an API key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [API keys with permissions](#keys-with-permissions).',
 })
 
 export const ALIASES = {
@@ -129,7 +129,7 @@ export const LIMIT_ROUTES = {
     ],
     output: DONE,
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'INVALID_LIMITS'],
-    meaning: 'Changes the limits of a key. The new limits take effect immediately.',
+    meaning: 'Changes the limits of a tenant. The new limits take effect immediately.',
   }),
 } as const
 
@@ -144,7 +144,7 @@ export const SETTING_ROUTES = {
     path: '/settings',
     output: SETTINGS,
     meaning:
-      "Returns the settings of the caller's entity. `flush_protection` is absent unless the operator has turned it on.",
+      "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on.",
   }),
   set: route('write', TENANT, {
     name: 'settings.set',
@@ -154,7 +154,7 @@ export const SETTING_ROUTES = {
     audited: true,
     fields: [requiredField('cache_databases', 'databases', CACHE_DATABASES)],
     output: DONE,
-    meaning: "Changes the settings of the caller's entity. No data is moved or deleted.",
+    meaning: "Changes the settings of the caller's tenant. No data is moved or deleted.",
   }),
 } as const
 
@@ -183,7 +183,7 @@ export const KEYS = {
     fields: [requiredField('key_name', 'name', '1 to 128 characters after trimming. Names do not have to be unique.')],
     output: object({ name: named('key_name', string('<as given>')), key: TOKEN, sameName: optional(count(1)) }),
     errors: ['INVALID_NAME'],
-    meaning: 'Creates an entity and its API key. If other entities have this name, `same_name` is their number.',
+    meaning: 'Creates a tenant and its API key. If other tenants have this name, `same_name` is their number.',
   }),
   delete: route('write', ROOT, {
     name: 'admin.api.delete',
@@ -193,12 +193,12 @@ export const KEYS = {
       requiredField(
         'key',
         'token',
-        'The API key of the entity, or an alias to delete only that alias. Its ID is enough.',
+        'The API key of the tenant, or an alias to delete only that alias. Its ID is enough.',
       ),
     ],
     output: always('success', 'true'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
-    meaning: 'Deletes an entity. Its key and aliases stop working at once, and its data is removed.',
+    meaning: 'Deletes a tenant. Its API keys stop working at once, and its data is removed.',
   }),
 } as const
 
@@ -209,18 +209,18 @@ export const ENTITY_ENSURE = route('write', ROOT, {
   isExact: true,
   audited: true,
   fields: [
-    requiredField('key_name', 'name', 'The name of the entity: 1 to 128 characters after trimming.'),
+    requiredField('key_name', 'name', 'The name of the tenant: 1 to 128 characters after trimming.'),
     {
       name: 'limits',
       type: 'limits',
       shape: LIMIT_CHANGES,
       required: false,
-      meaning: 'null removes a limit. Limits that are left out keep their values, or get the defaults in a new entity.',
+      meaning: 'null removes a limit. Limits that are left out keep their values, or get the defaults in a new tenant.',
     },
     optionalField(
       'api_key',
       'secret',
-      'A key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
+      'An API key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
     ),
     optionalField('cache_databases', 'databases', `${CACHE_DATABASES} If absent, they stay as they are.`),
     optionalField(
@@ -231,18 +231,18 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     optionalField(
       'key_overlap_ms',
       'overlap',
-      'How long the key that `api_key` replaces remains valid, in milliseconds. If absent or 0, all previous ones stop working at once.',
+      'How long the API key that `api_key` replaces remains valid, in milliseconds. If absent or 0, all previous ones stop working at once.',
     ),
-    optionalField('id', 'name', 'The key UUID of an existing entity, to take it over or to rename it.'),
+    optionalField('id', 'name', 'The key UUID of an existing tenant, to take it over or to rename it.'),
     optionalField(
       'revoked',
       'switch',
-      'While true, none of the keys and tokens of the entity work. If absent, it stays as it is.',
+      'While true, none of the API keys and tokens of the tenant work. If absent, it stays as it is.',
     ),
     optionalField(
       'known_key',
       'secret',
-      'The generated key that the application has. If it is the own key of the entity, it is returned, and can sign tokens even after a restore with another instance secret.',
+      'The generated API key that the application has. If it is the one that the tenant was created with, it is returned, and can sign tokens even after a restore with another instance secret.',
     ),
     optionalField(
       'owner',
@@ -268,7 +268,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     'ENTITY_AMBIGUOUS',
   ],
   meaning:
-    'Makes sure that the entity exists with these limits, and returns its key: `api_key`, or else the generated one. Repeating the request changes nothing. See [Declared entities](CONFIG.md#declared-entities).',
+    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. See [Declared tenants](CONFIG.md#declared-entities).',
 })
 
 /** Separate from the others, because applications do not need it. */
@@ -280,20 +280,16 @@ export const ENTITY_RESTORE = route('write', ROOT, {
   methods: ['POST', 'PUT'],
   upload: true,
   fields: [
-    requiredField(
-      'entity',
-      'name',
-      'The name of the entity in the backup. If several have this name, the UUID of its key.',
-    ),
+    requiredField('entity', 'name', 'The name of the tenant in the backup. If several have this name, its key UUID.'),
     optionalField(
       'as',
       'name',
-      'Restore it as a new entity with this name. By default, replace the data of the existing entity.',
+      'Restore it as a new tenant with this name. By default, replace the data of the existing tenant.',
     ),
     optionalField(
       'into',
       'name',
-      'The key UUID of the entity whose data to replace. By default, the one with the same key.',
+      'The key UUID of the tenant whose data to replace. By default, the one with the same API key.',
     ),
   ],
   output: RESTORED,
@@ -306,5 +302,5 @@ export const ENTITY_RESTORE = route('write', ROOT, {
     'DISK_FULL',
   ],
   meaning:
-    'Restores a single entity from a backup of the cluster, which is sent as the body. `key` is the API key if a new entity was created, and null otherwise. See BACKUP.md.',
+    'Restores a single tenant from a backup of the cluster, which is sent as the body. `key` is the API key if a new tenant was created, and null otherwise. See BACKUP.md.',
 })

@@ -138,7 +138,7 @@ export const ERRORS = {
   ENTITY_AMBIGUOUS: entry(
     409,
     'Several entities have this name. Nothing was changed',
-    'Specify the UUID of its key. See admin/insight/entities.',
+    'Specify its key UUID. See admin/insight/entities.',
   ),
   ENTITY_NOT_DECLARED: entry(
     409,
@@ -156,7 +156,7 @@ export const ERRORS = {
   PERMISSION_DENIED: entry(
     403,
     'This API key is not allowed to do that',
-    'Use a key with the required permission, or create one with: insic key add.',
+    'Use an API key with the required permission, or create one with: insic key add.',
   ),
   FLUSH_PROTECTED: entry(
     403,
@@ -176,7 +176,7 @@ export const ERRORS = {
   ALIAS_NOT_OWNED: entry(
     403,
     'Forbidden: you can only delete aliases belonging to the authenticated key',
-    'Use the key that the alias belongs to.',
+    'Use the API key that the alias belongs to.',
   ),
   KEY_IS_ALIAS: entry(404, 'api key is an alias, not a root key', 'Use admin/insight/entity_by_alias.'),
 
@@ -201,7 +201,7 @@ export const ERRORS = {
     'conflict: the key has a different revision',
     'Read the key again and retry with its current revision.',
   ),
-  BLOB_EXISTS: entry(400, 'Blob already exists', 'Delete the blob first, or replace it with overwrite=true.'),
+  BLOB_EXISTS: entry(400, 'Blob already exists', 'Delete the file first, or replace it with overwrite=true.'),
   BLOB_JUST_DELETED: entry(
     400,
     'Blob already exists: it was deleted only a few seconds ago',
@@ -210,7 +210,7 @@ export const ERRORS = {
   BLOB_CHANGED: entry(
     412,
     'The blob does not match the expected ETag. Nothing was changed',
-    "Read the blob's ETag again and retry with it.",
+    "Read the file's ETag again and retry with it.",
   ),
   BLOB_UNAVAILABLE: entry(
     503,
@@ -221,7 +221,7 @@ export const ERRORS = {
   INVALID_UPLOAD: entry(
     400,
     'Could not parse multipart form',
-    'Send a form with the field key and the file blob, or the file as the body and the key in the query.',
+    'Send a form with the fields `key` and `blob`, or the file as the body and the key in the query.',
   ),
   UPLOAD_EXPIRED: entry(
     503,
@@ -237,7 +237,7 @@ export const ERRORS = {
   RANGE_NOT_SATISFIABLE: entry(
     416,
     'The requested range is outside the blob',
-    'The Content-Range header has the size of the blob.',
+    'The Content-Range header has the size of the file.',
   ),
   WATCH_TOO_OLD: entry(
     410,
@@ -300,7 +300,7 @@ export const ERRORS = {
   RESTORE_FAILED: entry(
     409,
     'The first request with this Idempotency-Key did not restore the entity, or the entity has been deleted since',
-    'To restore it again, use a new key.',
+    'To restore it again, use a new Idempotency-Key.',
   ),
   NODE_STOPPING: entry(503, 'The node is stopping', 'Nothing was changed. Use another node.', RETRY),
   NODE_QUARANTINED: entry(

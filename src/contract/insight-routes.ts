@@ -54,10 +54,10 @@ export const INSIGHT = {
   entity: route('read', ROOT, {
     name: 'admin.insight.entity',
     path: '/admin/insight/entity',
-    fields: [requiredField('root_api_key', 'token', 'The API key of the entity, or its ID.')],
+    fields: [requiredField('root_api_key', 'token', 'The API key of the tenant, or its ID.')],
     output: object({ entity: ENTITY }),
     errors: ['API_KEY_NOT_FOUND', 'KEY_IS_ALIAS'],
-    meaning: 'Looks up an entity by its API key.',
+    meaning: 'Looks up a tenant by its API key.',
   }),
   entities: route('read', ROOT, {
     name: 'admin.insight.entities',
@@ -65,8 +65,8 @@ export const INSIGHT = {
     fields: [OFFSET, { ...COUNT, meaning: 'Maximum number to return. 0 or absent returns all, at most 10000.' }],
     output: object({ entities: nullableList(ENTITY), nextOffset: nullable(count(10_000)) }),
     meaning:
-      'Lists all entities except root, sorted by key UUID. `entities` is null if there are none. `next_offset` is null if there are no more. A ' +
-      'deleted entity stays in the list with the status `deleting` and its remaining usage until all of its data is gone.',
+      'Lists all tenants except root, sorted by key UUID. `entities` is null if there are none. `next_offset` is null if there are no more. A ' +
+      'deleted tenant stays in the list with the status `deleting` and its remaining usage until all of its data is gone.',
   }),
   entityByAlias: route('read', ROOT, {
     name: 'admin.insight.entityByAlias',
@@ -74,7 +74,7 @@ export const INSIGHT = {
     fields: [requiredField('alias', 'token', 'The alias to look up, or its ID.')],
     output: object({ entity: ENTITY }),
     errors: ['ALIAS_NOT_FOUND'],
-    meaning: 'Looks up the entity that an alias belongs to.',
+    meaning: 'Looks up the tenant that an alias belongs to.',
   }),
   operations: route('node', ROOT, {
     name: 'admin.metrics.ops',
@@ -115,7 +115,7 @@ export const AUDIT = route('read', ROOT, {
   name: 'admin.audit',
   path: '/admin/audit',
   fields: [
-    optionalField('entity', 'name', 'Only changes to the entity with this name.'),
+    optionalField('entity', 'name', 'Only changes to the tenant with this name.'),
     optionalField('action', 'name', 'Only this action, such as `key.delete`, or this kind of action, such as `key`.'),
     optionalField('max_age_ms', 'ttl', 'Only changes made within this many milliseconds.'),
     optionalField('after', 'revision', 'The `next` of the previous page.'),

@@ -76,7 +76,7 @@ export const ENTITY_KEYS = {
     isExact: true,
     audited: true,
     fields: [
-      requiredField('name', 'name', 'What the key is for: 1 to 128 characters.'),
+      requiredField('name', 'name', 'What the API key is for: 1 to 128 characters.'),
       optionalField('permissions', 'permissions', PERMISSIONS_MEANING),
       ...RESTRICTIONS,
       {
@@ -90,7 +90,7 @@ export const ENTITY_KEYS = {
       optionalField(
         'requests_per_second',
         'rate',
-        "A rate limit for this API key alone, in addition to the entity's limits.",
+        "A rate limit for this API key alone, in addition to the tenant's limits.",
       ),
       optionalField('ttl_ms', 'ttl', 'TTL in milliseconds. By default, it never expires.'),
     ],
@@ -98,7 +98,7 @@ export const ENTITY_KEYS = {
     output: NEW_KEY,
     errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
     meaning:
-      'Creates an API key for the same data with only the given permissions. This is the only response that contains the key. Its ID is the beginning of the key and is not secret.',
+      'Creates an API key for the same data with only the given permissions. This is the only response that contains it. Its ID is its beginning, and is not secret.',
   }),
   list: route('read', GROUP, {
     name: 'key.list',
@@ -118,7 +118,7 @@ export const ENTITY_KEYS = {
       ),
     }),
     meaning:
-      "Lists the entity's keys, starting with its own. A key with permissions only sees keys with the same or fewer rights. `permissions` is null for unrestricted keys. Keys with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
+      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
   }),
   own: route('node', GROUP, {
     name: 'key.own',
@@ -139,7 +139,7 @@ export const ENTITY_KEYS = {
     countedAs: 'key.own',
     output: NEW_KEY,
     meaning:
-      'Only for a chosen key: returns a generated key that signs tokens in its place. It can do what the chosen key can, and ends with it.',
+      'Only for a chosen API key: returns a generated one that signs tokens in its place. It can do what the chosen one can, and ends with it.',
   }),
   rotate: route('write', GROUP, {
     name: 'key.rotate',
@@ -151,12 +151,13 @@ export const ENTITY_KEYS = {
       optionalField(
         'overlap_ms',
         'overlap',
-        `How long the old key remains valid, in milliseconds. Default ${KEY_OVERLAP_MS_DEFAULT} (a day). With 0, it stops working at once.`,
+        `How long the old API key remains valid, in milliseconds. Default ${KEY_OVERLAP_MS_DEFAULT} (a day). With 0, it stops working at once.`,
       ),
     ],
     output: NEW_KEY,
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'KEY_LIMIT_REACHED'],
-    meaning: "Replaces a key with a new one that has the same permissions. This also works for the entity's own key.",
+    meaning:
+      "Replaces an API key with a new one that has the same permissions. This also works for the tenant's own API key.",
   }),
   delete: route('write', GROUP, {
     name: 'key.delete',
@@ -165,6 +166,6 @@ export const ENTITY_KEYS = {
     fields: [TARGET],
     output: always('status', 'ok'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
-    meaning: 'Deletes a key. When the response arrives, no node accepts it anymore, and its streams are closed.',
+    meaning: 'Deletes an API key. When the response arrives, no node accepts it anymore, and its streams are closed.',
   }),
 } as const

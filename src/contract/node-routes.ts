@@ -95,8 +95,8 @@ export const OVERVIEW = route('node', ROOT, {
     history: listOf(object({ time, type: string('leader'), term: count(2), text: string('node0 leads') })),
   }),
   meaning:
-    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the entities whose requests were `refused` in the last five minutes, the end of the archived log, `operations` per second, total ' +
-    'usage, the entities with the most requests and then those that use the most bytes, and the leadership and membership changes since this node started.',
+    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the tenants whose requests were `refused` in the last five minutes, the end of the archived log, `operations` per second, total ' +
+    'usage, the tenants with the most requests and then those that use the most bytes, and the leadership and membership changes since this node started.',
 })
 export type Overview = ValueOf<typeof OVERVIEW.output>
 
@@ -138,7 +138,7 @@ export const REQUESTS = route('node', ROOT, {
   meaning:
     'What each node has served within the last hour, or since it started. `load` has an item for every 10 s, with the number of requests, ' +
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
-    'streams. `other` covers routes that neither read nor write data, and the content of blobs. `slowest` has up to 50 reads and writes that took ' +
+    'streams. `other` covers routes that neither read nor write data, and the content of files. `slowest` has up to 50 reads and writes that took ' +
     'at least 100 ms. For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
     '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',

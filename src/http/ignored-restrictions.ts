@@ -12,8 +12,8 @@ import { queryOf } from './query.ts'
 import { invalidField, queryFields } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
 
-const ALL_SUBSCRIPTIONS = 'The request ends all subscriptions of the entity'
-const NO_TTL = 'Blobs do not expire. Delete them when they are no longer needed'
+const ALL_SUBSCRIPTIONS = 'The request ends all subscriptions of the tenant'
+const NO_TTL = 'Files do not expire. Delete them when they are no longer needed'
 
 /** How to restrict what a request creates, if the request itself cannot do that. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -40,7 +40,7 @@ interface Foreign {
 
 const OFF = [false, 0, 'false', '0']
 const ON = [true, 1, 'true', '1']
-const CONDITIONS = 'For a conditional write, use setnx, cas or txn. For a blob, use overwrite or If-Match'
+const CONDITIONS = 'For a conditional write, use setnx, cas or txn. For a file, use overwrite or If-Match'
 
 const FOREIGN: readonly Foreign[] = [
   {

@@ -65,7 +65,7 @@ export const HTTP_SERIES = seriesTable({
   },
   insi_client_memory_limit_bytes: {
     labels: ['kind'],
-    help: 'The limit of that memory. An entity can use up to half of what other entities are not using.',
+    help: 'The limit of that memory. A tenant can use up to half of what other tenants are not using.',
   },
   insi_tls_certificate_not_after_timestamp_seconds: {
     help: 'Expiration time of the certificate of the HTTP listeners, as a Unix timestamp. NaN without TLS.',
@@ -209,13 +209,13 @@ export const STORAGE_SERIES = seriesTable({
   },
   insi_declarations_refused: {
     unit: 'count',
-    help: "Entities in this node's configuration whose declaration cannot be applied. The log says why.",
+    help: "Tenants in this node's configuration whose declaration cannot be applied. The log says why.",
   },
   insi_state_lost_values: {
     unit: 'count',
     help: 'Values lost to disk damage. Writing or deleting their keys lowers the number.',
   },
-  insi_blobs_missing: { unit: 'count', help: 'Blobs whose content this node still has to copy from another node.' },
+  insi_blobs_missing: { unit: 'count', help: 'Files whose content this node still has to copy from another node.' },
   insi_scrub_bytes_total: {
     labels: ['part'],
     help: 'Data checked for damage in the background: `files` by checksum, and `records` individually.',
@@ -267,7 +267,7 @@ export const TENANT_SERIES = seriesTable({
   insi_cache_size_bytes: {
     help: "Memory that this node's copy of the cache uses, including the overhead of each entry.",
   },
-  insi_cache_limit_bytes: { help: 'The limit of that memory for all entities together.' },
+  insi_cache_limit_bytes: { help: 'The limit of that memory for all tenants together.' },
   insi_cache_evicts: {
     unit: 'none',
     help: '1 if a full cache evicts entries, 0 if it rejects writes (`cache.eviction`).',
@@ -280,27 +280,27 @@ export const TENANT_SERIES = seriesTable({
     help: 'When this node found that all cache entries were lost, as a Unix timestamp. 0 if that has not happened since it started.',
   },
   insi_cache_entries: {
-    help: 'Number of cache entries of all entities and root. Includes expired entries that have not been removed yet. NaN after a restart until the entries have been counted.',
+    help: 'Number of cache entries of all tenants and root. Includes expired entries that have not been removed yet. NaN after a restart until the entries have been counted.',
   },
   insi_cache_evictions: {
     unit: 'entries',
-    help: 'Cache entries evicted to make room for others. Covers existing entities only. Like the `insi_entities` metrics, it can be 5 seconds old.',
+    help: 'Cache entries evicted to make room for others. Covers existing tenants only. Like the `insi_entities` metrics, it can be 5 seconds old.',
   },
   insi_entities: {
     unit: 'count',
     labels: ['status'],
-    help: 'Number of entities by status (`active` or `deleting`), excluding root.',
+    help: 'Number of tenants by status (`active` or `deleting`), excluding root.',
   },
-  insi_entities_disk_bytes: { help: 'Size of all keys and values in the value store, for all entities and root.' },
-  insi_entities_memory_bytes: { help: 'Size of all keys and values in the cache, for all entities and root.' },
+  insi_entities_disk_bytes: { help: 'Size of all keys and values in the value store, for all tenants and root.' },
+  insi_entities_memory_bytes: { help: 'Size of all keys and values in the cache, for all tenants and root.' },
   insi_entities_events: {
     unit: 'count',
-    help: 'Events counted in the current quota windows, for all entities and root.',
+    help: 'Events counted in the current quota windows, for all tenants and root.',
   },
-  insi_entities_subscribers: { unit: 'count', help: 'Subscribers on all nodes, for all entities and root.' },
+  insi_entities_subscribers: { unit: 'count', help: 'Subscribers on all nodes, for all tenants and root.' },
   insi_entity_quota_usage_ratio_max: {
     labels: ['resource'],
-    help: 'Usage of the entity closest to its limit, by resource. 1 means that the limit is reached.',
+    help: 'Usage of the tenant closest to its limit, by resource. 1 means that the limit is reached.',
   },
   insi_refusals_total: {
     unit: 'requests',
@@ -314,7 +314,7 @@ export const TENANT_SERIES = seriesTable({
   insi_entities_near_quota: {
     unit: 'count',
     labels: ['resource'],
-    help: 'Number of entities that use at least 90% of their limit, by resource.',
+    help: 'Number of tenants that use at least 90% of their limit, by resource.',
   },
 })
 
@@ -339,40 +339,40 @@ export const ENTITY_SERIES = seriesTable({
   insi_entity_info: {
     unit: 'none',
     labels: ['entity', 'name'],
-    help: 'Always 1. The labels contain the key UUID and the name of each entity in the metrics below.',
+    help: 'Always 1. The labels contain the key UUID and the name of each tenant in the metrics below.',
   },
   insi_entity_disk_bytes: {
     labels: ['entity'],
-    help: 'Size of the values of each entity, by key UUID. `other` is the total of all entities that are not listed individually.',
+    help: 'Size of the values of each tenant, by key UUID. `other` is the total of all tenants that are not listed individually.',
   },
-  insi_entity_memory_bytes: { labels: ['entity'], help: 'Size of the cache entries of each entity.' },
+  insi_entity_memory_bytes: { labels: ['entity'], help: 'Size of the cache entries of each tenant.' },
   insi_entity_events: {
     unit: 'count',
     labels: ['entity'],
-    help: 'Events counted in the current quota window of each entity.',
+    help: 'Events counted in the current quota window of each tenant.',
   },
-  insi_entity_subscribers: { unit: 'count', labels: ['entity'], help: 'Subscribers of each entity on all nodes.' },
+  insi_entity_subscribers: { unit: 'count', labels: ['entity'], help: 'Subscribers of each tenant on all nodes.' },
   insi_entity_requests_total: {
     labels: ['entity'],
-    help: 'Requests that this node received from each of the busiest entities, including rejected ones.',
+    help: 'Requests that this node received from each of the busiest tenants, including rejected ones.',
   },
   insi_entity_rate_limited_total: {
     unit: 'requests',
     labels: ['entity'],
-    help: "Requests from each of these entities that this node rejected with 429 because of the entity's rate limit.",
+    help: "Requests from each of these tenants that this node rejected with 429 because of the tenant's rate limit.",
   },
   insi_entity_cache_reads_total: {
     unit: 'requests',
     labels: ['entity', 'result'],
-    help: 'Reads of single cache entries by each of these entities on this node, by result (`hit` or `miss`).',
+    help: 'Reads of single cache entries by each of these tenants on this node, by result (`hit` or `miss`).',
   },
   insi_entity_cache_evictions_total: {
     unit: 'entries',
     labels: ['entity'],
-    help: 'Cache entries of each of these entities that were evicted to make room. The same on every node.',
+    help: 'Cache entries of each of these tenants that were evicted to make room. The same on every node.',
   },
   insi_entity_quota_usage_ratio: {
     labels: ['entity', 'resource'],
-    help: 'Ratio of usage to limit for each entity and resource. Excludes unlimited resources and `other`.',
+    help: 'Ratio of usage to limit for each tenant and resource. Excludes unlimited resources and `other`.',
   },
 })

@@ -215,7 +215,7 @@ export class Tenants {
     // It may be the one that was meant to be renamed.
     if (unknown) throw new Error(`it was not deleted, because no tenant has the ID in tenants.${unknown.name}.id`)
     if (entity.owner === '' && !wasListed) {
-      throw new Error('it was not deleted, because the chart has not created it. Use insic --root api delete')
+      throw new Error('it was not deleted, because the chart has not created it. Use insic --root tenant delete')
     }
     await this.#deps.raft.aside(this.#pods, (http, options) => new Entities(http).delete(entity.token, options))
     await this.#changed('TenantDeleted', entity.name, 'deleted the entity')

@@ -10,7 +10,7 @@ const BARS = '▁▂▃▄▅▆▇█'
 const SECOND_MS = 1_000
 const PHASES: Readonly<Record<Phase, string>> = {
   starting: 'Starting the cluster …',
-  creating: 'Creating the entities …',
+  creating: 'Creating the tenants …',
   running: 'Ctrl-C ends the run early',
   checking: 'Reading everything back …',
   cleaning: 'Cleaning up …',
@@ -131,7 +131,7 @@ function headOf({ elapsedMs, options, status }: StressRun): string[] {
   const nodeCount = target === null ? clusterSize : (status?.members.length ?? target.endpoints.length)
   const parts = [
     nodeCount === 1 ? '1 node' : `${nodeCount} nodes`,
-    entityCount === 1 ? '1 entity' : `${entityCount} entities`,
+    entityCount === 1 ? '1 tenant' : `${entityCount} tenants`,
     `${countText(ratePerSecond)} req/s`,
     ...(distribution === 'skewed' ? ['skewed'] : []),
     ...(isChaotic ? ['chaos'] : []),

@@ -219,7 +219,7 @@ export class StressRun {
     const names = Array.from({ length: entityCount }, (_, at) => `tenant-${at + 1}`)
     const create = async (name: string): Promise<Tenant> => {
       const apiKey = await createEntity(context, name)
-      if (apiKey === null) throw new SetupError('Could not create an entity: the cluster did not respond')
+      if (apiKey === null) throw new SetupError('Could not create a tenant: the cluster did not respond')
       return new Tenant({ ...shared, name, apiKey })
     }
     return Readable.from(names).map(create, A_FEW_AT_A_TIME).toArray()
@@ -283,7 +283,7 @@ export class StressRun {
   async #deleteEntities(target: TestedCluster): Promise<void> {
     const context = this.#connect(target)
     if (!(await deleteEntities(context))) {
-      this.remains = `Some entities could not be deleted. Their names start with ${this.#prefix}`
+      this.remains = `Some tenants could not be deleted. Their names start with ${this.#prefix}`
     }
     context.sender.close()
   }

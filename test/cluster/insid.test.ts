@@ -75,7 +75,7 @@ test('a single node prints its addresses, responds to health checks, and exits w
   await eventually('the banner', () => node.output.stdout.includes('Or open the console') || undefined)
   const { stdout } = node.output
   expect(stdout).toContain(`private http://127.0.0.1:${privatePort}`)
-  expect(stdout).toContain('admin ensure-key myapp')
+  expect(stdout).toContain('tenant ensure myapp')
   expect(stdout).toContain(`Or open the console: http://127.0.0.1:${privatePort}/`)
   const [live, isReady] = await Promise.all([
     runInsid(['healthcheck'], { cwd }),

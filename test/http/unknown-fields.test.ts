@@ -44,7 +44,7 @@ test.each([
   ['cache/set', { key: 'a', value: '1', ttlSeconds: 60 }, '"ttlSeconds" is unknown. Did you mean "ttl_ms"?'],
   ['cache/cas', { key: 'a', revision: 0, new_value: '1', EX: 60 }, '"EX" is unknown. Did you mean "ttl_ms"?'],
   ['bump', { key: 'a', value: '1', ttl_ms: 60 }, '"ttl_ms" has no effect here. Set the TTL with expire'],
-  ['events/purge', { topic: 'a' }, '"topic" has no effect here. The request ends all subscriptions of the entity'],
+  ['events/purge', { topic: 'a' }, '"topic" has no effect here. The request ends all subscriptions of the tenant'],
   ['alias/set', { permissions: ['read'] }, '"permissions" has no effect here. An alias can do the same as its parent'],
   ['alias/set', { key_prefixes: ['a'] }, 'Create keys with permissions with keys/create'],
 ])('%s rejects %j, although it allows other unknown fields', async (path, body, message) => {
@@ -81,7 +81,7 @@ test('restrictions of an alias or a blob in the query are rejected, and so is th
   expect((await get('alias/set', '{"permissions":["read"]}')).text).toContain('use POST')
   expect((await get('alias/set')).status).toBe(200)
   const upload = await node.call('public', '/db/api/v1/blob/set?key=a&ttl_ms=1000', { token, body: 'a file' })
-  expect([upload.status, upload.text]).toEqual([400, expect.stringContaining('Blobs do not expire')])
+  expect([upload.status, upload.text]).toEqual([400, expect.stringContaining('Files do not expire')])
 })
 
 test.each([

@@ -7,7 +7,7 @@ afterEach(() => node.stop())
 test('the public port says what it is, without a key', async () => {
   node = await HttpNode.start()
   const { status, text } = await node.call('public', '/')
-  expect([status, text]).toEqual([200, expect.stringMatching(/^This is Insi.*ensure-key.*curl/s)])
+  expect([status, text]).toEqual([200, expect.stringMatching(/^This is Insi.*tenant ensure.*curl/s)])
 })
 
 test('the console keeps its path on every listener that has it', async () => {

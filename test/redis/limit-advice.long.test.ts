@@ -13,7 +13,7 @@ const LARGE = 'x'.repeat(2_000)
 let node: RedisNode
 let log: RecordingLog
 
-/** Resolves with the key of a tenant that `admin ensure-key` has created. */
+/** Resolves with the key of a tenant that `tenant ensure` has created. */
 async function start(options: HttpNodeOptions = {}, limits: object = { diskBytes: 1_024 }): Promise<string> {
   node = await RedisNode.start({ ...options, log: (log = new RecordingLog()) })
   const [publicUrl = '', privateUrl = ''] = (['public', 'private'] as const).map(
@@ -31,7 +31,7 @@ const post = async (token: string, path: string, body: object): Promise<unknown>
 const containing = (text: string) => expect.stringContaining(text) as string
 
 test.each([
-  [false, 'To raise it, run `insic admin ensure-key wiki --disk BYTES`.'],
+  [false, 'To raise it, run `insic tenant ensure wiki --disk BYTES`.'],
   [true, 'To raise it, set the chart value `tenants.wiki.limits.disk`.'],
 ])('a quota, with Kubernetes: %s', async (isInKubernetes, advice) => {
   const key = await start({ services: { isInKubernetes } })
@@ -98,11 +98,11 @@ test('while a limit has only shrunk, a client that reads gets its large reply', 
   await eventually('nothing is held', () => memory.unread.totalBytes === 0 || undefined)
 })
 
-test('a tenant that ensure-key would not find gets another command', async () => {
+test('a tenant that `tenant ensure` would not find gets another command', async () => {
   await start({ config: 'entityDefaults: { disk: 1KiB }' })
   expect(await redisError(await node.http.createKey('a\r\n+b'), 'SET', 'a', LARGE)).toContain(
     String.raw`Tenant "a\r\n+b" has reached the disk quota (1 KiB). To raise it, run ` +
-      '`insic --root api set-limits KEY',
+      '`insic --root tenant set-limits KEY',
   )
 })
 
@@ -120,7 +120,7 @@ test('a rate limit', async () => {
   const key = await start({}, { dataRequestsPerSecond: 0 })
   expect(await post(key, 'get', { key: 'a' })).toMatchObject({
     message: 'Too Many Requests',
-    hint: containing('(0 a second). To raise it, run `insic admin ensure-key wiki --rps-data COUNT`.'),
+    hint: containing('(0 a second). To raise it, run `insic tenant ensure wiki --rps-data COUNT`.'),
   })
 })
 

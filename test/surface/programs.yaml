@@ -281,53 +281,53 @@ insic:
         --compare: no value
         --extra: text
         --db: integer
-    blob upload:
+    file upload:
       requires: <key> <file>
       flags:
         --overwrite: no value
         --content-disposition: text
         --cache-control: text
         --content-language: text
-    blob uploads:
+    file uploads:
       requires: nothing
       accepts:
         - '[prefix]'
-    blob cancel:
+    file cancel:
       requires: <key>
       accepts:
         - '[upload]'
-    blob download:
+    file download:
       requires: <key> <out>
-    blob copy:
+    file copy:
       requires: <key> <target>
       flags:
         --overwrite: no value
         --content-disposition: text
         --cache-control: text
         --content-language: text
-    blob move:
+    file move:
       requires: <key> <target>
       flags:
         --overwrite: no value
-    blob delete:
+    file delete:
       requires: <key>
-    blob delete-range:
+    file delete-range:
       requires: <prefix>
       flags:
         --yes: no value
         --all: no value
-    blob iterate:
+    file iterate:
       requires: <prefix>
       accepts:
         - '[offset]'
         - '[limit]'
-    blob entries:
+    file entries:
       requires: <prefix>
-    blob groups:
+    file groups:
       requires: nothing
       accepts:
         - '[prefix]'
-    blob watch:
+    file watch:
       requires: <prefix>
       flags:
         --since: integer
@@ -374,88 +374,7 @@ insic:
       requires: nothing
     shake:
       requires: nothing
-    api add:
-      requires: --root <name>
-    api delete:
-      requires: --root <key>
-    api verify:
-      requires: <key>
-    api limits:
-      requires: nothing
-      accepts:
-        - '[key]'
-    api set-limits:
-      requires: --root <key>
-      flags:
-        --disk:
-          type: integer
-          default: '-1'
-        --mem:
-          type: integer
-          default: '-1'
-        --events:
-          type: integer
-          default: '-1'
-        --subs:
-          type: integer
-          default: '-1'
-        --rps-data:
-          type: integer
-          default: '-1'
-        --rps-event:
-          type: integer
-          default: '-1'
-    settings get:
-      requires: nothing
-    settings set:
-      requires: nothing
-      flags:
-        --cache-databases: text
-    entity restore:
-      requires: --root <entity> <backup>
-      flags:
-        --as: text
-        --at: text
-        --before: text
-        --into: text
-        --cluster: text
-        --yes: no value
-    key add:
-      requires: <name>
-      flags:
-        --allow: text
-        --spaces: text
-        --prefixes: text
-        --topics: text
-        --max-upload: text
-        --upload-types: text
-        --rules: text
-        --rps: integer
-        --ttl: text
-        --key-only: no value
-    key list:
-      requires: nothing
-    key rotate:
-      requires: <key>
-      flags:
-        --overlap:
-          type: text
-          default: 24h
-        --now: no value
-        --key-only: no value
-    key delete:
-      requires: <key>
-    alias add:
-      requires: nothing
-    alias delete:
-      requires: <alias>
-    alias list:
-      requires: nothing
-    admin create-key:
-      requires: <name>
-      flags:
-        --key-only: no value
-    admin ensure-key:
+    tenant ensure:
       requires: <name>
       flags:
         --disk:
@@ -483,17 +402,82 @@ insic:
         --revoke-key: no value
         --id: text
         --key-only: no value
-    admin ops:
-      requires: --root
-    admin insight entity:
-      requires: --root <key>
-    admin insight entities:
+    tenant list:
       requires: --root
       accepts:
         - '[offset]'
         - '[limit]'
-    admin insight entity-by-alias:
-      requires: --root <alias>
+    tenant show:
+      requires: --root <key>
+    tenant limits:
+      requires: nothing
+      accepts:
+        - '[key]'
+    tenant set-limits:
+      requires: --root <key>
+      flags:
+        --disk:
+          type: integer
+          default: '-1'
+        --mem:
+          type: integer
+          default: '-1'
+        --events:
+          type: integer
+          default: '-1'
+        --subs:
+          type: integer
+          default: '-1'
+        --rps-data:
+          type: integer
+          default: '-1'
+        --rps-event:
+          type: integer
+          default: '-1'
+    tenant restore:
+      requires: --root <tenant> <backup>
+      flags:
+        --as: text
+        --at: text
+        --before: text
+        --into: text
+        --cluster: text
+        --yes: no value
+    tenant delete:
+      requires: --root <key>
+    settings get:
+      requires: nothing
+    settings set:
+      requires: nothing
+      flags:
+        --cache-databases: text
+    key add:
+      requires: <name>
+      flags:
+        --allow: text
+        --spaces: text
+        --prefixes: text
+        --topics: text
+        --max-upload: text
+        --upload-types: text
+        --rules: text
+        --rps: integer
+        --ttl: text
+        --key-only: no value
+    key list:
+      requires: nothing
+    key rotate:
+      requires: <key>
+      flags:
+        --overlap:
+          type: text
+          default: 24h
+        --now: no value
+        --key-only: no value
+    key delete:
+      requires: <key>
+    key verify:
+      requires: <key>
     cluster status:
       requires: --root
     cluster members:
@@ -585,6 +569,7 @@ insic:
       requires: --root
       flags:
         --since: text
+        --tenant: text
         --entity: text
         --action: text
         --limit:
@@ -616,6 +601,145 @@ insic:
         - '[command...]'
     version:
       requires: nothing
+    admin create-key:
+      requires: <name>
+      flags:
+        --key-only: no value
+    api add:
+      requires: --root <name>
+    alias add:
+      requires: nothing
+    alias delete:
+      requires: <alias>
+    alias list:
+      requires: nothing
+    admin insight entity-by-alias:
+      requires: --root <alias>
+    admin ops:
+      requires: --root
+    blob upload:
+      requires: <key> <file>
+      flags:
+        --overwrite: no value
+        --content-disposition: text
+        --cache-control: text
+        --content-language: text
+    blob uploads:
+      requires: nothing
+      accepts:
+        - '[prefix]'
+    blob cancel:
+      requires: <key>
+      accepts:
+        - '[upload]'
+    blob download:
+      requires: <key> <out>
+    blob copy:
+      requires: <key> <target>
+      flags:
+        --overwrite: no value
+        --content-disposition: text
+        --cache-control: text
+        --content-language: text
+    blob move:
+      requires: <key> <target>
+      flags:
+        --overwrite: no value
+    blob delete:
+      requires: <key>
+    blob delete-range:
+      requires: <prefix>
+      flags:
+        --yes: no value
+        --all: no value
+    blob iterate:
+      requires: <prefix>
+      accepts:
+        - '[offset]'
+        - '[limit]'
+    blob entries:
+      requires: <prefix>
+    blob groups:
+      requires: nothing
+      accepts:
+        - '[prefix]'
+    blob watch:
+      requires: <prefix>
+      flags:
+        --since: integer
+    admin ensure-key:
+      requires: <name>
+      flags:
+        --disk:
+          type: integer
+          default: '-1'
+        --mem:
+          type: integer
+          default: '-1'
+        --events:
+          type: integer
+          default: '-1'
+        --subs:
+          type: integer
+          default: '-1'
+        --rps-data:
+          type: integer
+          default: '-1'
+        --rps-event:
+          type: integer
+          default: '-1'
+        --cache-databases: text
+        --flush-protection: text
+        --key-file: text
+        --overlap: text
+        --revoke-key: no value
+        --id: text
+        --key-only: no value
+    admin insight entities:
+      requires: --root
+      accepts:
+        - '[offset]'
+        - '[limit]'
+    admin insight entity:
+      requires: --root <key>
+    api limits:
+      requires: nothing
+      accepts:
+        - '[key]'
+    api set-limits:
+      requires: --root <key>
+      flags:
+        --disk:
+          type: integer
+          default: '-1'
+        --mem:
+          type: integer
+          default: '-1'
+        --events:
+          type: integer
+          default: '-1'
+        --subs:
+          type: integer
+          default: '-1'
+        --rps-data:
+          type: integer
+          default: '-1'
+        --rps-event:
+          type: integer
+          default: '-1'
+    entity restore:
+      requires: --root <tenant> <backup>
+      flags:
+        --as: text
+        --at: text
+        --before: text
+        --into: text
+        --cluster: text
+        --yes: no value
+    api delete:
+      requires: --root <key>
+    api verify:
+      requires: <key>
   exit codes:
     success: '0'
     failure: '1'

@@ -59,7 +59,7 @@ Examples:
   fwit-t --mix get=90,set=10 --distribution skewed --value-size 4KiB
   fwit-t --duration 30s -o json | jq .operations
   fwit-t --target http://localhost:8080 --private http://localhost:8081 --key "$(insic root-key)"
-                                              test an existing cluster, using new entities that are deleted at the end
+                                              test an existing cluster, using new tenants that are deleted at the end
 
 Operations for --mix, each with a weight: ${MEASURED_KINDS.join(', ')}
 
@@ -140,14 +140,14 @@ export function buildProgram(apiKey: string | undefined, action: (parsed: Parsed
     .option('--cluster-size <n>', 'nodes of the temporary cluster (default: 3)', countOf(1, 9))
     .option('--chaos', 'kill, pause and disconnect nodes of the temporary cluster during the run, and fill their disks')
     .option('--target <url...>', 'test an existing cluster instead: the public URLs of its nodes')
-    .option('--private <url...>', 'the private URLs of the same nodes, to create entities')
+    .option('--private <url...>', 'the private URLs of the same nodes, to create tenants')
     .option('--redis <url...>', 'the Redis URLs of the same nodes, such as redis://localhost:6379')
     .option('--key <key>', 'the root key of the existing cluster (default: INSI_API_KEY)')
     .option('--skip-verify', 'accept any TLS certificate')
     .option('--duration <duration>', 'how long to run, such as 30s or 5m (default: 1m)', durationOf)
     .option('--rate <n>', 'requests per second', countOf(1, 100_000), 200)
-    .option('--entities <n>', 'number of entities', countOf(1, 1_000), 10)
-    .option('--keys <n>', 'keys per entity', countOf(1, 100_000), 20)
+    .option('--entities <n>', 'number of tenants', countOf(1, 1_000), 10)
+    .option('--keys <n>', 'keys per tenant', countOf(1, 100_000), 20)
     .option('--mix <operations>', `operations with their weights (default: ${MIX_DEFAULT})`, mixOf)
     .option('--value-size <size>', 'size of values and events (default: 256 bytes)', sizeOf)
     .addOption(

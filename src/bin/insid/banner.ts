@@ -35,7 +35,7 @@ export function bannerOf(nodes: readonly ListeningNode[], context: BannerContext
       ? ['In another terminal, set INSI_API_KEY to the key that you have chosen, then store a value with it:']
       : [
           'Create an API key in another terminal, then store a value with it:',
-          `  export INSI_API_KEY=$(${insic} admin ensure-key myapp --key-only)`,
+          `  export INSI_API_KEY=$(${insic} tenant ensure myapp --key-only)`,
         ]),
     `  ${insic} set user Alice`,
     '',

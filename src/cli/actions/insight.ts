@@ -56,7 +56,7 @@ export async function entities(context: CommandContext): Promise<void> {
     entities: found.entities.map((one) => ENTITY.toWire(one)),
     next_offset: found.nextOffset,
   })
-  if (found.nextOffset !== null) context.inform('There are more entities', { offset: found.nextOffset })
+  if (found.nextOffset !== null) context.inform('There are more tenants', { offset: found.nextOffset })
 }
 
 function showEntity(context: CommandContext, found: EntityInsight): void {
@@ -72,7 +72,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
       ? ['  Aliases:         None']
       : ['  Aliases:', ...found.aliases.map((alias) => `    - ${shown(alias)}`)]
   return [
-    { text: 'Entity Details:', color: 'cyan' },
+    { text: output.isTerminal ? 'Tenant Details:' : 'Entity Details:', color: 'cyan' },
     `  Name:            ${singleLine(found.name)}`,
     ...(found.revoked === true ? ['  Revoked:         none of its keys work'] : []),
     `  Root API Key:    ${shown(found.token)}`,

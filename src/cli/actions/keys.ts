@@ -135,8 +135,8 @@ const VERIFIED: Line = { text: 'API Key Verified Successfully!', color: 'bright-
 export async function addEntity(context: CommandContext): Promise<void> {
   const { name, key, sameName } = await new Entities(context.http()).create(argument(context, 0))
   if (sameName !== undefined) {
-    const undo = `To delete the new one, run: insic --root api delete ${key.slice(0, KEY_ID_CHARS)}`
-    const reuse = 'To get the key of the existing one, use insic admin ensure-key'
+    const undo = `To delete the new one, run: insic --root tenant delete ${key.slice(0, KEY_ID_CHARS)}`
+    const reuse = 'To get the API key of the existing one, use insic tenant ensure'
     context.output.warn(`Another tenant has the same name, and they do not share data. ${reuse}. ${undo}`)
   }
   const isKeyOnly = context.flags['key-only'] === true

@@ -176,10 +176,10 @@ async function showWayBack(context: CommandContext, entity: string, place: strin
     `${entity}-replaced`,
   ]
   const text =
-    'Later writes were replaced, and counters such as job IDs will repeat. To get those writes as a new entity:'
+    'Later writes were replaced, and counters such as job IDs will repeat. To get those writes as a new tenant:'
   context.output.complain({ text, color: 'yellow' })
   context.output.complain(
-    `  insic --root entity restore ${words.map((word) => (/^[\w/:.-]+$/.test(word) ? word : shellQuoted(word))).join(' ')}`,
+    `  insic --root tenant restore ${words.map((word) => (/^[\w/:.-]+$/.test(word) ? word : shellQuoted(word))).join(' ')}`,
   )
 }
 

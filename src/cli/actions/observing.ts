@@ -76,7 +76,7 @@ const TIME_CHARS = 19
 export async function audit(context: CommandContext): Promise<void> {
   const page = await new Insight(context.http()).audit({
     action: textFlag(context, 'action'),
-    entity: textFlag(context, 'entity'),
+    entity: textFlag(context, 'tenant'),
     maxAgeMs: durationFlag(context, 'since'),
     limit: integerFlag(context, 'limit'),
   })

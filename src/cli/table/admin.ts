@@ -1,4 +1,4 @@
-// The commands for keys, aliases, limits and insight.
+// The commands for tenants, their quotas and their API keys.
 import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { commandsOf, parameter } from '../command.ts'
@@ -17,7 +17,7 @@ const limitFlag = (usage: string, meaning: string) =>
   flag(usage, meaning, { type: 'integer', defaultText: '-1' })
 
 const LIMIT_FLAGS = [
-  limitFlag('--disk <n>', 'Maximum bytes of keys, values and blobs.'),
+  limitFlag('--disk <n>', 'Maximum bytes of keys, values and files.'),
   limitFlag('--mem <n>', 'Maximum bytes of cache keys and values.'),
   limitFlag('--events <n>', 'Maximum events per 24 hours.'),
   limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
@@ -30,51 +30,124 @@ const CACHE_DATABASES = flag(
   'The databases in which Redis clients use the cache, separated by commas, or none.',
 )
 
-export const KEY_COMMANDS = commandsOf('root', {
-  'api add': {
-    summary: 'Create a tenant (entity), like admin create-key.',
-    args: [NAME],
-    failure: 'API key creation failed',
-    examples: { 'insic --root api add myapp': 'to see the key again, run insic --root admin insight entities' },
-    load: async () => (await import('../actions/keys.ts')).addEntity,
+const LIST = { isList: true } as const
+const KEY_ONLY = flag('--key-only', 'Print only the API key, for scripts.')
+
+export const TENANT_COMMANDS = commandsOf('root', {
+  'tenant ensure': {
+    formerName: 'admin ensure-key',
+    summary: 'Create a tenant unless it exists, set its quotas, and print its API key.',
+    details:
+      'Running it again changes nothing and prints the same API key. Limits that you leave out do not change. To take over a tenant that was created in another way, add --id. Uses the root key from the configuration. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
+    args: [parameter('<name>', 'The name of the tenant: 1 to 128 characters.')],
+    access: 'implied-root',
+    failure: 'Declaring the entity failed',
+    flags: [
+      ...LIMIT_FLAGS,
+      CACHE_DATABASES,
+      flag('--flush-protection <state>', 'Refuse to flush its durable databases: on or off.'),
+      flag(
+        '--key-file <path>',
+        'File with an API key of your choice, or - for standard input. Revokes the previous one.',
+      ),
+      flag('--overlap <duration>', 'Keep the previous chosen API key valid for this long.'),
+      flag('--revoke-key', 'Revoke the API key that was chosen.'),
+      flag('--id <uuid>', 'Key UUID of an existing tenant, to take it over or to rename it.'),
+      KEY_ONLY,
+    ],
+    flagsAround: true,
+    examples: {
+      'export INSI_API_KEY=$(insic tenant ensure myapp --key-only)': 'the same API key every time',
+      'insic tenant ensure shop --disk 2147483648 --key-file shop.key': 'with a limit and an API key of your choice',
+    },
+    load: async () => (await import('../actions/keys.ts')).ensureEntity,
   },
-  'api delete': {
-    summary: 'Delete an entity and all its data, or a single alias.',
-    args: [KEY],
-    failure: 'API key deletion failed',
-    examples: { 'insic --root api delete insi_...': 'the key and its aliases stop working on every node' },
-    load: async () => (await import('../actions/keys.ts')).deleteEntity,
-  },
-  'api verify': {
-    summary: 'Check whether an API key is valid.',
-    details: 'To look up an ID, insic needs the instance secret.',
-    args: [KEY],
-    access: 'configuration',
-    failure: 'API key verification failed',
-    examples: { 'insic api verify insi_...': 'does not need INSI_API_KEY' },
-    load: async () => (await import('../actions/keys.ts')).verifyKey,
-  },
-  'api limits': {
-    summary: 'Show the limits and usage of your key or, with --root, of any key.',
+  'tenant list': {
+    formerName: 'admin insight entities',
+    summary: 'List tenants, sorted by key UUID.',
     args: [
-      parameter('[key]', 'The key to look up, or its ID (needs --root). Defaults to your own.', { content: 'private' }),
+      parameter('[offset]', 'How many to skip (default 0).'),
+      parameter('[limit]', 'Maximum number to show (default 10).'),
+    ],
+    failure: 'Getting entities failed',
+    examples: { 'insic --root tenant list 0 100': 'the first hundred' },
+    load: async () => (await import('../actions/insight.ts')).entities,
+  },
+  'tenant show': {
+    formerName: 'admin insight entity',
+    summary: 'Show the tenant that an API key belongs to.',
+    args: [KEY],
+    failure: 'Getting the entity failed',
+    examples: { 'insic --root tenant show insi_...': 'its name, limits and usage' },
+    load: async () => (await import('../actions/insight.ts')).entity,
+  },
+  'tenant limits': {
+    formerName: 'api limits',
+    summary: 'Show the limits and usage of your tenant or, with --root, of any tenant.',
+    args: [
+      parameter('[key]', 'The API key of the tenant, or its ID (needs --root). Defaults to your own.', {
+        content: 'private',
+      }),
     ],
     access: 'key',
     failure: 'Getting limits failed',
-    examples: { 'insic api limits': 'your own', 'insic --root api limits insi_...': "another key's" },
+    examples: { 'insic tenant limits': 'your own', 'insic --root tenant limits insi_...': "another tenant's" },
     load: async () => (await import('../actions/insight.ts')).showLimits,
   },
-  'api set-limits': {
-    summary: 'Change the limits of a key. They take effect immediately.',
+  'tenant set-limits': {
+    formerName: 'api set-limits',
+    summary: 'Change the limits of a tenant. They take effect immediately.',
     details: 'Limits that you leave out, or set to -1, do not change.',
     args: [KEY],
     flags: LIMIT_FLAGS,
     failure: 'Setting limits failed',
-    examples: { 'insic --root api set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same' },
+    examples: {
+      'insic --root tenant set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same',
+    },
     load: async () => (await import('../actions/insight.ts')).setLimits,
   },
+  'tenant restore': {
+    formerName: 'entity restore',
+    summary: 'Restore a single tenant from a backup of the cluster, without downtime.',
+    details:
+      'By default, replaces the data of the tenant. Its API keys, aliases and limits stay valid. With --as, creates a new tenant instead and prints its API key. If anything fails, nothing changes.',
+    args: [
+      parameter('<tenant>', 'The name of the tenant in the backup or, if several have this name, its key UUID.'),
+      parameter(
+        '<backup>',
+        'A file, a directory with backups (uses the newest), s3://BUCKET/PREFIX/, or - for standard input.',
+        { content: 'path' },
+      ),
+    ],
+    flags: [
+      flag('--as <name>', 'Restore it as a new tenant with this name.'),
+      flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
+      flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
+      flag('--into <uuid>', 'Key UUID of the tenant to replace, if it differs from the one in the backup.'),
+      flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),
+      flag('--yes', 'Do not ask for confirmation.'),
+    ],
+    flagsAround: true,
+    failure: 'Restoring the entity failed',
+    examples: {
+      'insic --root tenant restore shop /var/backups/insi/ --as shop-yesterday':
+        'to look something up, or to copy some keys back',
+      'insic --root tenant restore shop s3://backups/insi/': 'asks, then replaces the data of shop',
+      'insic --root tenant restore shop s3://backups/insi/ --before 1234': 'undoes a flush',
+    },
+    load: async () => (await import('../actions/log-archive.ts')).restoreEntity,
+  },
+  'tenant delete': {
+    formerName: 'api delete',
+    summary: 'Delete a tenant and all its data.',
+    details: 'With an alias instead of the API key of the tenant, deletes only that alias.',
+    args: [KEY],
+    failure: 'API key deletion failed',
+    examples: { 'insic --root tenant delete insi_...': 'all its API keys stop working on every node' },
+    load: async () => (await import('../actions/keys.ts')).deleteEntity,
+  },
   'settings get': {
-    summary: 'Show the settings of your entity.',
+    summary: 'Show the settings of your tenant.',
     access: 'key',
     failure: 'Getting the settings failed',
     examples: { 'insic settings get': 'shows which Redis databases are caches' },
@@ -89,46 +162,13 @@ export const KEY_COMMANDS = commandsOf('root', {
     examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
     load: async () => (await import('../actions/keys.ts')).changeSettings,
   },
-  'entity restore': {
-    summary: 'Restore a single entity from a backup of the cluster, without downtime.',
-    details:
-      'By default, replaces the data of the entity. Its API keys, aliases and limits stay valid. With --as, creates a new entity instead and prints its API key. If anything fails, nothing changes.',
-    args: [
-      parameter('<entity>', 'The name of the entity in the backup or, if several have this name, the UUID of its key.'),
-      parameter(
-        '<backup>',
-        'A file, a directory with backups (uses the newest), s3://BUCKET/PREFIX/, or - for standard input.',
-        { content: 'path' },
-      ),
-    ],
-    flags: [
-      flag('--as <name>', 'Restore it as a new entity with this name.'),
-      flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
-      flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
-      flag('--into <uuid>', 'Key UUID of the entity to replace, if it differs from the one in the backup.'),
-      flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),
-      flag('--yes', 'Do not ask for confirmation.'),
-    ],
-    flagsAround: true,
-    failure: 'Restoring the entity failed',
-    examples: {
-      'insic --root entity restore shop /var/backups/insi/ --as shop-yesterday':
-        'to look something up, or to copy some keys back',
-      'insic --root entity restore shop s3://backups/insi/': 'asks, then replaces the data of shop',
-      'insic --root entity restore shop s3://backups/insi/ --before 1234': 'undoes a flush',
-    },
-    load: async () => (await import('../actions/log-archive.ts')).restoreEntity,
-  },
 })
 
-const LIST = { isList: true } as const
-const KEY_ONLY = flag('--key-only', 'Print only the key, for scripts.')
-
-export const OWN_KEY_COMMANDS = commandsOf('key', {
+export const KEY_COMMANDS = commandsOf('key', {
   'key add': {
-    summary: 'Create an API key with limited permissions, for example for a web page.',
+    summary: 'Add an API key to your tenant, for example for a service or a web page.',
     details: 'Flags with a list can be repeated.',
-    args: [parameter('<name>', 'What the key is for.')],
+    args: [parameter('<name>', 'What the API key is for.')],
     failure: 'Creating a key failed',
     flags: [
       flag(
@@ -136,14 +176,18 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
         `Permissions, separated by commas: ${PERMISSIONS.join(', ')}. By default, read and write.`,
         LIST,
       ),
-      flag('--spaces <list>', `Allow only these kinds of data, separated by commas: ${SPACES.join(', ')}.`, LIST),
+      flag(
+        '--spaces <list>',
+        `Allow only these kinds of data, separated by commas: ${SPACES.join(', ').replace('blob', '`blob` (files)')}.`,
+        LIST,
+      ),
       flag('--prefixes <list>', 'Allow only keys that start with one of these, separated by commas.', LIST),
       flag('--topics <list>', 'Allow only these topics or patterns, separated by commas.', LIST),
       flag('--max-upload <size>', 'Allow only uploads up to this size, such as 5MB.'),
       flag('--upload-types <list>', 'Allow only uploads of these types, such as image/*, separated by commas.', LIST),
       flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
       flag('--rps <number>', 'Allow at most this many requests per second.', { type: 'integer' }),
-      flag('--ttl <duration>', 'The key expires after this time, such as 720h. By default, it never expires.'),
+      flag('--ttl <duration>', 'The API key expires after this time, such as 720h. By default, it never expires.'),
       KEY_ONLY,
     ],
     flagsAround: true,
@@ -157,9 +201,9 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
     load: async () => (await import('../actions/keys.ts')).addKey,
   },
   'key list': {
-    summary: "List your entity's API keys with their permissions and last use.",
+    summary: "List your tenant's API keys with their permissions and last use.",
     failure: 'Listing keys failed',
-    examples: { 'insic key list': 'shows the beginning of each key, never the whole key' },
+    examples: { 'insic key list': 'shows the beginning of each API key, never all of it' },
     load: async () => (await import('../actions/keys.ts')).listApiKeys,
   },
   'key rotate': {
@@ -167,14 +211,14 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
     args: [KEY],
     failure: 'Rotating the key failed',
     flags: [
-      flag('--overlap <duration>', 'How long the old key remains valid.', { defaultText: '24h' }),
-      flag('--now', 'Revoke the old key immediately.'),
+      flag('--overlap <duration>', 'How long the old API key remains valid.', { defaultText: '24h' }),
+      flag('--now', 'Revoke the old API key immediately.'),
       KEY_ONLY,
     ],
     flagsAround: true,
     examples: {
-      'insic key rotate insi_...': 'both keys work for a day',
-      'insic key rotate $INSI_API_KEY --now': 'after a leak; also works for your own key',
+      'insic key rotate insi_...': 'both work for a day',
+      'insic key rotate $INSI_API_KEY --now': 'after a leak; also works for your own API key',
     },
     load: async () => (await import('../actions/keys.ts')).rotateKey,
   },
@@ -185,35 +229,24 @@ export const OWN_KEY_COMMANDS = commandsOf('key', {
     examples: { 'insic key delete insi_...': 'its open streams are closed, too' },
     load: async () => (await import('../actions/keys.ts')).deleteKey,
   },
-})
-
-export const ALIAS_COMMANDS = commandsOf('key', {
-  'alias add': {
-    summary: 'Create another API key for your entity. It shares the same data and limits.',
-    failure: 'Alias creation failed',
-    examples: { 'insic alias add': 'prints the new key' },
-    load: async () => (await import('../actions/keys.ts')).addAlias,
-  },
-  'alias delete': {
-    summary: 'Revoke an alias.',
-    args: [ALIAS],
-    failure: 'Alias deletion failed',
-    examples: { 'insic alias delete insi_...': 'needs the key that created it' },
-    load: async () => (await import('../actions/keys.ts')).deleteAlias,
-  },
-  'alias list': {
-    summary: 'List the aliases of your entity.',
-    failure: 'Listing aliases failed',
-    examples: { 'insic alias list': 'prints their keys' },
-    load: async () => (await import('../actions/keys.ts')).listAliases,
+  'key verify': {
+    formerName: 'api verify',
+    summary: 'Check whether an API key is valid.',
+    details: 'To look up an ID, insic needs the instance secret.',
+    args: [KEY],
+    access: 'configuration',
+    failure: 'API key verification failed',
+    examples: { 'insic key verify insi_...': 'does not need INSI_API_KEY' },
+    load: async () => (await import('../actions/keys.ts')).verifyKey,
   },
 })
 
-export const ADMIN_COMMANDS = commandsOf('root', {
+/** Other commands do their jobs now. */
+export const REPLACED_COMMANDS = commandsOf('root', {
   'admin create-key': {
-    summary: 'Create a tenant (entity) and print its API key, using the root key from the configuration.',
+    summary: 'Create a tenant and print its API key, using the root key from the configuration.',
     details:
-      'Each run creates another tenant, with a warning if the name is in use. To get the same one, use admin ensure-key. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
+      'Each run creates another tenant, with a warning if the name is in use. To get the same one, use tenant ensure.',
     args: [NAME],
     access: 'implied-root',
     failure: 'API key creation failed',
@@ -221,68 +254,53 @@ export const ADMIN_COMMANDS = commandsOf('root', {
     flagsAround: true,
     examples: {
       'insic admin create-key myapp': 'with ./cluster.yaml',
-      'export INSI_API_KEY=$(insic admin create-key myapp --key-only)': 'use the new key in this shell',
+      'export INSI_API_KEY=$(insic admin create-key myapp --key-only)': 'use the new API key in this shell',
     },
     load: async () => (await import('../actions/keys.ts')).addEntity,
   },
-  'admin ensure-key': {
-    summary: 'Make sure that a tenant (entity) exists with these limits, and print its API key.',
-    details:
-      'Running it again changes nothing and prints the same key. Limits that you leave out do not change. To take over a tenant from admin create-key, add --id. Needs the root key, like admin create-key.',
-    args: [parameter('<name>', 'The name of the entity: 1 to 128 characters.')],
-    access: 'implied-root',
-    failure: 'Declaring the entity failed',
-    flags: [
-      ...LIMIT_FLAGS,
-      CACHE_DATABASES,
-      flag('--flush-protection <state>', 'Refuse to flush its durable databases: on or off.'),
-      flag(
-        '--key-file <path>',
-        'File with an API key of your choice, or - for standard input. Revokes the previous one.',
-      ),
-      flag('--overlap <duration>', 'Keep the previous chosen key valid for this long.'),
-      flag('--revoke-key', 'Revoke the key that was chosen.'),
-      flag('--id <uuid>', 'Key UUID of an existing entity, to take it over or to rename it.'),
-      KEY_ONLY,
-    ],
-    flagsAround: true,
-    examples: {
-      'export INSI_API_KEY=$(insic admin ensure-key myapp --key-only)': 'the same key every time',
-      'insic admin ensure-key shop --disk 2147483648 --key-file shop.key': 'with a limit and a key of your choice',
-    },
-    load: async () => (await import('../actions/keys.ts')).ensureEntity,
+  'api add': {
+    summary: 'Create a tenant, like admin create-key.',
+    args: [NAME],
+    failure: 'API key creation failed',
+    examples: { 'insic --root api add myapp': 'to see the API key again, run insic --root tenant list' },
+    load: async () => (await import('../actions/keys.ts')).addEntity,
   },
-  'admin ops': {
-    summary: 'Show operations per second.',
-    failure: 'Getting operations per second failed',
-    examples: { 'insic --root admin ops': 'averaged over about one second' },
-    load: async () => (await import('../actions/insight.ts')).operations,
+  'alias add': {
+    summary: 'Create another API key for your tenant. It shares the same data and limits.',
+    details: 'key add does the same, and also gives the API key a name and permissions.',
+    access: 'key',
+    failure: 'Alias creation failed',
+    examples: { 'insic alias add': 'prints the new API key' },
+    load: async () => (await import('../actions/keys.ts')).addAlias,
   },
-  'admin insight entity': {
-    summary: 'Show the entity that a key belongs to.',
-    args: [KEY],
-    rootName: 'admin insight',
-    failure: 'Getting the entity failed',
-    examples: { 'insic --root admin insight entity insi_...': 'aliases, limits, usage' },
-    load: async () => (await import('../actions/insight.ts')).entity,
+  'alias delete': {
+    summary: 'Revoke an alias.',
+    access: 'key',
+    args: [ALIAS],
+    failure: 'Alias deletion failed',
+    examples: { 'insic alias delete insi_...': 'needs the API key that created it' },
+    load: async () => (await import('../actions/keys.ts')).deleteAlias,
   },
-  'admin insight entities': {
-    summary: 'List entities, sorted by key UUID.',
-    args: [
-      parameter('[offset]', 'How many to skip (default 0).'),
-      parameter('[limit]', 'Maximum number to show (default 10).'),
-    ],
-    rootName: 'admin insight',
-    failure: 'Getting entities failed',
-    examples: { 'insic --root admin insight entities 0 100': 'the first hundred' },
-    load: async () => (await import('../actions/insight.ts')).entities,
+  'alias list': {
+    summary: 'List the aliases of your tenant.',
+    access: 'key',
+    failure: 'Listing aliases failed',
+    examples: { 'insic alias list': 'prints their API keys' },
+    load: async () => (await import('../actions/keys.ts')).listAliases,
   },
   'admin insight entity-by-alias': {
-    summary: 'Show the entity that an alias belongs to.',
+    summary: 'Show the tenant that an alias belongs to.',
     args: [ALIAS],
     rootName: 'admin insight',
     failure: 'Getting the entity failed',
-    examples: { 'insic --root admin insight entity-by-alias insi_...': 'shows the parent key' },
+    examples: { 'insic --root admin insight entity-by-alias insi_...': 'shows the API key of the tenant' },
     load: async () => (await import('../actions/insight.ts')).entityByAlias,
+  },
+  'admin ops': {
+    summary: 'Show operations per second.',
+    details: 'top shows them too.',
+    failure: 'Getting operations per second failed',
+    examples: { 'insic --root admin ops': 'averaged over about one second' },
+    load: async () => (await import('../actions/insight.ts')).operations,
   },
 })

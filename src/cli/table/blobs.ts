@@ -1,11 +1,11 @@
-// The commands for blobs.
+// The commands for files.
 import { commandsOf, parameter } from '../command.ts'
 import type { Run } from '../command.ts'
 import { flag } from '../flags.ts'
 
-const BLOB_KEY = parameter('<key>', 'The key of the blob: 1 byte to 32 KiB of text.')
+const BLOB_KEY = parameter('<key>', 'The key of the file: 1 byte to 32 KiB of text.')
 const TARGET = parameter('<target>', 'The new key.')
-const OVERWRITE = flag('--overwrite', 'Replace the blob if the key exists.')
+const OVERWRITE = flag('--overwrite', 'Replace the file if the key exists.')
 const HEADERS = [
   flag('--content-disposition <header>', 'The Content-Disposition of downloads, such as attachment.'),
   flag('--cache-control <header>', 'The Cache-Control of downloads, such as max-age=3600.'),
@@ -32,111 +32,123 @@ const blobCommand =
     (await import('../actions/blobs.ts'))[name]
 
 export const BLOB_COMMANDS = commandsOf('key', {
-  'blob upload': {
+  'file upload': {
+    formerName: 'blob upload',
     summary: 'Upload a file.',
     details: 'If a large upload is interrupted, run the same command again within 15 minutes to continue it.',
-    args: [BLOB_KEY, parameter('<file>', 'The file to upload, or - for stdin.', { content: 'path' })],
+    args: [BLOB_KEY, parameter('<file>', 'The local file to upload, or - for stdin.', { content: 'path' })],
     flags: [OVERWRITE, ...HEADERS],
     flagsAround: true,
     examples: {
-      'insic blob upload photos/1 photo.jpg': 'exits with 1 if the key already exists',
-      'insic blob upload photos/1 photo.jpg --overwrite': 'replaces it in one step',
-      'tar cz photos | insic blob upload photos.tar.gz -': 'uploads what another program writes',
+      'insic file upload photos/1 photo.jpg': 'exits with 1 if the key already exists',
+      'insic file upload photos/1 photo.jpg --overwrite': 'replaces it in one step',
+      'tar cz photos | insic file upload photos.tar.gz -': 'uploads what another program writes',
     },
     load: blobCommand('upload'),
   },
-  'blob uploads': {
+  'file uploads': {
+    formerName: 'blob uploads',
     summary: 'List unfinished uploads of large files.',
     details: 'Prints the key, the ID of the upload, how many bytes have arrived, and the size of the file.',
     args: [parameter('[prefix]', 'Only keys with this prefix.')],
-    examples: { 'insic blob uploads photos/': 'those to keys that start with photos/' },
+    examples: { 'insic file uploads photos/': 'those to keys that start with photos/' },
     load: blobCommand('uploads'),
   },
-  'blob cancel': {
+  'file cancel': {
+    formerName: 'blob cancel',
     summary: 'Remove the unfinished uploads to a key.',
     args: [BLOB_KEY, parameter('[upload]', 'The ID of one upload. By default, all are removed.')],
-    examples: { 'insic blob cancel photos/1': 'exits with 1 if there are none' },
+    examples: { 'insic file cancel photos/1': 'exits with 1 if there are none' },
     load: blobCommand('cancel'),
   },
-  'blob download': {
-    summary: 'Download a blob to a file.',
+  'file download': {
+    formerName: 'blob download',
+    summary: 'Download a file.',
     args: [
       BLOB_KEY,
       parameter(
         '<out>',
-        'The file to write, or - for stdout. An existing file is replaced only once the download is complete.',
+        'The local file to write, or - for stdout. An existing file is replaced only once the download is complete.',
         { content: 'path' },
       ),
     ],
     failure: 'GetBlob failed',
-    examples: { 'insic blob download photos/1 copy.jpg': 'prints OK' },
+    examples: { 'insic file download photos/1 copy.jpg': 'prints OK' },
     load: blobCommand('download'),
   },
-  'blob copy': {
-    summary: 'Copy a blob without downloading it.',
+  'file copy': {
+    formerName: 'blob copy',
+    summary: 'Copy a file without downloading it.',
     details: 'The copy has the same type and headers, except for those that you set.',
     args: [BLOB_KEY, TARGET],
     flags: [OVERWRITE, ...HEADERS],
     flagsAround: true,
-    examples: { 'insic blob copy photos/1 photos/2': 'exits with 1 if photos/2 already exists' },
+    examples: { 'insic file copy photos/1 photos/2': 'exits with 1 if photos/2 already exists' },
     load: blobCommand('copy'),
   },
-  'blob move': {
-    summary: 'Give a blob another key.',
+  'file move': {
+    formerName: 'blob move',
+    summary: 'Give a file another key.',
     args: [BLOB_KEY, TARGET],
     flags: [OVERWRITE],
     flagsAround: true,
-    examples: { 'insic blob move tmp/1 photos/1 --overwrite': 'replaces photos/1 in one step' },
+    examples: { 'insic file move tmp/1 photos/1 --overwrite': 'replaces photos/1 in one step' },
     load: blobCommand('move'),
   },
-  'blob delete': {
-    summary: 'Delete a blob.',
+  'file delete': {
+    formerName: 'blob delete',
+    summary: 'Delete a file.',
     args: [BLOB_KEY],
-    examples: { 'insic blob delete photos/1': 'exits with 1 if the key does not exist' },
+    examples: { 'insic file delete photos/1': 'exits with 1 if the key does not exist' },
     load: blobCommand('remove'),
   },
-  'blob delete-range': {
-    summary: 'Delete all blobs with a prefix.',
+  'file delete-range': {
+    formerName: 'blob delete-range',
+    summary: 'Delete all files with a prefix.',
     details:
-      'Asks for confirmation in a terminal. Scripts must pass --yes. If it fails, some blobs may already be gone.',
-    args: [parameter('<prefix>', "The prefix of the keys. '*' deletes all blobs.")],
+      'Asks for confirmation in a terminal. Scripts must pass --yes. If it fails, some files may already be gone.',
+    args: [parameter('<prefix>', "The prefix of the keys. '*' deletes all files.")],
     flags: [
       flag('--yes', 'Do not ask for confirmation.'),
-      flag('--all', "Confirm that all blobs are deleted. Required if the prefix is '*' and --yes is set."),
+      flag('--all', "Confirm that all files are deleted. Required if the prefix is '*' and --yes is set."),
     ],
     isPatient: true,
     examples: {
-      'insic blob delete-range photos/': 'shows how many blobs match and asks',
-      'insic blob delete-range photos/ --yes': 'prints "Deleted 12 keys."',
+      'insic file delete-range photos/': 'shows how many files match and asks',
+      'insic file delete-range photos/ --yes': 'prints "Deleted 12 keys."',
     },
     load: blobCommand('deleteRange'),
   },
-  'blob iterate': {
-    summary: 'List blob keys in byte order, one per line.',
+  'file iterate': {
+    formerName: 'blob iterate',
+    summary: 'List file keys in byte order, one per line.',
     details: 'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\.',
     args: [
       parameter('<prefix>', "The prefix of the keys. Use '*' for all keys."),
       parameter('[offset]', 'How many to skip (default 0).'),
       parameter('[limit]', 'Maximum number of keys (default 100, up to 10000).'),
     ],
-    examples: { 'insic blob iterate photos/': 'the first 100' },
+    examples: { 'insic file iterate photos/': 'the first 100' },
     load: blobCommand('iterate'),
   },
-  'blob entries': {
-    summary: 'List blobs in byte order, each with its size in bytes.',
+  'file entries': {
+    formerName: 'blob entries',
+    summary: 'List files in byte order, each with its size in bytes.',
     details: 'With -o json, prints one line per page, also with the types and times.',
     args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
-    examples: { 'insic blob entries photos/': 'all of them' },
+    examples: { 'insic file entries photos/': 'all of them' },
     load: blobCommand('entries'),
   },
-  'blob groups': {
-    summary: 'Show which blobs use the space.',
+  'file groups': {
+    formerName: 'blob groups',
+    summary: 'Show which files use the space.',
     args: [parameter('[prefix]', 'Only keys with this prefix.')],
-    examples: { 'insic blob groups': 'prints the groups of keys, largest first' },
+    examples: { 'insic file groups': 'prints the groups of keys, largest first' },
     load: blobCommand('groups'),
   },
-  'blob watch': {
-    summary: 'Print uploads and deletions of blobs as they happen.',
+  'file watch': {
+    formerName: 'blob watch',
+    summary: 'Print uploads and deletions of files as they happen.',
     details:
       'Runs until you press Ctrl-C. Each line shows the revision, the operation (set or delete), the key, the size in bytes and the media type. It reconnects and reports missed changes like insic watch.',
     args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
@@ -145,7 +157,7 @@ export const BLOB_COMMANDS = commandsOf('key', {
         type: 'integer',
       }),
     ],
-    examples: { 'insic blob watch photos/': 'only new changes' },
+    examples: { 'insic file watch photos/': 'only new changes' },
     load: blobCommand('watch'),
   },
 })

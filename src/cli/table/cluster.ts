@@ -244,14 +244,14 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
       'The newest change comes first. With -o json, also prints the IDs of the keys and requests. See "Audit log" in docs/API.md.',
     flags: [
       flag('--since <duration>', 'Only changes within this period, such as 24h.'),
-      flag('--entity <name>', 'Only changes to this entity.'),
+      flag('--tenant <name>', 'Only changes to this tenant.', { formerName: 'entity' }),
       flag('--action <action>', 'Only this action, such as key.delete, or kind of action, such as key.'),
       flag('--limit <n>', 'Maximum number to show.', { type: 'integer', defaultText: '100' }),
     ],
     failure: 'Reading the audit log failed',
     examples: {
       'insic --root audit --since 24h': 'everything since yesterday',
-      'insic --root audit --entity myapp --action key': 'who created, rotated or revoked its keys',
+      'insic --root audit --tenant myapp --action key': 'who created, rotated or revoked its keys',
     },
     load: async () => (await import('../actions/observing.ts')).audit,
   },

@@ -41,12 +41,12 @@ export const EVENT_COMMANDS = commandsOf('key', {
     load: async () => (await import('../actions/events.ts')).subscribe,
   },
   purge: {
-    summary: "Close your key's subscriptions on one node.",
+    summary: "Close your tenant's subscriptions on one node.",
     examples: { 'insic --target node1 purge': 'only the subscriptions on node1' },
     load: async () => (await import('../actions/events.ts')).purge,
   },
   shake: {
-    summary: "Close your key's subscriptions on all nodes and reset their count.",
+    summary: "Close your tenant's subscriptions on all nodes and reset their count.",
     examples: { 'insic shake': 'prints how many there were' },
     load: async () => (await import('../actions/events.ts')).shake,
   },

@@ -7,7 +7,7 @@ export const INSIC_COMMANDS = commandsOf('nothing', {
   ping: {
     summary: 'Check your API key and show which node answers.',
     access: 'key',
-    examples: { 'insic ping': 'shows entity, leader, node and uptime', 'insic --target node2 ping': 'asks node2' },
+    examples: { 'insic ping': 'shows tenant, leader, node and uptime', 'insic --target node2 ping': 'asks node2' },
     load: async () => (await import('../actions/session.ts')).ping,
   },
   'root-key': {
@@ -69,14 +69,14 @@ export const CONTEXT_COMMANDS = commandsOf('nothing', {
   'context list': {
     summary: 'List the contexts. An asterisk marks the current one.',
     failure: FAILURE,
-    examples: { 'insic context list': 'shows names and addresses, but no keys' },
+    examples: { 'insic context list': 'shows names and addresses, but no API keys' },
     load: async () => (await import('../contexts.ts')).listContexts,
   },
   'context remove': {
     summary: 'Remove a context and its API key from this machine.',
     args: [NAME],
     failure: FAILURE,
-    examples: { 'insic context remove production': 'the key itself stays valid' },
+    examples: { 'insic context remove production': 'the API key itself stays valid' },
     load: async () => (await import('../contexts.ts')).removeContext,
   },
 })

@@ -290,12 +290,12 @@ function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): Uplo
   if (ifNoneMatch?.trim() === '*' && header === undefined) return 'nothing'
   if (ifNoneMatch !== undefined) throw insiError('BLOB_CHANGED', 'If-None-Match must be *, without If-Match')
   if (header === undefined) {
-    if (date !== undefined) throw insiError('BLOB_CHANGED', 'Use If-Match with the ETag of the blob, not a date')
+    if (date !== undefined) throw insiError('BLOB_CHANGED', 'Use If-Match with the ETag of the file, not a date')
     return overwrites ? 'anything' : 'nothing'
   }
   if (header.trim() === '*') return 'blob'
   const sha256 = /^"([\da-f]{64})"$/.exec(header.trim())?.[1]
-  if (sha256 === undefined) throw insiError('BLOB_CHANGED', 'If-Match must be * or one ETag of a blob')
+  if (sha256 === undefined) throw insiError('BLOB_CHANGED', 'If-Match must be * or one ETag of a file')
   // Otherwise, the caller could guess the content.
   requireKeys(requireAccess(callerOf(ctx), BLOBS.get), key)
   return Buffer.from(sha256, 'hex')

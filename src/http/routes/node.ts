@@ -14,7 +14,7 @@ const UNAVAILABLE = 503
 const WELCOME = `This is Insi: a durable key-value store with a cache, events and files, for HTTP and Redis clients.
 
 Create an API key on a machine that has the configuration (in a checkout, use npx insic):
-  export INSI_API_KEY=$(insic admin ensure-key myapp --key-only)
+  export INSI_API_KEY=$(insic tenant ensure myapp --key-only)
 
 Store a value, and read it. If this server has another address, use that:
   curl -H "Authorization: Bearer $INSI_API_KEY" localhost:8080/db/api/v1/set -d '{"key": "user", "value": "Alice"}'

@@ -34,7 +34,7 @@ export function requireAccess(
   { needs, space }: Pick<Input, 'needs'> & { readonly space?: GrantSpace | undefined },
 ): Access {
   if (caller.grants.length === 0) return accessOf(caller)
-  if (needs === null) throw insiError('PERMISSION_DENIED', "This needs the entity's own key or an alias")
+  if (needs === null) throw insiError('PERMISSION_DENIED', "This needs the tenant's own API key or an alias")
   if (needs.length === 0 && space === undefined) return accessOf(caller)
   const grants: Grant[] = []
   for (const { rules } of caller.grants) {

@@ -103,7 +103,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         : changeable(caller, authenticator.resolve(tokenOrId).key, isCurrentChosen)
       const { keyUuid } = target
       if (keyUuid === caller.keyUuid) {
-        throw insiError('INVALID_TARGET_KEY', "The entity's own key cannot be deleted, but it can be rotated")
+        throw insiError('INVALID_TARGET_KEY', "The tenant's own API key cannot be deleted, but it can be rotated")
       }
       await deleteKey(deps, caller, keyUuid)
     },
@@ -167,7 +167,7 @@ function changeable(caller: Caller, key: KeyRecord, isDeclared: (key: KeyRecord)
   if (isDeclared(key))
     throw insiError(
       'PERMISSION_DENIED',
-      'A chosen key can only be changed where it is declared, or with insic admin ensure-key',
+      'A chosen key can only be changed where it is declared, or with insic tenant ensure',
     )
   return key
 }
@@ -213,8 +213,9 @@ async function deleteKey(
 /** Keys with a grant have already passed a permission check. */
 function requireManager({ kind }: Caller): void {
   if (kind === 'root')
-    throw insiError('PERMISSION_DENIED', 'The root key belongs to no entity. Use the key of an entity')
-  if (kind === 'alias') throw insiError('PERMISSION_DENIED', 'An alias cannot manage keys. Use the key of the entity')
+    throw insiError('PERMISSION_DENIED', 'The root key belongs to no tenant. Use the API key of a tenant')
+  if (kind === 'alias')
+    throw insiError('PERMISSION_DENIED', 'An alias cannot manage API keys. Use the API key of the tenant')
 }
 
 /** What a key, or a token and its key, allow. With several rules, `keyPrefixes` are those that can be read, if any. */

@@ -155,7 +155,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       throw now.type === 'refused' && now.code === result.code ? errorOf(now, declaration) : insiError(result.code)
     }
     const entity = reader.entity(must(result.entityId, 'a declared entity has an ID'))
-    if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The entity was deleted or replaced meanwhile')
+    if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
     return { entity, outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const) }
   }
 
@@ -208,7 +208,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
     async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
-        throw insiError('INVALID_FIELD', 'The ID must be the key UUID of an entity. admin/insight/entities lists them')
+        throw insiError('INVALID_FIELD', 'The ID must be the key UUID of a tenant. admin/insight/entities lists them')
       }
       requireNotConfigured(wanted)
       const codec = await secret.needed()
@@ -235,10 +235,10 @@ function errorOf({ code, others }: DeclarationPlan & { type: 'refused' }, { name
   const ids = others.map(({ keyUuid }) => keyUuid).toSorted()
   const id = ids.slice(0, SHOWN_IDS_MAX).join(' or ')
   const messages = {
-    ENTITY_NOT_FOUND: 'No entity has this ID. To create a new one, leave out the ID',
-    ENTITY_NOT_DECLARED: `An entity named ${name} was created in another way. To take it over, set the ID to ${id}`,
-    ENTITY_AMBIGUOUS: `The declared entity ${name} has another ID: ${id}`,
-    CHOSEN_KEY_IN_USE: `The API key belongs to the entity ${others[0]?.name}. Choose another key, or revoke it there first. If you want to rename that entity, set the ID to ${id}`,
+    ENTITY_NOT_FOUND: 'No tenant has this ID. To create a new one, leave out the ID',
+    ENTITY_NOT_DECLARED: `A tenant named ${name} was created in another way. To take it over, set the ID to ${id}`,
+    ENTITY_AMBIGUOUS: `The declared tenant ${name} has another ID: ${id}`,
+    CHOSEN_KEY_IN_USE: `The API key belongs to the tenant ${others[0]?.name}. Choose another key, or revoke it there first. If you want to rename that tenant, set the ID to ${id}`,
   }
   return insiError(code, messages[code])
 }

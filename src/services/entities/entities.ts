@@ -36,7 +36,7 @@ export function createEntities(
     const found = authenticator.resolveIfKnown(token)
     if (found === undefined || !isCurrentChosen(found.key)) return authenticator.identify(token)
     if (isIssued(token)) {
-      const advice = "To revoke it, change its declaration. To delete the entity, use the entity's ID"
+      const advice = "To revoke it, change its declaration. To delete the tenant, use the tenant's ID"
       throw insiError('INVALID_TARGET_KEY', `This is the ID of a chosen key. ${advice}`)
     }
     return { kind: 'entity', keyUuid: found.entity.keyUuid }

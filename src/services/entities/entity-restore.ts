@@ -141,10 +141,10 @@ export class EntityRestoreService {
     const advice =
       similar.length === 0 || wantedUuid !== null
         ? ''
-        : `, or specify the key UUID of the entity that now has this name: ${similar.slice(0, 3).join(' or ')}`
+        : `, or specify the key UUID of the tenant that now has this name: ${similar.slice(0, 3).join(' or ')}`
     throw insiError(
       'ENTITY_NOT_FOUND',
-      `The entity '${wantedUuid ?? name}' no longer exists in this cluster. Restore it as a new entity${advice}`,
+      `The tenant '${wantedUuid ?? name}' no longer exists in this cluster. Restore it as a new tenant${advice}`,
     )
   }
 }

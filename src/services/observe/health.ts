@@ -287,7 +287,7 @@ export const CURES = {
     'Delete data or enlarge the disks. Reads and deletes still work. Writes resume once there is enough space.',
   InsiClockSkew: "Data does not expire early, and clients can keep using the node. Correct the machine's clock.",
   InsiDeclarationRefused:
-    "The node's log names the entity and the reason. Correct `entities` in the configuration, and give all nodes the same file.",
+    "The node's log names the tenant and the reason. Correct `entities` in the configuration, and give all nodes the same file.",
   InsiCertExpiresToday:
     'Once it has expired, all requests from clients that verify certificates fail. Renew it now. The nodes use the new one without a restart.',
 } as const

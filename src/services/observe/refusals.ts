@@ -178,7 +178,7 @@ export class Refusals {
     }
     if ('option' in remedy) return isInKubernetes ? inChart(`config.${remedy.option}`) : inFile(remedy.option)
     if (entity === undefined || reader.key(entity.keyUuid)?.name !== DECLARED_KEY_NAME)
-      return `To raise it, run \`insic --root api set-limits KEY ${remedy.flag}\`.`
+      return `To raise it, run \`insic --root tenant set-limits KEY ${remedy.flag}\`.`
     // The nodes or the reconciler would undo a command.
     const { name } = entity
     const option = `${name}.limits.${remedy.quota}`
@@ -186,7 +186,7 @@ export class Refusals {
     if (Object.values(declared?.limits ?? {}).some((value) => value !== undefined))
       return isInKubernetes ? inChart(`config.entities.${option}`) : inFile(`entities.${option}`)
     if (isInKubernetes) return inChart(`tenants.${option}`)
-    return `To raise it, run \`insic admin ensure-key ${/^\w[\w-]*$/.test(name) ? name : shellQuoted(name)} ${remedy.flag}\`.`
+    return `To raise it, run \`insic tenant ensure ${/^\w[\w-]*$/.test(name) ? name : shellQuoted(name)} ${remedy.flag}\`.`
   }
 
   #count(name: string, reason: RefusalReason, nowMs: number): Refused {

@@ -120,12 +120,12 @@ export class EntityFinder {
       const uuids = [entity, ...others].map(({ keyUuid }) => keyUuid)
       throw insiError(
         'ENTITY_AMBIGUOUS',
-        `The backup has several entities named '${wanted}'. Specify one by its key UUID: ${shown(uuids)}`,
+        `The backup has several tenants named '${wanted}'. Specify one by its key UUID: ${shown(uuids)}`,
       )
     }
     const names = this.#entities.map(({ name }) => name)
     const known = names.length === 0 ? 'It has none' : `It has: ${shown(names.toSorted())}`
-    throw insiError('ENTITY_NOT_FOUND', `The backup has no entity '${wanted}'. ${known}`)
+    throw insiError('ENTITY_NOT_FOUND', `The backup has no tenant '${wanted}'. ${known}`)
   }
 }
 

@@ -247,7 +247,7 @@ test('ensure-key needs --id for a tenant from create-key, and a second one with 
   const [flag] = /--id [\da-f-]{36}$/.exec(refusal) ?? []
   expect(await printed(`admin ensure-key twin --key-only ${flag}`)).toBe(first.stdout)
   const second = await insic('admin create-key twin --key-only')
-  expect(second.stderr).toContain(`api delete ${second.stdout.slice(0, KEY_ID_CHARS)}"`)
+  expect(second.stderr).toContain(`tenant delete ${second.stdout.slice(0, KEY_ID_CHARS)}"`)
   expect(await printed('admin ensure-key twin --key-only')).toBe(first.stdout)
   for (const _ of [1, 2]) await insic('admin create-key pair')
   expect(await failed('admin ensure-key pair')).toMatch(/add --id \S+ or \S+$/)

@@ -65,7 +65,7 @@ test('the banner shows addresses that this machine can use', () => {
   expect(banner).toContain('insic --config my.yaml set user Alice')
   expect(banner).toContain('Or open the console: http://127.0.0.1:8081/')
   expect(bannerOf([NODE], { ...context, hasConsole: false })).not.toContain('console')
-  expect(bannerOf([NODE], { ...context, hasChosenKey: true })).not.toContain('ensure-key')
+  expect(bannerOf([NODE], { ...context, hasChosenKey: true })).not.toContain('tenant ensure')
   expect(banner).toMatch(/curl -k .*http:\/\/127\.0\.0\.1:8080\/db\/api\/v1\/get/)
 })
 

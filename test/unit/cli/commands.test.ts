@@ -1,6 +1,6 @@
 // All commands: what they send, what they print as text and as JSON, and their exit codes.
 import { OBSERVING_COMMANDS } from '../../../src/cli/table/cluster.ts'
-import { COMMANDS } from '../../../src/cli/commands.ts'
+import { ALL_COMMANDS, COMMANDS } from '../../../src/cli/commands.ts'
 import { nameOf } from '../../../src/cli/command.ts'
 import { ScriptedServer, apiError, empty, json } from '../client/scripted-server.ts'
 import { TENANT, SECRET, ROOT_KEY, PING } from './command-example.ts'
@@ -45,6 +45,27 @@ describe.each(EXAMPLES.map((example) => [example.words.join(' '), example] as co
   })
 })
 
+test.each(
+  EXAMPLES.flatMap((example) =>
+    COMMANDS.flatMap((command) => {
+      const line = `${example.words.join(' ')} `
+      const renamed = line.replace(`${command.formerName} `, `${nameOf(command)} `).trim()
+      return command.formerName !== undefined && line.includes(`${command.formerName} `)
+        ? [[renamed, example] as const]
+        : []
+    }),
+  ),
+)('insic %s does the same as under its former name', async (line, { answer = empty(), stdout, stderr = '' }) => {
+  server.script = () => answer
+  expect(await run(line.split(' '), environment())).toEqual({ code: 0, stdout, stderr })
+})
+
+test('audit accepts --tenant and --entity', async () => {
+  server.requests.length = 0
+  for (const flag of ['--tenant', '--entity']) await run(['--root', 'audit', flag, 'shop'], environment())
+  expect(server.requests.map(({ query }) => query.entity)).toEqual(['shop', 'shop'])
+})
+
 test('every command that needs a client has an example here', () => {
   const tried = EXAMPLES.map(({ words }) => words.filter((word) => word !== '--root').join(' '))
   const manyKeys = ['ttl', 'expire', 'persist', 'iterate entries', 'count', 'delete-range', 'watch', 'export', 'import']
@@ -76,7 +97,7 @@ test('every command that needs a client has an example here', () => {
     ...OBSERVING_COMMANDS.map(nameOf),
     ...COMMANDS.map(nameOf).filter((name) => name.startsWith('cluster ')),
   ]
-  const missing = COMMANDS.filter((command) => command.access !== 'nothing')
+  const missing = ALL_COMMANDS.filter(({ access, formerName }) => access !== 'nothing' && formerName === undefined)
     .map(nameOf)
     .filter((name) => !elsewhere.includes(name) && !tried.some((words) => words.startsWith(name)))
   expect(missing).toEqual([])

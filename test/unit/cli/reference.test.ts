@@ -3,16 +3,18 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { nameOf } from '../../../src/cli/command.ts'
 import { COMMANDS, findCommand } from '../../../src/cli/commands.ts'
+import { REPLACED_COMMANDS } from '../../../src/cli/table/admin.ts'
 
+const DESCRIBED = [...COMMANDS, ...REPLACED_COMMANDS]
 const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/CLI.md')
 
 test('the document describes each command once', () => {
   const headings = [...readFileSync(DOCUMENT, 'utf8').matchAll(/^#### insic (.*)$/gm)].map((match) => match[1])
-  expect(headings).toEqual(COMMANDS.map(nameOf))
+  expect(headings).toEqual(DESCRIBED.map(nameOf))
 })
 
 test('all examples are valid for their command', () => {
-  for (const command of COMMANDS) {
+  for (const command of DESCRIBED) {
     for (const line of Object.keys(command.examples)) {
       const words = (/insic ([^)|>]*)/.exec(line)?.[1] ?? '')
         .trim()

@@ -1,6 +1,6 @@
 // Whoever adds an operation to the API must also add a command for it.
 import { nameOf } from '../../../src/cli/command.ts'
-import { COMMANDS } from '../../../src/cli/commands.ts'
+import { ALL_COMMANDS } from '../../../src/cli/commands.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 
 /** Routes whose command has another name. */
@@ -41,7 +41,7 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
 const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome)$/
 
 test('every operation of the API has a command', () => {
-  const commands = new Set(COMMANDS.map(nameOf))
+  const commands = new Set(ALL_COMMANDS.map(nameOf))
   const missing = ROUTES.filter(({ name }) => {
     const words = name.replace(/^(value|event)\./, '').replaceAll('.', ' ')
     const usual = words.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)

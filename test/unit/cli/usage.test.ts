@@ -1,5 +1,5 @@
 // Invalid command lines: their output and exit codes.
-import { COMMANDS } from '../../../src/cli/commands.ts'
+import { ALL_COMMANDS, COMMANDS } from '../../../src/cli/commands.ts'
 import { nameOf } from '../../../src/cli/command.ts'
 import { tableLines } from '../../../src/cli/columns.ts'
 import { TIME, run } from './run.ts'
@@ -66,7 +66,7 @@ test.each([
   ['put a b', 'set'],
   ['rm a', 'delete'],
   ['ls', 'iterate prefix'],
-  ['set-limits insi_x', 'api set-limits'],
+  ['set-limits insi_x', 'tenant set-limits'],
   ['cache del a', 'cache delete'],
   ['cache ls', 'cache iterate prefix'],
   ['iterate user:', 'iterate prefix'],
@@ -166,7 +166,7 @@ test.each([
   expect(ran.stderr).toContain('Usage of api set-limits:\n  --disk n\n')
 })
 
-test.each(COMMANDS.map((command) => [nameOf(command), command] as const))(
+test.each(ALL_COMMANDS.map((command) => [nameOf(command), command] as const))(
   'insic %s --help explains it with examples',
   async (name, command) => {
     const ran = await run([...command.path, '--help'])
@@ -188,6 +188,16 @@ test('help explains everything or a single group, and rejects unknown topics', a
   expect(group).not.toContain('cache get')
   expect(await run(['alias', '--help'])).toMatchObject({ code: 0, stdout: group })
   expect(await run(['help', 'frob'])).toMatchObject({ code: 1, stderr: "Error: there is no command 'frob'.\n" })
+})
+
+test('help lists one way to create a tenant, and one to add an API key', async () => {
+  const { stdout } = await run(['help'])
+  expect(stdout.match(/(?<=^ {2})\w+ (add|ensure|[a-z]+-key)\b/gm)).toEqual([
+    'tenant ensure',
+    'key add',
+    'cluster add',
+    'context add',
+  ])
 })
 
 test.each(['version', '--version'])('%s prints the release version', async (word) => {

@@ -120,7 +120,7 @@ const SINGLE_FAULTS: readonly (readonly [name: string, text: string, faults: rea
   [
     'a root prefix that cannot be a directory',
     singleNodeFile(SECRET_LINE, 'rootPrefix: a/b'),
-    ['2:13 rootPrefix must be a valid name for a directory, because each node has a directory for the blobs of root'],
+    ['2:13 rootPrefix must be a valid name for a directory, because each node has a directory for the files of root'],
   ],
   [
     'a number where text belongs',
