@@ -20,7 +20,9 @@ The private listener and \`opsBinding\` serve \`/metrics\` in the Prometheus tex
 
 A busy node typically has fewer than 1,500 series. With all routes and Redis commands in use, it has up to 2,200, plus up to 5 for each other node. The number of API keys does not matter, because none of these metrics has a label for the API key. If the values of a label are known in advance, their series start at 0.
 
-Metrics for each API key are on \`/metrics/entities\`, if \`metrics.entities\` is set. Scrape it less often, for example once a minute.`
+Metrics for each API key are on \`/metrics/entities\`, if \`metrics.entities\` is set. Scrape it less often, for example once a minute.
+
+**Names of keys appear there,** in \`insi_entity_collection_members\`. Anyone who can reach the endpoint or your Prometheus can read them. Parts that look like tokens or random IDs become \`*\`, but an email address or a short password does not. Names are cut after 100 bytes, and bytes that are not text are written as \`\\xff\`. A masked or shortened name ends with \`…\` and a hash.`
 
 const SECTIONS: readonly (readonly [title: string, table: SeriesTable])[] = [
   ['Build', { insi_build_info: SERIES.insi_build_info }],

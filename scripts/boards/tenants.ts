@@ -18,6 +18,9 @@ const busiestOf = (series: string): string => named(`topk(10, sum by (entity) ($
 const HITS = named(hitRatio('entity', (result) => cluster('insi_entity_cache_reads_total', result)))
 const EVICTIONS = named(`max by (entity) (${rate(cluster('insi_entity_cache_evictions_total'))})`)
 
+const LENGTHS = `max by (entity, db, key) (${cluster('insi_entity_collection_members')})`
+const GROWTH = `60 * max by (entity, db, key) (deriv(${cluster('insi_entity_collection_members')}[5m]))`
+
 const ALL: readonly Panel[] = [
   stat(4, 'Tenants', { description: 'Without root.', height: STRIP_HEIGHT }, [
     agreed('insi_entities', 'status="active"'),
@@ -159,6 +162,25 @@ const LARGEST: readonly Panel[] = [
   ),
 ]
 
+const QUEUES: readonly Panel[] = [
+  graph(
+    12,
+    'Longest collections',
+    { description: 'The ten longest lists, sorted sets and streams.', unit: 'count:members', min: 0 },
+    [named(`topk(10, ${LENGTHS})`), '{{name}}: {{key}} (DB {{db}})'],
+  ),
+  graph(
+    12,
+    'Growing collections',
+    {
+      description: 'The ten that have grown fastest in five minutes. A queue that keeps growing needs more workers.',
+      unit: 'count:members/min',
+      min: 0,
+    },
+    [named(`topk(10, ${GROWTH} > 0)`), '{{name}}: {{key}} (DB {{db}})'],
+  ),
+]
+
 const CACHES: readonly Panel[] = [
   table(
     24,
@@ -209,6 +231,7 @@ export const TENANTS_BOARD: Board = {
   rows: [
     { title: 'All tenants', panels: ALL },
     { title: 'Per tenant (needs metrics.entities and a scrape of /metrics/entities)', panels: LARGEST },
+    { title: 'Which queue is backed up?', panels: QUEUES },
     { title: 'Is the cache of a tenant too small?', panels: CACHES },
   ],
 }

@@ -418,7 +418,7 @@ export const clusterSchema = z.strictObject({
   metrics: section('Metrics of individual tenants. They are served on `/metrics/entities`, not on `/metrics`.', {
     entities: option(boolean().prefault(false), {
       description:
-        'Serve `/metrics/entities` on the private and ops listeners. It contains names, and can be read without an API key.',
+        'Serve `/metrics/entities` on the private and ops listeners. It contains the names of tenants and of their longest collections, and needs no API key.',
     }),
     entitiesTop: option(integer({ min: 0, max: 1_000, unit: 'entities' }).prefault(50), {
       description:

@@ -70,6 +70,9 @@ export const LISTEN_BACKLOG = 65_535
 /** Default and maximum page size when listing keys. */
 export const ITERATE_LIMIT_DEFAULT = 100
 export const ITERATE_LIMIT_MAX = 10_000
+/** How many of the longest collections are listed, and how many consumer groups of each. */
+export const ACTIVITY_COLLECTIONS_MAX = 100
+export const ACTIVITY_GROUPS_MAX = 100
 
 /** A page of keys ends with the key that makes it reach this size. */
 export const ITERATE_PAGE_BYTES_MAX = 4 * 1024 * 1024

@@ -371,6 +371,11 @@ export const ENTITY_SERIES = seriesTable({
     labels: ['entity'],
     help: 'Cache entries of each of these tenants that were evicted to make room. The same on every node.',
   },
+  insi_entity_collection_members: {
+    unit: 'count',
+    labels: ['entity', 'db', 'key', 'type'],
+    help: 'Length of the ten longest lists, sorted sets and streams of each listed tenant, and of up to five more of its hundred longest that have grown in the last minute. Every node reports them, so combine the nodes with `max`.',
+  },
   insi_entity_quota_usage_ratio: {
     labels: ['entity', 'resource'],
     help: 'Ratio of usage to limit for each tenant and resource. Excludes unlimited resources and `other`.',

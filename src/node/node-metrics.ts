@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
+import { keyLabelOf } from '../metrics/key-label.ts'
 import { by } from '../metrics/metrics.ts'
 import type { MetricsSources, Readings } from '../metrics/metrics.ts'
 import type { Samples } from '../metrics/plain-reports.ts'
@@ -10,6 +11,7 @@ import { clusterViewOf } from '../replication/membership/cluster-view.ts'
 import { nodeIdOf } from '../replication/membership/peers.ts'
 import type { Replica } from '../replication/replica/replica.ts'
 import type { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
+import type { LongCollection } from '../services/observe/longest-collections.ts'
 import type { MachineLoad } from '../services/observe/node-reports.ts'
 import type { Services } from '../services/services.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -19,6 +21,9 @@ import { diskSpaceOf } from '../storage/disk-space.ts'
 const MS_PER_SECOND = 1_000
 const MICROS_PER_MS = 1_000
 const CPU_PERIOD_MS_MIN = 1_000
+const LONGEST_COUNT = 10
+/** So that leaderboards and finished jobs cannot hide a backlog from an alert. */
+const GROWING_COUNT = 5
 
 export interface NodeParts {
   readonly clock: Clock
@@ -48,7 +53,13 @@ export function metricsSources(parts: NodeParts): MetricsSources {
 
 /** The entities that use the most, and those that send the most requests to this node. `other` is the total of all others. */
 export async function entitySamples(
-  { clock, keyReads, operations, usage }: Pick<Services, 'clock' | 'keyReads' | 'operations' | 'usage'>,
+  {
+    clock,
+    collections,
+    keyReads,
+    operations,
+    usage,
+  }: Pick<Services, 'clock' | 'collections' | 'keyReads' | 'operations' | 'usage'>,
   reader: Pick<StateReader, 'entity' | 'usage'>,
 ): Promise<Samples> {
   const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ entityId, rejected, requests }) => {
@@ -59,6 +70,8 @@ export async function entitySamples(
   const { top } = totals
   const names = new Map([...top, ...traffic, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]))
   const all = [...top, { keyUuid: 'other', ...totals.others() }]
+  const listed = new Map([...top, ...traffic].map(({ entityId, keyUuid }) => [entityId, keyUuid]))
+  const longest = await collections.sample([...listed.keys()], LONGEST_COUNT)
   return {
     insi_entity_info: [...names].map(([entity, name]) => [{ entity, name }, 1]),
     insi_entity_disk_bytes: all.map((one) => [{ entity: one.keyUuid }, one.diskBytes]),
@@ -74,10 +87,23 @@ export async function entitySamples(
       { entity: keyUuid },
       reader.usage(entityId, clock.nowMs()).evictions,
     ]),
+    insi_entity_collection_members: [...listed.values()].flatMap((entity, at) =>
+      lengthSamples(entity, longest[at] ?? []),
+    ),
     insi_entity_quota_usage_ratio: top.flatMap(({ keyUuid, ratios }) =>
       QUOTA_RESOURCES.map((resource) => [{ entity: keyUuid, resource }, ratios[resource]]),
     ),
   }
+}
+
+function lengthSamples(entity: string, longest: readonly LongCollection[]) {
+  const growing = longest.slice(LONGEST_COUNT).filter(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0)
+  const samples = [...longest.slice(0, LONGEST_COUNT), ...growing.slice(0, GROWING_COUNT)].map(
+    ({ db, members, name, type }) => [{ entity, db: String(db), key: keyLabelOf(name), type }, members] as const,
+  )
+  // Two keys can have the same labels, for example in both spaces of a database.
+  const texts = samples.map(([labels]) => JSON.stringify(labels))
+  return samples.filter((_, at) => texts.indexOf(texts[at] ?? '') === at)
 }
 
 export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'replica'>): Readings {

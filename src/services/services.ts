@@ -41,6 +41,7 @@ import type { LogFeedDeps } from './cluster/log-feed.ts'
 import { AuditService } from './observe/audit.ts'
 import type { ClusterHistory } from './observe/cluster-history.ts'
 import { HealthService } from './observe/health.ts'
+import { LongestCollections } from './observe/longest-collections.ts'
 import { createInsight } from './entities/insight.ts'
 import { createReports } from './observe/node-reports.ts'
 import type { MachineLoad } from './observe/node-reports.ts'
@@ -173,9 +174,10 @@ export function createServices(given: ServicesDeps) {
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
   const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
+  const collections = new LongestCollections(loggingAs('collections'))
   cacheGroup.setListener({
     onArrived: (changes) => {
-      missingKeys.onApplied('cache', changes)
+      for (const listener of [missingKeys, collections]) listener.onApplied('cache', changes)
       locks.onApplied()
     },
     onApplied: (changes) => {
@@ -183,6 +185,7 @@ export function createServices(given: ServicesDeps) {
       for (const feed of [keyNotices, keyWrites]) feed.onApplied('cache', changes)
     },
     onMoved: () => {
+      collections.forget('cache')
       waiters.wakeAll()
       locks.onApplied()
       for (const feed of [keyNotices, keyWrites]) feed.onMissed('cache')
@@ -242,9 +245,10 @@ export function createServices(given: ServicesDeps) {
     /** The node starts and stops it. */
     scrubber,
     usage,
+    collections,
     purgeDriver,
     /** The node starts and stops it. */
-    upkeep: together([nodeMemory, purgeDriver, largeCommits, apiKeyKeeper, declared, blobs]),
+    upkeep: together([nodeMemory, purgeDriver, largeCommits, apiKeyKeeper, declared, blobs, collections]),
     addresses,
     operations,
     watches: {
@@ -271,7 +275,7 @@ export function createServices(given: ServicesDeps) {
         clock.follow()
         locks.onApplied()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
-        for (const listener of [missingKeys, keyNotices, keyWrites]) listener.onApplied('value', changes)
+        for (const listener of [missingKeys, keyNotices, keyWrites, collections]) listener.onApplied('value', changes)
         for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)
         const ends = changes.filter(({ type }) => type === 'key-deleted' || type === 'entity-restored')
         if (ends.length === 0) return

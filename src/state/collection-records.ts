@@ -9,7 +9,7 @@
 //
 // A hash whose fields have TTLs has TIMED in its type. Its record expires with the key's own TTL, or with its last field if that is earlier.
 import { must } from '../base/assert.ts'
-import { HEAD_TYPES } from '../contract/collection-types.ts'
+import { HEAD_TYPES, QUEUE_TYPES } from '../contract/collection-types.ts'
 import type { HeadType } from '../contract/collection-types.ts'
 import { DATA_KEY_OFFSET } from '../storage/keyspace.ts'
 import type { RecordContent } from '../storage/record.ts'
@@ -17,7 +17,7 @@ import { MARK } from './database-keys.ts'
 
 export const COLLECTION_ID_BYTES = 12
 const NUMBER_BYTES = 6
-const PAGE_MARK = Buffer.of(MARK, 0xff)
+export const PAGE_MARK = Buffer.of(MARK, 0xff)
 const PAGES_KEY_BYTES = PAGE_MARK.length + COLLECTION_ID_BYTES
 export const PAGE_KEY_BYTES = PAGES_KEY_BYTES + NUMBER_BYTES
 const HAS_PAGES_OFFSET = 1 + NUMBER_BYTES
@@ -152,11 +152,11 @@ export const foundHead = ({ memberCount, sizeBytes, type }: CollectionSummary, e
 /** Why a command cannot get the value of a head. */
 export const refusalOfHead = ({ type }: CollectionSummary) => (type === 'string' ? 'VALUE_TOO_LARGE' : 'WRONG_TYPE')
 
-const QUEUE_TYPES = new Set((['list', 'zset', 'stream'] as const).map((type) => HEAD_TYPES.indexOf(type)))
+const QUEUE_CODES = new Set(QUEUE_TYPES.map((type) => HEAD_TYPES.indexOf(type)))
 
 /** Applications keep jobs in such keys, and cannot compute those again. */
 export function mayBeQueue(record: Expiring): boolean {
-  return record.isCollection && record.expiresAtMs === 0 && QUEUE_TYPES.has(record.payload[0] ?? 0)
+  return record.isCollection && record.expiresAtMs === 0 && QUEUE_CODES.has(record.payload[0] ?? 0)
 }
 
 export function pageKeyOf(id: Buffer, number: number): Buffer {

@@ -1,5 +1,7 @@
 // Lists and counts the values, cache entries and blobs of an entity, and adds up their sizes.
 import { isExpired } from '../base/expiry.ts'
+import { isQueueType } from '../contract/collection-types.ts'
+import type { QueueType } from '../contract/collection-types.ts'
 import {
   DATA_KEY_OFFSET,
   PREFIXES,
@@ -12,9 +14,9 @@ import {
 import type { KeyRange } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
 import type { RangeOptions } from '../storage/ordered-store.ts'
-import { decodeRecord } from '../storage/record.ts'
+import { decodeRecord, isHeadRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { decodeHead, fieldsDueMsOf, isPage, ownExpiryOf, summaryOf } from './collection-records.ts'
+import { PAGE_MARK, decodeHead, fieldsDueMsOf, isPage, ownExpiryOf, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
@@ -227,6 +229,38 @@ export async function* readSizes({ store }: LoadedState, keySet: KeySet, nowMs: 
         : { key: Buffer.from(key.subarray(DATA_KEY_OFFSET)), sizeBytes: payload.length, pagesBytes }
     })
   }
+}
+
+export interface QueueHead {
+  readonly key: Buffer
+  readonly type: QueueType
+  readonly members: number
+  readonly expiresAtMs: number
+}
+
+/** The lists, sorted sets and streams among the next records of all databases, even if they have expired. `next` is null at the end. */
+export async function readQueueHeads(
+  { store }: LoadedState,
+  options: { space: Space; entityId: EntityId; after: Buffer | null; countMax: number },
+): Promise<{ heads: QueueHead[]; recordCount: number; next: Buffer | null }> {
+  const { after, countMax, entityId, space } = options
+  const keyOf = (...parts: Buffer[]): Buffer => dataKey(prefixOf(space), entityId, Buffer.concat(parts))
+  const iterator = store.scan({ start: after === null ? keyOf() : keyOf(after, Buffer.of(0)), end: keyOf(PAGE_MARK) })
+  let entries
+  try {
+    entries = await iterator.next(countMax, STEP_SIZE_BYTES_MAX)
+  } finally {
+    await iterator.close()
+  }
+  const heads: QueueHead[] = []
+  for (const { key, value } of entries) {
+    if (!isHeadRecord(value)) continue
+    const { expiresAtMs, payload } = decodeRecord(key, value)
+    const { memberCount: members, type } = decodeHead(payload)
+    if (isQueueType(type)) heads.push({ key: key.subarray(DATA_KEY_OFFSET), type, members, expiresAtMs })
+  }
+  const last = entries.at(-1)?.key.subarray(DATA_KEY_OFFSET)
+  return { heads, recordCount: entries.length, next: last === undefined ? null : Buffer.from(last) }
 }
 
 /** Adds up the sizes of keys and values, or of the content of blobs, by group. */

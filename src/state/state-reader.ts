@@ -24,6 +24,7 @@ import {
   listLiveKeys,
   listRecords,
   readGroups,
+  readQueueHeads,
   readSizes,
   readTtls,
 } from './record-lists.ts'
@@ -176,6 +177,11 @@ export class StateReader {
   /** The newest revision of a space. The cache in memory has its own. */
   revisionIn(space: Space): number {
     return this.#readerOf(space).appliedIndex
+  }
+
+  /** The time of the newest command in a space. */
+  timeIn(space: Space): number {
+    return this.#readerOf(space).#current().applied.timeMs
   }
 
   #readerOf(space: IterateOptions['space']): StateReader {
@@ -354,6 +360,18 @@ export class StateReader {
   /** What the keys with the prefix use, by group. */
   groups(options: GroupOptions, nowMs: number): Promise<GroupsPage> {
     return this.#readerOf(options.space).#readWhole(options, (state) => readGroups(state, options, nowMs))
+  }
+
+  /** See readQueueHeads(). It also reads while a large commit is half applied. */
+  async queueHeads(options: Parameters<typeof readQueueHeads>[1]): ReturnType<typeof readQueueHeads> {
+    if (!this.hasCollections) return { heads: [], recordCount: 0, next: null }
+    const reader = this.#readerOf(options.space)
+    const state = reader.#current()
+    try {
+      return await readQueueHeads(state, options)
+    } catch (error) {
+      return reader.#current() === state ? reader.#fail(error) : this.queueHeads(options)
+    }
   }
 
   #fail(error: unknown): never {

@@ -81,6 +81,9 @@ export function decodeRecord(key: Uint8Array, bytes: Buffer): RecordContent {
 /** Does not check the record. */
 export const recordRevision = (bytes: Buffer): number => bytes.readUIntBE(REVISION_OFFSET, 6)
 
+/** Does not check the record either. */
+export const isHeadRecord = (bytes: Buffer): boolean => bytes[0] === COLLECTION_VERSION
+
 /** The checksum stored in an encoded record. */
 export function recordChecksum(bytes: Buffer): number {
   return bytes.readUInt32BE(CRC_OFFSET)

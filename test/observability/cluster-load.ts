@@ -176,6 +176,7 @@ export class ClusterLoad {
     if (round % 8 === 0)
       work.push(call('/db/api/v1/get?key=absent'), call('/db/api/v1/iterate/prefix?prefix=k&limit=20'))
     this.#redis.get(nodeId)?.write(`SET ${key} redis\r\nGET ${key}\r\n`)
+    if (round % 4 === 0) this.#redis.get(nodeId)?.write(`LPUSH bull:emails:wait ${round}\r\n`)
     await Promise.all(work)
   }
 }

@@ -1,6 +1,6 @@
 // Known bugs in the executor and in large commits that a test can add to the program, to prove that the simulation finds them.
 import { Executor } from '../../src/redis/executor/executor.ts'
-import { OverlayPages } from '../../src/redis/executor/overlay-pages.ts'
+import { OverlayPages } from '../../src/redis/trees/overlay-pages.ts'
 import type { Node } from '../../src/redis/trees/nodes.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'

@@ -546,6 +546,14 @@ metrics:
     unit: entries
     labels:
       entity: any
+  insi_entity_collection_members:
+    type: gauge
+    unit: count
+    labels:
+      entity: any
+      db: any
+      key: any
+      type: any
   insi_entity_quota_usage_ratio:
     type: gauge
     unit: ratio

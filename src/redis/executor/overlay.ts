@@ -16,7 +16,7 @@ import { CommitParts } from './commit-parts.ts'
 import { beforeOf, recordsOf } from './effects.ts'
 import type { Change, ChangedRecord, Content } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
-import { OverlayPages } from './overlay-pages.ts'
+import { OverlayPages } from '../trees/overlay-pages.ts'
 import type { RecordFinder } from './record-finder.ts'
 
 /** No more jobs are added after this, so that the next one probably fits into the commit too. */

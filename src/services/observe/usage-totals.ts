@@ -17,7 +17,7 @@ const NEAR_QUOTA_NAMES_MAX = 20
 const RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
 type Resource = (typeof RESOURCES)[number]
 
-export interface EntityUse extends Pick<EntityRecord, 'keyUuid' | 'name'>, Omit<EntityUsage, 'evictions'> {
+export interface EntityUse extends Pick<EntityRecord, 'entityId' | 'keyUuid' | 'name'>, Omit<EntityUsage, 'evictions'> {
   /** Ratio of usage to limit. Null for unlimited resources. */
   readonly ratios: Readonly<Record<Resource, number | null>>
 }
@@ -135,7 +135,7 @@ class UsageTotals {
   }
 }
 
-function useOf({ keyUuid, limits, name }: EntityRecord, usage: EntityUsage): EntityUse {
+function useOf({ entityId, keyUuid, limits, name }: EntityRecord, usage: EntityUsage): EntityUse {
   const { diskBytes, memoryBytes, events, subscribers } = usage
   const ratios = {
     disk: ratioOf(diskBytes, limits.diskBytes),
@@ -143,7 +143,7 @@ function useOf({ keyUuid, limits, name }: EntityRecord, usage: EntityUsage): Ent
     events: ratioOf(events, limits.eventsPerDay),
     subscribers: ratioOf(subscribers, limits.subscribers),
   }
-  return { keyUuid, name, diskBytes, memoryBytes, events, subscribers, ratios }
+  return { entityId, keyUuid, name, diskBytes, memoryBytes, events, subscribers, ratios }
 }
 
 function isAhead(one: EntityUse, other: EntityUse): boolean {

@@ -4,7 +4,7 @@ import { command, family } from '../command.ts'
 import type { More } from '../command.ts'
 import { NO_SUCH_KEY, fail, firstOf, integerOf, shown, upper } from '../options.ts'
 import { Group, UNKNOWN, groupsOf, noGroup } from './group.ts'
-import { Stream, keyOfId, replyEntries, replyEntry, textOfId, textOfKey } from './stream.ts'
+import { Stream, replyEntries, replyEntry, textOfId, textOfKey } from './stream.ts'
 
 /** How many entries, and pending entries of each group and consumer, FULL lists by default. */
 const FULL_COUNT = 10
@@ -66,11 +66,11 @@ function streamFacts(call: Call, stream: Stream, [subcommand, , ...options]: rea
   }
 }
 
-function positionFacts({ position: { lastId, readCount }, stream: { entries } }: Group) {
+function positionFacts({ lag, position: { lastId, readCount } }: Group) {
   return {
     'last-delivered-id': textOfId(lastId),
     'entries-read': readCount === UNKNOWN ? undefined : readCount,
-    lag: entries.count - entries.rankAfter(keyOfId(lastId)),
+    lag,
   }
 }
 

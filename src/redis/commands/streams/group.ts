@@ -76,6 +76,12 @@ export class Group {
     groupsOf(this.stream).set(this.name, pack([keyOfId(lastId), String(readCount)]))
   }
 
+  /** How many entries have not been delivered yet. */
+  get lag(): number {
+    const { entries } = this.stream
+    return entries.count - entries.rankAfter(keyOfId(this.position.lastId))
+  }
+
   destroy(): void {
     groupsOf(this.stream).delete(this.name)
     for (const at of [2, 3, 4]) this.#tree(at).deleteRange(...rangeOf(this.#tree(at), this.#prefix))

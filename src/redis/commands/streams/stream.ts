@@ -80,7 +80,7 @@ export class Stream {
   readonly collection: Collection
   readonly notify: (event: KeyEvent, count?: number) => number
 
-  constructor(call: Call, key = '') {
+  constructor(call: Pick<Call, 'notify' | 'open'>, key = '') {
     this.collection = call.open(key, 'stream')
     this.notify = (event, count) => call.notify(event, key, count)
   }

@@ -2,9 +2,9 @@
 import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
 import { PIECES_MARK, pageKeyOf } from '../../state/collection-records.ts'
-import type { PageStore } from '../trees/collection.ts'
-import { decodeNode, unpack } from '../trees/nodes.ts'
-import type { Node } from '../trees/nodes.ts'
+import type { PageStore } from './collection.ts'
+import { decodeNode, unpack } from './nodes.ts'
+import type { Node } from './nodes.ts'
 
 export interface PageSource extends Pick<PageStore, 'count' | 'visit'> {
   /** Null if the record is missing or damaged. */
