@@ -487,6 +487,12 @@ export class StateReader {
     return { diskBytes, memoryBytes, events, subscribers: tables.subscribers.committed(entityId).total, evictions }
   }
 
+  /** How many expired keys this node has removed. All nodes remove the same values, but only the primary removes cache entries. */
+  expiredCounts(entityId: EntityId): Record<Space, number> {
+    const countIn = (reader: StateReader): number => reader.#current().tables.expiredCounts.of(entityId)
+    return { value: countIn(this), cache: this.cache === this ? 0 : countIn(this.cache) }
+  }
+
   /** Stored events after `afterEventId`, in order. At most `countMax`, with about `sizeBytesMax` bytes of data. */
   events(
     entityId: EntityId,

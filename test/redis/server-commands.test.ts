@@ -102,6 +102,68 @@ test('memory is the usage and the quota of the selected database', async () => {
   )
 })
 
+test('INFO and CONFIG GET have what Datadog, Netdata and the dashboards for redis_exporter read', async () => {
+  const numbers = `uptime_in_seconds connected_clients blocked_clients tracking_clients pubsub_clients watching_clients
+    clients_in_timeout_table maxclients used_memory used_memory_rss used_memory_peak used_memory_dataset used_memory_scripts
+    number_of_cached_scripts total_system_memory maxmemory mem_clients_normal mem_fragmentation_ratio mem_fragmentation_bytes
+    loading aof_enabled aof_rewrite_in_progress aof_last_rewrite_time_sec rdb_bgsave_in_progress rdb_current_bgsave_time_sec
+    rdb_last_bgsave_time_sec total_connections_received rejected_connections total_commands_processed total_error_replies
+    instantaneous_ops_per_sec total_net_input_bytes total_net_output_bytes instantaneous_input_kbps instantaneous_output_kbps
+    keyspace_hits keyspace_misses expired_keys evicted_keys pubsub_channels pubsub_patterns pubsubshard_channels
+    latest_fork_usec total_forks client_output_buffer_limit_disconnections connected_slaves cluster_enabled`.split(
+    /\s+/,
+  )
+  const facts = await info(client)
+  expect(numbers.filter((name) => !/^-?\d+(\.\d\d)?$/.test(facts[name] ?? ''))).toEqual([])
+  expect(await client.line('CONFIG GET slowlog-*')).toEqual(
+    'slowlog-max-len 128 slowlog-log-slower-than 100000'.split(' '),
+  )
+})
+
+test('INFO counts the traffic, expired keys, channels, scripts and waiting clients of only this tenant', async () => {
+  const stranger = await node.connect(await node.http.createKey())
+  const [writer, waiter] = [await node.connect(token), await node.connect(token)]
+  for (const line of ['SUBSCRIBE a', 'SUBSCRIBE a', 'SUBSCRIBE b', 'PSUBSCRIBE c*', 'SSUBSCRIBE d'])
+    await (await node.connect(token)).line(line)
+  await writer.send('SET', 'large', 'x'.repeat(300_000))
+  for (const line of [
+    'GET large',
+    'GET large',
+    'SET a 1 PX 1',
+    'RPUSH b 1',
+    'PEXPIRE b 50',
+    'SELECT 1',
+    'SET c 1 PX 1',
+  ])
+    await writer.line(line)
+  await writer.send('SCRIPT', 'LOAD', 'return 1')
+  writer.close()
+  await client.line('WATCH large')
+  const popped = waiter.line('BLPOP jobs 1000')
+  const expected = {
+    expired_keys: '3',
+    pubsub_channels: '2',
+    pubsub_patterns: '1',
+    pubsubshard_channels: '1',
+    number_of_cached_scripts: '1',
+    watching_clients: '1',
+    clients_in_timeout_table: '1',
+  }
+  node.http.services.purgeDriver.start()
+  const facts = await eventually('everything is counted', async () => {
+    const all = await info(client)
+    const isCounted = Object.entries(expected).every(([name, count]) => all[name] === count)
+    return isCounted && Number(all['total_net_output_bytes']) > 600_000 ? all : undefined
+  })
+  await node.http.services.purgeDriver.stop()
+  expect(Number(facts['total_net_input_bytes']) / 300_000).toBeCloseTo(1, 0)
+  const others = await info(stranger)
+  expect(Object.keys(expected).filter((name) => others[name] !== '0')).toEqual([])
+  expect(Number(others['total_net_input_bytes'])).toBeLessThan(1_000)
+  await client.line('RPUSH jobs 1')
+  await popped
+})
+
 test('CLIENT LIST has the connections that are logged in to the tenant', async () => {
   const [named, closed, reset, moved] = [
     await node.connect(token),

@@ -49,6 +49,11 @@ export class LoadedScripts {
     return text
   }
 
+  usageOf(entityId: EntityId): { readonly count: number; readonly sizeBytes: number } {
+    const own = this.#entities.get(entityId)
+    return { count: own?.texts.size ?? 0, sizeBytes: own?.sizeBytes ?? 0 }
+  }
+
   forget(entityId: EntityId): void {
     this.#sizeBytes -= this.#entities.get(entityId)?.sizeBytes ?? 0
     this.#entities.delete(entityId)

@@ -139,6 +139,11 @@ export class ClusterQuestions {
     return this.longAnswers.run(entityId, () => this.#channelCounts(entityId))
   }
 
+  /** Of the scripts that this node knows. */
+  scriptUsageOf(entityId: EntityId): ReturnType<LoadedScripts['usageOf']> {
+    return this.#scripts.usageOf(entityId)
+  }
+
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     const { channels, patterns } = await this.#ownChannels(entityId)
     let unnamedCount = 0

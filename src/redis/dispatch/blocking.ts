@@ -31,7 +31,12 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
     )
   // Before the first attempt, so that it misses no change.
   const waiter = services.waiters.add({ entityId: caller.entityId, places, type: wait.type, group: wait.group })
-  const blocked: NonNullable<typeof connection.blocked> = { waiter, space: request.context.space, end: null }
+  const blocked: NonNullable<typeof connection.blocked> = {
+    waiter,
+    space: request.context.space,
+    hasTimeout: wait.timeoutMs > 0,
+    end: null,
+  }
   connection.blocked = blocked
   try {
     // A client that has only closed its side may still read the first reply.

@@ -1,6 +1,7 @@
 // The connections of a tenant on all nodes. Each node answers for its own.
 import { formatAddress } from '../../base/address.ts'
 import { anything } from '../../contract/shape.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { ClientsQuestion } from '../cluster/questions.ts'
 import { RedisError } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
@@ -164,19 +165,31 @@ const ANSWERS = {
     return true
   },
 
-  figures(tenant: Own, _details: object, rejectedCount: number): Record<string, number> {
+  figures(tenant: Own, _details: object, deps: ConnectionDeps, entityId: EntityId): Record<string, number> {
+    const [expired, scripts] = [deps.reader.expiredCounts(entityId), deps.questions.scriptUsageOf(entityId)]
     return {
       connected_clients: tenant.connections.size,
       ...tenant.figuresOfConnections((all) => ({
         blocked_clients: all.filter(({ blocked }) => blocked !== null).length,
         tracking_clients: all.filter(({ tracker }) => tracker !== null).length,
         pubsub_clients: all.filter(({ subscriptions }) => subscriptions.count > 0).length,
+        watching_clients: all.filter(({ transaction }) => transaction.watched.length > 0).length,
+        clients_in_timeout_table: all.filter(({ blocked }) => blocked?.hasTimeout).length,
+        mem_clients_normal: all.reduce((sum, { memory }) => sum + memory.sizeBytes, 0),
       })),
       total_connections_received: tenant.connectionCount,
-      rejected_connections: tenant.rejectedCount + rejectedCount,
+      rejected_connections: tenant.rejectedCount + deps.tenants.rejectedCount,
       client_output_buffer_limit_disconnections: tenant.droppedCount,
       total_commands_processed: tenant.commandCount,
       instantaneous_ops_per_sec: tenant.commandsPerSecond,
+      total_net_input_bytes: tenant.inputBytes,
+      total_net_output_bytes: tenant.outputBytes,
+      input_bytes_per_sec: tenant.inputBytesPerSecond,
+      output_bytes_per_sec: tenant.outputBytesPerSecond,
+      expired_cache_entries: expired.cache,
+      shared_expired_values: expired.value,
+      shared_script_count: scripts.count,
+      shared_script_bytes: scripts.sizeBytes,
       keyspace_hits: tenant.hitCount,
       keyspace_misses: tenant.missCount,
       ...tenant.stats.figures(),
@@ -191,9 +204,9 @@ type Topic = keyof typeof ANSWERS
 type DetailsOf<About extends Topic> = Parameters<(typeof ANSWERS)[About]>[1]
 type AnswerTo<About extends Topic> = ReturnType<(typeof ANSWERS)[About]>
 
-export function answerHere({ tenants }: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
+export function answerHere(deps: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
   return Object.hasOwn(ANSWERS, about)
-    ? ANSWERS[about as Topic](tenants.get(entityId) ?? new Tenant(), details as never, tenants.rejectedCount)
+    ? ANSWERS[about as Topic](deps.tenants.get(entityId) ?? new Tenant(), details as never, deps, entityId)
     : null
 }
 

@@ -2,7 +2,7 @@
 
 /** Scripts can make up kinds of errors. Further ones count as ERR. */
 const ERROR_KINDS_MAX = 32
-const SLOW_COMMANDS_MAX = 128
+export const SLOW_COMMANDS_MAX = 128
 
 interface Calls {
   count: number

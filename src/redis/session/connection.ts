@@ -100,7 +100,12 @@ export class RedisConnection {
   /** The client itself has delayed the current command, so its duration says nothing about the server. */
   hasWaited = false
   /** Null unless a command blocks. `end` is how another client has ended that. */
-  blocked: { readonly waiter: Waiter; readonly space: Database['space']; end: 'TIMEOUT' | 'ERROR' | null } | null = null
+  blocked: {
+    readonly waiter: Waiter
+    readonly space: Database['space']
+    readonly hasTimeout: boolean
+    end: 'TIMEOUT' | 'ERROR' | null
+  } | null = null
   /** The client has closed its side. */
   hasHungUp = false
   /** The current command has arrived before the previous one was answered. */
@@ -125,6 +130,9 @@ export class RedisConnection {
   #refusedAtMs = Number.NEGATIVE_INFINITY
   /** Created for the first message. */
   #outbox: Outbox | undefined
+  /** How much of the socket's traffic is in the figures of a tenant. */
+  #countedInputBytes = 0
+  #countedOutputBytes = 0
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -297,6 +305,7 @@ export class RedisConnection {
     const nowMs = clock.monotonicMs()
     const isOver = caller === null ? nowMs - this.startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
     if (isOver && caller === null && !this.isLeaving) this.noteLimit('headersTime')
+    this.#countTraffic()
     this.tracker?.check()
     this.invalidations.check()
     const { space } = this.database
@@ -384,7 +393,18 @@ export class RedisConnection {
     tracker?.end()
   }
 
+  /** The socket counts anyway, so commands need not. One in memory has no counters. */
+  #countTraffic(): void {
+    if (this.tenant === NO_TENANT) return
+    const { bytesRead = 0, bytesWritten = 0 } = this.#socket as Partial<Socket>
+    this.tenant.inputBytes += bytesRead - this.#countedInputBytes
+    this.tenant.outputBytes += Math.max(0, bytesWritten - this.#countedOutputBytes)
+    this.#countedInputBytes = bytesRead
+    this.#countedOutputBytes = bytesWritten
+  }
+
   #leaveTenant(): void {
+    this.#countTraffic()
     this.endTracking()
     if (this.#caller !== null) this.deps.tenants.leave(this.#caller.entityId, this)
     this.tenant = NO_TENANT

@@ -3,7 +3,6 @@ import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { ListenerRoom } from '../../services/fairness/connection-room.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { Database } from '../../state/database-keys.ts'
 import { CommandStats } from './command-stats.ts'
 import type { Figures } from './command-stats.ts'
 import type { TrackedKeys } from './tracked-keys.ts'
@@ -15,17 +14,19 @@ const STATS_PER_TENANT = 8
 const CONNECTIONS_SHARE_MAX = 0.9
 /** Many clients send INFO whenever they connect. So if a tenant has more connections than this, they are counted once a second. */
 const COUNTED_AT_ONCE_MAX = 200
-/** Counting reads every key, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
+/** Counting reads every key or channel, and many clients send INFO whenever they connect. So a count is reused for this many times its duration. */
 const COUNT_REUSE_FACTOR = 50
 const COUNT_REUSE_MS_MAX = 60_000
 const COUNT_WAIT_MS = 100
 
-interface KeyCount {
-  /** As INFO shows it. */
-  count: string | undefined
-  /** In monotonic time. Infinity while the keys are being counted. */
+interface SlowCount {
+  facts: Facts
+  /** In monotonic time. Infinity while it is being counted. */
   validUntilMs: number
 }
+
+/** Fields of INFO. Those that are undefined are left out. */
+export type Facts = Readonly<Record<string, number | string | undefined>>
 
 /** How many connections one tenant can have. The rest is for others. */
 export const clientsMaxIn = ({ countMax }: ListenerRoom): number => Math.ceil(CONNECTIONS_SHARE_MAX * countMax)
@@ -47,10 +48,15 @@ export class Tenant<Connection> {
   commandsPerSecond = 0
   /** At the last sample. */
   sampledCount = 0
+  inputBytes = 0
+  outputBytes = 0
+  inputBytesPerSecond = 0
+  outputBytesPerSecond = 0
+  sampledInputBytes = 0
+  sampledOutputBytes = 0
   hitCount = 0
   missCount = 0
-  /** By database. */
-  readonly #keys = new Map<string, KeyCount>()
+  readonly #counts = new Map<string, SlowCount>()
 
   /** Of its connections, since the last sample. */
   recentFigures: Figures | undefined
@@ -61,26 +67,22 @@ export class Tenant<Connection> {
   }
 
   /** A recent result of `count`. If counting takes long or fails, resolves with the previous one. */
-  async keyCount(
-    clock: Clock,
-    { number, space }: Database,
-    count: () => Promise<string | undefined>,
-  ): Promise<string | undefined> {
-    const keys = this.#keys.get(space + number) ?? { count: undefined, validUntilMs: Number.NEGATIVE_INFINITY }
-    this.#keys.set(space + number, keys)
+  async recentCount(clock: Clock, name: string, count: () => Promise<Facts>): Promise<Facts> {
+    const last = this.#counts.get(name) ?? { facts: {}, validUntilMs: Number.NEGATIVE_INFINITY }
+    this.#counts.set(name, last)
     const startedMs = clock.monotonicMs()
-    if (startedMs < keys.validUntilMs) return keys.count
-    keys.validUntilMs = Number.POSITIVE_INFINITY
+    if (startedMs < last.validUntilMs) return last.facts
+    last.validUntilMs = Number.POSITIVE_INFINITY
     const { promise, resolve } = Promise.withResolvers<void>()
     const late = clock.after(COUNT_WAIT_MS, resolve)
     const recount = async (): Promise<void> => {
-      keys.count = await count().catch(() => keys.count)
+      last.facts = await count().catch(() => last.facts)
       const nowMs = clock.monotonicMs()
-      keys.validUntilMs = nowMs + Math.min(COUNT_REUSE_FACTOR * (nowMs - startedMs), COUNT_REUSE_MS_MAX)
+      last.validUntilMs = nowMs + Math.min(COUNT_REUSE_FACTOR * (nowMs - startedMs), COUNT_REUSE_MS_MAX)
       late.cancel()
     }
     await Promise.race([recount(), promise])
-    return keys.count
+    return last.facts
   }
 }
 
@@ -106,6 +108,8 @@ export class Tenants<Connection extends { readonly id: number }> {
   sample(): void {
     for (const one of this.#connected.values()) {
       ;[one.commandsPerSecond, one.sampledCount] = [one.commandCount - one.sampledCount, one.commandCount]
+      ;[one.inputBytesPerSecond, one.sampledInputBytes] = [one.inputBytes - one.sampledInputBytes, one.inputBytes]
+      ;[one.outputBytesPerSecond, one.sampledOutputBytes] = [one.outputBytes - one.sampledOutputBytes, one.outputBytes]
       one.recentFigures = undefined
     }
   }
@@ -133,7 +137,8 @@ export class Tenants<Connection extends { readonly id: number }> {
   leave(entityId: EntityId, connection: Connection): void {
     const tenant = this.#connected.get(entityId)
     if (tenant?.connections.delete(connection.id) !== true || tenant.connections.size > 0) return
-    tenant.commandsPerSecond = 0
+    tenant.commandsPerSecond = tenant.inputBytesPerSecond = tenant.outputBytesPerSecond = 0
+    ;[tenant.sampledInputBytes, tenant.sampledOutputBytes] = [tenant.inputBytes, tenant.outputBytes]
     this.#connected.delete(entityId)
     this.#idle.set(entityId, tenant)
   }

@@ -153,8 +153,9 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
 function notifyIfExpired(tx: EntryContext, cell: Cell): void {
   const { seenAtMs = tx.timeMs, stored } = cell
   if (stored === undefined || !isExpired(stored.expiresAtMs, seenAtMs)) return
-  for (const event of ownExpiryOf(stored) === stored.expiresAtMs ? ['expired'] : ['hexpired', 'del'])
-    notify(tx, cell, event)
+  const hasOwnTtl = ownExpiryOf(stored) === stored.expiresAtMs
+  if (hasOwnTtl && !isPage(cell.storeKey)) tx.tables.expiredCounts.add(tx, cell.entityId)
+  for (const event of hasOwnTtl ? ['expired'] : ['hexpired', 'del']) notify(tx, cell, event)
 }
 
 /** Leaves the pages of a cell's collection to the removal of expired records. */

@@ -72,6 +72,7 @@ export class Tables {
   readonly fieldExpiry = new ExpiryIndex({ ...DATA_EXPIRY, prefix: PREFIXES.fieldExpiry, rangeOf: fieldExpiryRange })
   readonly evictionWindows = new EvictionWindows()
   readonly cacheCount = new CacheCount()
+  readonly expiredCounts = new ExpiredCounts()
   readonly audit = new AuditTable()
 
   /** Null if entries are evicted in the order in which they were written. */
@@ -101,6 +102,7 @@ export class Tables {
   removeRows(tx: EntryWrites, entityId: EntityId): void {
     for (const table of this.#rows) table.remove(tx, entityId)
     this.evictionWindows.remove(entityId)
+    this.expiredCounts.remove(entityId)
   }
 
   /** Updates the rows with a record that another node has written. */
@@ -170,6 +172,25 @@ class KeySecretTable {
   /** As seen by readers. */
   get committed(): Buffer | undefined {
     return this.#committed.length === 0 ? undefined : this.#committed
+  }
+}
+
+/** How many expired keys of each entity this node has removed since it loaded the state. Not stored, so it differs between nodes. */
+class ExpiredCounts {
+  readonly #counts = new Map<EntityId, number>()
+
+  of(entityId: EntityId): number {
+    return this.#counts.get(entityId) ?? 0
+  }
+
+  add(tx: EntryWrites, entityId: EntityId): void {
+    const before = this.of(entityId)
+    this.#counts.set(entityId, before + 1)
+    if (tx.writes.isTentative) tx.writes.onRollback(() => void this.#counts.set(entityId, before))
+  }
+
+  remove(entityId: EntityId): void {
+    this.#counts.delete(entityId)
   }
 }
 

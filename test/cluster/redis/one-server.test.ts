@@ -70,6 +70,16 @@ test.each([0, 1])('in database %d, NOLOOP only leaves out the writes of the clie
   }
 })
 
+test('INFO counts an expired key and a channel once, whichever node is asked', async () => {
+  await connect('node1', 'SET a 1 PX 1', 'SELECT 1', 'SET b 1 PX 1', 'SET c 1 PX 1')
+  for (const id of cluster.nodeIds) await connect(id, 'SUBSCRIBE news')
+  for (const id of cluster.nodeIds) {
+    const asking = await connect(id)
+    const isCounted = async () => /expired_keys:3\r[^]*pubsub_channels:1\r/.test((await asking.line('INFO')) as string)
+    await eventually(`${id} has counted them`, async () => (await isCounted()) || undefined)
+  }
+})
+
 test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () => {
   const [asking, worker] = [await connect('node0'), await connect('node1', 'CLIENT SETNAME worker')]
   const id = (await worker.line('CLIENT ID')) as number

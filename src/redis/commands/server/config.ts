@@ -2,9 +2,11 @@
 import { InsiError } from '../../../base/errors.ts'
 import { SETTING_ROUTES } from '../../../contract/entity-routes.ts'
 import { DATABASE_COUNT, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
+import { SLOW_REQUEST_MS_MIN } from '../../../services/observe/request-history.ts'
 import { NOTIFY_FLAGS, bitOfFlag } from '../../../state/key-events.ts'
 import { textsOf } from '../../protocol/arguments.ts'
 import { globOf } from '../../protocol/glob.ts'
+import { SLOW_COMMANDS_MAX } from '../../session/command-stats.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { clientsMaxIn } from '../../session/tenants.ts'
 import { acting, family, served } from '../command.ts'
@@ -29,6 +31,8 @@ async function parametersOf(connection: RedisConnection): Promise<Map<string, st
       'A',
     ),
     maxclients: clientsMaxIn(connection.deps.services.rooms.redis),
+    'slowlog-max-len': SLOW_COMMANDS_MAX,
+    'slowlog-log-slower-than': SLOW_REQUEST_MS_MIN * 1_000,
     timeout: 0,
     save: '',
     appendonly: connection.database.space === 'value' ? 'yes' : 'no',

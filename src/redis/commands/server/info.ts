@@ -3,6 +3,7 @@ import { machine, totalmem } from 'node:os'
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
 import { mayList, mayUse, requireAccess } from '../../../services/authorization/grants.ts'
 import type { Caller } from '../../../services/core/caller.ts'
+import { isSharded } from '../../../services/events/binary-topics.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../../cluster/stored-keys.ts'
 import { word } from '../../protocol/arguments.ts'
 import { COMPATIBLE_VERSION } from '../../protocol/version.ts'
@@ -10,6 +11,7 @@ import { clientsOf } from '../../session/all-clients.ts'
 import type { Figures } from '../../session/command-stats.ts'
 import type { ConnectionDeps, RedisConnection } from '../../session/connection.ts'
 import { clientsMaxIn } from '../../session/tenants.ts'
+import type { Facts } from '../../session/tenants.ts'
 import { routeOf } from '../access.ts'
 import { statisticsIn } from './statistics.ts'
 
@@ -20,13 +22,13 @@ const FIGURES_WAIT_MS = 250
 /** Finding this out reads several files. */
 const SYSTEM_MEMORY_BYTES = Math.min(totalmem(), process.constrainedMemory() || Infinity)
 
-/** Those that are undefined are left out. */
-type Facts = Readonly<Record<string, number | string | undefined>>
-
 /** Only for callers that can ask for the usage of their tenant over HTTP. */
 const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
 
-/** The sums of all nodes. One that does not answer keeps its counters, but has no clients. */
+/**
+ * The sums of all nodes. One that does not answer keeps its counters, but has no clients. Figures whose names begin with `shared_` count
+ * the same things on each node, so the highest is used.
+ */
 async function figuresOf(connection: RedisConnection): Promise<Figures> {
   const { deps, tenant } = connection
   const { at, here } = clientsOf(connection)
@@ -34,11 +36,12 @@ async function figuresOf(connection: RedisConnection): Promise<Figures> {
     const answer = await at(address, 'figures', {}, FIGURES_WAIT_MS)
     if (answer !== undefined) tenant.otherFigures.set(address, answer)
     return Object.entries(tenant.otherFigures.get(address) ?? {}).filter(
-      ([name]) => answer ?? !/_(clients|per_sec)$/.test(name),
+      ([name]) => answer ?? !/clients|_per_sec$/.test(name),
     )
   })
   const sums = here('figures', {})
-  for (const [name, count] of (await Promise.all(others)).flat()) sums[name] = (sums[name] ?? 0) + count
+  for (const [name, count] of (await Promise.all(others)).flat())
+    sums[name] = name.startsWith('shared_') ? Math.max(sums[name] ?? 0, count) : (sums[name] ?? 0) + count
   return sums
 }
 
@@ -69,6 +72,7 @@ export function memoryOf({ database: { space }, deps, tenant }: RedisConnection,
       withUnits({
         used_memory: usedBytes,
         used_memory_rss: usedBytes,
+        used_memory_dataset: usedBytes,
         used_memory_peak: tenant.peakBytes[space],
         total_system_memory: SYSTEM_MEMORY_BYTES,
         maxmemory: reader.entity(caller.entityId)?.limits[kind] ?? 0,
@@ -83,15 +87,46 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
     const route = routeOf('count', database.space)
     // The count is shared by all callers of the tenant.
     const seesAll = mayUse(caller, route) && mayList(requireAccess(caller, route), database.number, Buffer.alloc(0))
-    const count = async (): Promise<string | undefined> => {
+    const count = async (): Promise<Facts> => {
       const keyCount = await permittedKeyCount(storedKeysIn(deps, caller, database, requireAccess(caller, route)))
-      if (keyCount === 0) return undefined
+      if (keyCount === 0) return {}
       const ttls = await deps.reader.ttls(database, caller.entityId, deps.services.clock.nowMs())
-      return `keys=${keyCount},expires=${Math.min(keyCount, ttls.count)},avg_ttl=${Math.round(ttls.sumMs / (ttls.count || 1))}`
+      const averageMs = Math.round(ttls.sumMs / (ttls.count || 1))
+      return {
+        [`db${database.number}`]: `keys=${keyCount},expires=${Math.min(keyCount, ttls.count)},avg_ttl=${averageMs}`,
+      }
     }
-    return [`db${database.number}`, seesAll ? await tenant.keyCount(deps.clock, database, count) : undefined] as const
+    return seesAll ? tenant.recentCount(deps.clock, database.space + database.number, count) : {}
   })
-  return Object.fromEntries(await Promise.all(lines))
+  return Object.fromEntries((await Promise.all(lines)).flatMap((line) => Object.entries(line)))
+}
+
+/** A channel counts once, even if it has subscribers on several nodes. */
+async function channelsOf({ deps, tenant }: RedisConnection, { entityId }: Caller, figures: Figures): Promise<Facts> {
+  if (figures['pubsub_clients'] === 0) return { pubsub_channels: 0, pubsub_patterns: 0, pubsubshard_channels: 0 }
+  return tenant.recentCount(deps.clock, 'channels', async () => {
+    const { channels, patternCount } = await deps.questions.channelCounts(entityId)
+    const shardCount = channels.keys().reduce((sum, topic) => sum + Number(isSharded(topic)), 0)
+    return {
+      pubsub_channels: channels.size - shardCount,
+      pubsub_patterns: patternCount,
+      pubsubshard_channels: shardCount,
+    }
+  })
+}
+
+async function statsOf(connection: RedisConnection, caller: Caller, figures: Figures): Promise<Facts> {
+  const kbpsOf = (name: string): string => ((figures[name] ?? 0) / 1024).toFixed(2)
+  return {
+    ...only(/^(total|instantaneous|keyspace|rejected|client)_/, figures),
+    instantaneous_input_kbps: kbpsOf('input_bytes_per_sec'),
+    instantaneous_output_kbps: kbpsOf('output_bytes_per_sec'),
+    expired_keys: (figures['shared_expired_values'] ?? 0) + (figures['expired_cache_entries'] ?? 0),
+    evicted_keys: connection.deps.reader.usage(caller.entityId).evictions,
+    ...(await channelsOf(connection, caller, figures)),
+    latest_fork_usec: 0,
+    total_forks: 0,
+  }
 }
 
 const uptimeSecondsOf = ({ clock, startedMs }: ConnectionDeps): number =>
@@ -117,21 +152,35 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   }),
   Clients: async ({ deps }, caller, figures) => ({
     blocked_clients: 0,
-    ...only(/^\w+_clients$/, await figures()),
+    ...only(/^(\w+_clients|clients_\w+)$/, await figures()),
     ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.rooms.redis) }),
   }),
-  Memory: memoryOf,
+  Memory: async (connection, caller, figures) => {
+    const all = await figures()
+    return {
+      ...memoryOf(connection, caller),
+      ...usageFor(caller, {
+        used_memory_scripts: all['shared_script_bytes'],
+        number_of_cached_scripts: all['shared_script_count'],
+        mem_clients_normal: all['mem_clients_normal'],
+        // A tenant is charged only for its keys and values.
+        mem_fragmentation_ratio: '1.00',
+        mem_fragmentation_bytes: 0,
+      }),
+    }
+  },
   // Clients wait while `loading` is 1.
   Persistence: ({ database }) => ({
     loading: 0,
     aof_enabled: Number(database.space === 'value'),
     rdb_bgsave_in_progress: 0,
+    rdb_current_bgsave_time_sec: -1,
+    rdb_last_bgsave_time_sec: -1,
     aof_rewrite_in_progress: 0,
+    aof_last_rewrite_time_sec: -1,
   }),
-  Stats: async ({ deps }, caller, figures) => ({
-    ...only(/^(total|instantaneous|keyspace|rejected|client)_/, await figures()),
-    ...usageFor(caller, { evicted_keys: deps.reader.usage(caller.entityId).evictions }),
-  }),
+  Stats: async (connection, caller, figures) =>
+    mayUse(caller, LIMIT_ROUTES.own) ? statsOf(connection, caller, await figures()) : {},
   Replication: ({ deps }) => ({
     role: 'master',
     connected_slaves: 0,
