@@ -434,7 +434,9 @@ export const CHART_VALUES: ValueTree = {
       'Peers that may connect to the public port, in the format of the from field of a NetworkPolicy. Empty: everyone.',
     ),
     administration: list('Peers that may connect to the private port, in addition to the nodes. Empty: none.'),
-    metrics: list('Peers that may connect to the ops port. Empty: everyone, because the port exposes no data.'),
+    metrics: list(
+      'Peers that may connect to the ops port. Empty: everyone. The port shows no values, but the names of tenants and, with config.metrics.entities, of their longest collections.',
+    ),
   }),
   fullnameOverride: string(
     '',

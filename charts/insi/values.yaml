@@ -277,7 +277,8 @@ networkPolicy:
   clients: []
   # Peers that may connect to the private port, in addition to the nodes. Empty: none.
   administration: []
-  # Peers that may connect to the ops port. Empty: everyone, because the port exposes no data.
+  # Peers that may connect to the ops port. Empty: everyone. The port shows no values, but the names of tenants and,
+  # with config.metrics.entities, of their longest collections.
   metrics: []
 
 # Name of the StatefulSet and the service, and prefix of all other names. Empty: derived from the release name. It

@@ -1,4 +1,5 @@
 // Converts a dashboard to the JSON format of Grafana 10 and later.
+import { ENTITY_SERIES } from '../../src/metrics/catalog.ts'
 import { REFERENCES } from './board.ts'
 import type { Annotation, Board, Column, Panel, PanelType, Thresholds, Variable } from './board.ts'
 
@@ -7,6 +8,9 @@ const ROW_HEIGHT = 8
 const DATASOURCE = { type: 'prometheus', uid: '${datasource}' }
 /** The schema version of dashboards in Grafana 10.0. */
 const SCHEMA_VERSION = 39
+
+/** How often /metrics/entities is scraped. Otherwise, Grafana assumes 15 s, and $__rate_interval is too short for two samples. */
+const ENTITY_STEP = '1m'
 
 /** `others`: dashboards to link to. */
 export function renderBoard(board: Board, others: readonly Board[]): string {
@@ -112,6 +116,7 @@ function panelOf(panel: Panel, id: number, gridPos: object): object {
       datasource: DATASOURCE,
       expr: expression,
       legendFormat: legend,
+      ...(Object.keys(ENTITY_SERIES).some((name) => expression.includes(`${name}{`)) ? { interval: ENTITY_STEP } : {}),
       ...(panel.type === 'table' ? { format: 'table', instant: true, range: false } : {}),
       ...(panel.type === 'bargauge' || panel.showsName === true ? { instant: true, range: false } : {}),
     })),
