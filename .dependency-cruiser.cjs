@@ -28,6 +28,7 @@ const SERVICE_FOLDERS = [
   'keys',
   'blobs',
   'cluster',
+  'traffic',
   'observe',
   'entities',
 ]

@@ -1,6 +1,7 @@
 // The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
 import { underFormerName } from './command.ts'
 import type { CliCommand } from './command.ts'
+import { ACTIVITY_COMMANDS } from './table/activity.ts'
 import { KEY_COMMANDS, REPLACED_COMMANDS, TENANT_COMMANDS } from './table/admin.ts'
 import { BLOB_COMMANDS } from './table/blobs.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
@@ -27,6 +28,7 @@ const TABLE: Readonly<Record<string, readonly CliCommand[]>> = {
   'Collections and other Redis commands': REDIS_COMMANDS,
   Locks: LOCK_COMMANDS,
   Events: EVENT_COMMANDS,
+  'What your application does': ACTIVITY_COMMANDS,
   'Tenants and quotas': TENANT_COMMANDS,
   'API keys': KEY_COMMANDS,
   Cluster: CLUSTER_COMMANDS,
@@ -54,9 +56,9 @@ export type FoundCommand =
   | { readonly type: 'group'; readonly path: readonly string[] }
   | { readonly type: 'unknown' }
 
-/** Finds the command at the start of `words`. */
+/** Finds the command at the start of `words`. If one name begins with another, the longer one comes later in the table. */
 export function findCommand(words: readonly string[]): FoundCommand {
-  const command = ALL_COMMANDS.find((candidate) => startsWith(words, candidate.path))
+  const command = ALL_COMMANDS.findLast((candidate) => startsWith(words, candidate.path))
   if (command !== undefined) return { type: 'command', command, rest: words.slice(command.path.length) }
   let depth = 0
   while (

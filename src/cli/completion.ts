@@ -42,7 +42,7 @@ export function offersFor({ flags, commands, older = [] }: CompletedProgram, wor
       if (at === typed.length) return valuesOf(flag, current)
     } else if (!word.startsWith('-') && (word !== 'help' || path.length > 0)) {
       path.push(word)
-      command ??= all.find((candidate) => candidate.path.join(' ') === path.join(' '))
+      command = all.find((candidate) => candidate.path.join(' ') === path.join(' ')) ?? command
       available = command?.flags ?? flags
     }
   }
@@ -52,7 +52,7 @@ export function offersFor({ flags, commands, older = [] }: CompletedProgram, wor
   }
   const choices = command?.args[path.length - command.path.length]?.choices
   if (choices !== undefined) return matching(offersOf(choices), current)
-  return command === undefined ? matching(wordsAfter(path, path.length === 0 ? commands : all), current) : ''
+  return matching(wordsAfter(path, path.length === 0 ? commands : all), current)
 }
 
 function valuesOf({ choices = [], placeholder }: FlagSpec, current: string): string {
@@ -62,7 +62,9 @@ function valuesOf({ choices = [], placeholder }: FlagSpec, current: string): str
 const offersOf = (words: readonly string[]): Offer[] => words.map((word) => [word, ''])
 
 function wordsAfter(path: readonly string[], commands: readonly CompletedCommand[]): Offer[] {
-  const next = commands.filter((command) => path.every((word, at) => command.path[at] === word))
+  const next = commands.filter(
+    (command) => command.path.length > path.length && path.every((word, at) => command.path[at] === word),
+  )
   const offers = next.map(({ path: words, summary }): Offer => {
     const isWhole = words.length === path.length + 1
     return [words[path.length] ?? '', isWhole ? summary : `${words.slice(0, path.length + 1).join(' ')} ...`]

@@ -2,6 +2,7 @@
 import { PING } from '../contract/entity-routes.ts'
 import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
+import { Activity } from './activity.ts'
 import { Blobs } from './blobs.ts'
 import { Aliases, Entities, LimitsClient, SettingsClient } from './entities.ts'
 import { requireArgument } from './errors.ts'
@@ -33,6 +34,8 @@ export class InsiClient {
   /** `batch` and `txn`, for values, the cache and events. */
   readonly transactions: Transactions
   readonly events: Events
+  /** What the tenant's application does. */
+  readonly activity: Activity
   readonly aliases: Aliases
   readonly limits: LimitsClient
   readonly settings: SettingsClient
@@ -53,6 +56,7 @@ export class InsiClient {
     this.blobs = new Blobs(http)
     this.transactions = new Transactions(http)
     this.events = new Events(http)
+    this.activity = new Activity(http)
     this.aliases = new Aliases(http)
     this.limits = new LimitsClient(http)
     this.settings = new SettingsClient(http)

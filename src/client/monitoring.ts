@@ -109,3 +109,8 @@ export function sizeText(sizeBytes: number): string {
 /** For someone who changes the limits of a declared entity. */
 export const declaredLimitsText = (name: string): string =>
   `If the Helm value tenants.${name}.limits or entities.${name}.limits in cluster.yaml has the same limit, it is set back within 30 s. Change it there.`
+
+/** The beginning of the hash of its script, and its first key. Empty if it has neither. */
+export function subjectText({ key, script }: SlowRequest): string {
+  return [script?.slice(0, 8), key].filter((one) => one !== undefined).join(' ')
+}

@@ -1,6 +1,8 @@
-// The routes that show administrators the entities, the load and the audit log, included in routes.ts.
+// The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
 import { ROOT, STORAGE_LIMITS, USAGE } from './entity-routes.ts'
+import { ACTIVITY_NAME_BYTES_MAX, ACTIVITY_ROWS_MAX, ITERATE_LIMIT_DEFAULT, SLOW_COMMANDS_MAX } from './limits.ts'
 import { COUNT, OFFSET, optionalField, requiredField, route } from './route.ts'
+import type { OutputOf } from './route.ts'
 import {
   anything,
   count,
@@ -124,4 +126,124 @@ export const AUDIT = route('read', ROOT, {
   output: object({ records: listOf(AUDIT_RECORD), next: nullable(count(1234)) }),
   meaning:
     'Lists administrative changes and who made them, newest first. `next` is null on the last page. See "Audit log".',
+})
+
+/** Their handlers also call requireEverything(). They work while a tenant is at its rate limit. */
+const ACTIVITY = {
+  listener: 'public',
+  auth: 'any',
+  keyLimiter: 'none',
+  addressLimiter: 'system',
+  needs: ['read'],
+} as const
+const FOR_READERS = 'Needs an API key that may read everything. Signed tokens are refused.'
+const ROWS = {
+  ...COUNT,
+  meaning: `Maximum number to return. Default ${ITERATE_LIMIT_DEFAULT} (also for 0), at most ${ACTIVITY_ROWS_MAX}.`,
+}
+/** The nodes that did not answer in time, or whose release is too old. */
+const SILENT_NODES = listOf(string('node2'))
+const KEY_SPACE = choice('value', 'cache')
+/** Present if the key is not text. */
+const KEY_ENCODING = optional(choice('base64'))
+
+const CONNECTED_CLIENT = object({
+  node: string('node0'),
+  /** Unique on its node. For a Redis connection, it is the CLIENT ID. */
+  id: count(7),
+  protocol: choice('redis', 'http', 'websocket'),
+  address: string('192.0.2.1:50312'),
+  /** From CLIENT SETNAME, or empty. */
+  name: string('worker'),
+  /** From CLIENT SETINFO or the User-Agent, or empty. */
+  library: string('ioredis 5.4.1'),
+  db: nullable(count()),
+  ageSeconds: count(3600),
+  /** Since the client last sent something. */
+  idleSeconds: count(2),
+  /** For a stream over HTTP, the name of its route. */
+  lastCommand: string('BZPOPMIN'),
+  state: choice('ready', 'blocked', 'subscribed', 'watching', 'transaction', 'monitoring'),
+})
+export type ConnectedClient = ValueOf<typeof CONNECTED_CLIENT>
+
+const SLOW_COMMAND = object({
+  node: string('node0'),
+  /** When it ended. */
+  timeMs: count(1_767_323_045_678),
+  durationMs: quantity,
+  /** A Redis command, or the name of a route. */
+  command: string('EVALSHA'),
+  /** The first one, or the prefix of a request. */
+  key: nullable(string('bull:emails:wait')),
+  keyEncoding: KEY_ENCODING,
+  space: nullable(KEY_SPACE),
+  db: nullable(count()),
+  /** Its SHA-1 hash. */
+  script: nullable(string('<sha1>')),
+  /** The first line of the comment that it begins with. Only for API keys with the permission `manage`. */
+  scriptName: nullable(string('Move next job to be processed')),
+  address: string('192.0.2.1'),
+  clientName: string('worker'),
+})
+export type SlowCommand = ValueOf<typeof SLOW_COMMAND>
+
+const HOT_KEY = object({
+  key: string('user:7'),
+  keyEncoding: KEY_ENCODING,
+  space: KEY_SPACE,
+  db: count(),
+  readsPerSecond: quantity,
+  writesPerSecond: quantity,
+})
+export type HotKey = ValueOf<typeof HOT_KEY>
+
+export const TRAFFIC = {
+  clients: route('node', ACTIVITY, {
+    name: 'activity.clients',
+    countedAs: 'limits',
+    path: '/activity/clients',
+    fields: [ROWS],
+    output: object({ clients: listOf(CONNECTED_CLIENT), count: count(1), silentNodes: SILENT_NODES }),
+    meaning:
+      "Lists the tenant's Redis connections and streams on all nodes, most recently active first. `count` is the number of all of them. " +
+      `\`silent_nodes\` did not answer. ${FOR_READERS}`,
+  }),
+  slow: route('node', ACTIVITY, {
+    name: 'activity.slow',
+    countedAs: 'limits',
+    path: '/activity/slow',
+    fields: [ROWS],
+    output: object({ commands: listOf(SLOW_COMMAND), silentNodes: SILENT_NODES }),
+    meaning:
+      `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. Each node remembers the last ${SLOW_COMMANDS_MAX}. ` +
+      '`key` is the first key or the prefix. `script_name` is the comment that a script begins with, and needs the permission `manage`. ' +
+      FOR_READERS,
+  }),
+  hotKeys: route('node', ACTIVITY, {
+    name: 'activity.hotKeys',
+    countedAs: 'limits',
+    path: '/activity/hot-keys',
+    fields: [ROWS],
+    output: object({ keys: listOf(HOT_KEY), windowSeconds: count(45), silentNodes: SILENT_NODES }),
+    meaning:
+      "Lists the tenant's most used keys on all nodes, hottest first. The rates are estimated from samples of the last `window_seconds`. " +
+      `Keys are cut off after ${ACTIVITY_NAME_BYTES_MAX} bytes. ${FOR_READERS}`,
+  }),
+} as const
+
+/** What answers those routes for one tenant. */
+export type ActivityReports = {
+  readonly [Name in keyof typeof TRAFFIC]: (limit: number) => Promise<OutputOf<(typeof TRAFFIC)[Name]>>
+}
+
+export const MONITOR = route('node', ACTIVITY, {
+  name: 'activity.monitor',
+  countedAs: 'limits',
+  path: '/activity/monitor',
+  methods: ['GET'],
+  answer: 'an event stream. The request needs Accept: text/event-stream',
+  produces: 'text/event-stream',
+  errors: ['INVALID_PARAMETER', 'COMMAND_FAILED'],
+  meaning: `Sends \`"OK"\`, and then a line of Redis's \`MONITOR\` for each command of the tenant on any node. ${FOR_READERS}`,
 })

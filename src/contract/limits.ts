@@ -334,3 +334,13 @@ export const DATABASE_COUNT = 16
 export const STANDARD_DATABASE = { value: 0, cache: 1 } as const
 export type Space = keyof typeof STANDARD_DATABASE
 export const BOTH_SPACES: readonly Space[] = ['value', 'cache']
+
+/** Rows in a list of a tenant's activity, and how much it has of the name of a key or a client. */
+export const ACTIVITY_ROWS_MAX = 1_000
+export const ACTIVITY_NAME_BYTES_MAX = 512
+/** Slow commands that a node remembers for each tenant. */
+export const SLOW_COMMANDS_MAX = 128
+/** Connections to one node that run MONITOR, and how much it shows of an argument. */
+export const MONITORS_MAX = 128
+export const MONITORS_PER_ENTITY_MAX = 8
+export const MONITOR_ARGUMENT_BYTES_MAX = 1024

@@ -118,6 +118,10 @@ const SLOW_REQUEST = object({
   status: count(200),
   /** The first word of the error of a Redis command. */
   error: optional(string('OOM')),
+  /** The first key or the prefix, with `key_encoding` if it is not text, and the SHA-1 hash of a script. */
+  key: optional(string('user:7')),
+  keyEncoding: optional(choice('base64')),
+  script: optional(string('<sha1>')),
   requestId: string('8f14e45f-1'),
   durationMs: quantity,
   phasesMs: mapOf(quantity),
@@ -139,7 +143,7 @@ export const REQUESTS = route('node', ROOT, {
     'What each node has served within the last hour, or since it started. `load` has an item for every 10 s, with the number of requests, ' +
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
     'streams. `other` covers routes that neither read nor write data, and the content of files. `slowest` has up to 50 reads and writes that took ' +
-    'at least 100 ms. For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
+    'at least 100 ms, with their first `key` and their `script`. For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
     '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',
 })

@@ -3,6 +3,7 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
+import type { ActivityReports } from '../contract/insight-routes.ts'
 import type { LiveRequest, RedisRequest, RedisSubscription } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -27,6 +28,7 @@ export interface HttpDeps
   readonly onLocationChecked: (problem: string | null) => void
   readonly runRedis: (request: RedisRequest) => Promise<void>
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
+  readonly activityOf: (caller: Caller) => ActivityReports
   readonly subscribeRedis: (request: RedisSubscription) => Promise<void>
   /** Whether runRedis() can run the command with this name, which is in upper case. */
   readonly isRedisCommand: (name: string) => boolean
@@ -44,6 +46,7 @@ export interface AppDeps extends HttpDeps {
 /** Facts about this node that responses depend on. */
 interface NodeFacts {
   readonly nodeId: string
+  readonly trustedProxies: NetworkList
   term(): number
   appliedIndex(): number
   /** The newest revision of the cache. */
@@ -68,6 +71,8 @@ export interface RequestState {
   session: ConsoleSession | null
   /** The raw body. Empty unless the route has fields. */
   body: Buffer
+  /** The fields of the request, once they have been parsed. */
+  input: object | null
   /** The consistency of a read, for the response header. */
   read: Consistency | null
   /** The memory of this request. Set once it has a caller. */

@@ -15,6 +15,7 @@ import { findEndpoint } from './endpoints.ts'
 import { isSocketRequest } from './event-handshake.ts'
 import { serveSockets } from './event-sockets.ts'
 import { accessLog, requestIds } from './middleware/observe.ts'
+import { activityHandlers } from './routes/activity.ts'
 import { blobHandlers } from './routes/blobs.ts'
 import { clusterHandlers } from './routes/cluster.ts'
 import { consoleHandlers } from './routes/console.ts'
@@ -49,6 +50,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     ...transactionHandlers(deps),
     ...redisHandlers(deps, trustedProxies),
     ...liveHandlers(deps),
+    ...activityHandlers(deps, trustedProxies),
     ...entityHandlers(deps),
     ...clusterHandlers(deps),
     ...eventHandlers(deps),
@@ -61,6 +63,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     logAccess: accessLog(deps.log, deps.logLevel),
     node: {
       nodeId: deps.nodeId,
+      trustedProxies,
       term: () => deps.replicator.term,
       appliedIndex: () => deps.reader.appliedIndex,
       cacheRevision: () => deps.reader.revisionIn('cache'),

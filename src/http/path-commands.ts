@@ -23,7 +23,7 @@ export function commandIn({ url = '' }: IncomingMessage, body: Buffer): Buffer[]
   return [...partsOf(url), ...(body.length === 0 ? [] : [body]), ...options.flat()]
 }
 
-export const isSubscription = (name: string): boolean => name === 'SUBSCRIBE' || name === 'PSUBSCRIBE'
+export const isSubscription = (name: string): boolean => ['SUBSCRIBE', 'PSUBSCRIBE', 'MONITOR'].includes(name)
 
 /** Only the path counts, because Upstash's library sends an empty list as the body. */
 export const subscriptionIn = ({ url = '' }: IncomingMessage): Buffer[] => partsOf(url)

@@ -30,6 +30,7 @@ export function routeHandler<Of extends Route>(
     const source = hasBody ? bodyFields(ctx, words) : readFields(ctx, words)
     if (kind === 'write') requireNoIgnored(ctx, source, route)
     const input = parseInput(source, route, ctx.state.node.valueSizeBytesMax)
+    ctx.state.input = input
     if (kind === 'read') ctx.state.trace?.enter('read')
     const call = new Call(ctx, caller, source, kind === 'read' ? consistencyOf(ctx, source) : 'linearizable')
     const result = await handle(input, call)

@@ -3,14 +3,18 @@ import type { EventEmitter } from 'node:events'
 import type { Clock } from '../base/clock.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
+import type { Caller } from '../services/core/caller.ts'
 import type { AttachSink, EventSink } from '../services/events/subscriber.ts'
 import type { HeldBytes } from '../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../services/fairness/client-memory.ts'
+import { shortText } from '../services/traffic/names.ts'
+import type { StreamClient, StreamClients } from '../services/traffic/stream-clients.ts'
 import type { HttpDeps, RequestContext } from './context.ts'
 import { checkHandshake, upgradeRequired, wantsEventStream } from './event-handshake.ts'
 import { upgradeOf } from './event-sockets.ts'
 import { acceptStream, afterEarlierAnswer, sendStreamHead } from './event-stream.ts'
 import { callerOf } from './middleware/authenticate.ts'
+import { clientAddressOf } from './middleware/filter-address.ts'
 import { memoryOfRequest } from './middleware/hold-memory.ts'
 import { checkOrigin } from './middleware/host-and-origin.ts'
 
@@ -55,15 +59,34 @@ export async function serveStream(
   } finally {
     // The response of a WebSocket is never closed.
     const connection = upgradeOf(ctx) === undefined ? ctx.res : ctx.req.socket
-    if (isOpen && !connection.closed) releaseOnClose(connection, held)
+    if (isOpen && !connection.closed)
+      keepUntilClosed(connection, held, services.traffic.streams, callerOf(ctx), clientOf(ctx))
     else held.release()
   }
 }
 
 /** A separate function, so that the listener's closure does not keep the request in memory. */
-function releaseOnClose(connection: EventEmitter, held: HeldBytes): void {
-  connection.once('close', () => held.release())
+function keepUntilClosed(
+  connection: EventEmitter,
+  held: HeldBytes,
+  streams: StreamClients,
+  { entityId }: Caller,
+  client: StreamClient,
+): void {
+  streams.add(entityId, client)
+  connection.once('close', () => {
+    held.release()
+    streams.delete(entityId, client)
+  })
 }
+
+const clientOf = (ctx: RequestContext): StreamClient => ({
+  route: ctx.state.endpoint?.route.name ?? '',
+  isSocket: upgradeOf(ctx) !== undefined,
+  address: clientAddressOf(ctx, ctx.state.node.trustedProxies),
+  userAgent: shortText(ctx.req.headers['user-agent'] ?? ''),
+  startedMs: ctx.state.startedMs,
+})
 
 /** Resolves with false if the client has already disconnected. */
 async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promise<StreamAdmission>): Promise<boolean> {

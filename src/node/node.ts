@@ -27,6 +27,7 @@ import { HEAD_READERS, runRequest, worksOverHttp } from '../redis/http-requests.
 import { liveCommandsOf } from '../redis/live/sources.ts'
 import { runSubscription } from '../redis/http-subscriptions.ts'
 import { connectionDepsOf, createRedisService } from '../redis/redis-service.ts'
+import { activityOf } from '../redis/session/activity.ts'
 import { RedisServer } from '../redis/server.ts'
 import { FormatHold } from '../replication/membership/format-hold.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
@@ -210,6 +211,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     ...HEAD_READERS,
     onLocationChecked: (problem) => founding.report(problem),
     isRedisCommand: worksOverHttp,
+    activityOf: (caller) => activityOf(redisDeps, caller),
     subscribeRedis: (request) => runSubscription(redisDeps, request),
     runRedis: (request) => runRequest(redisDeps, request),
     liveCommandsOf: (caller, request) => liveCommandsOf(redisDeps, caller, request),

@@ -1,4 +1,4 @@
-// Runs SUBSCRIBE or PSUBSCRIBE for an HTTP request on a connection in memory, and sends its messages as Upstash's REST API does:
+// Runs SUBSCRIBE, PSUBSCRIBE or MONITOR for an HTTP request on a connection in memory, and sends its messages as Upstash's REST API does:
 //
 //   data: message,CHANNEL,TEXT
 import { isUtf8 } from 'node:buffer'
@@ -51,7 +51,7 @@ export async function runSubscription(deps: ConnectionDeps, request: RedisSubscr
   if (socket.errored !== null) throw socket.errored
 }
 
-/** A subscriber only gets lists of strings and numbers, or an error. */
+/** A subscriber only gets lists of strings and numbers, and a monitor only lines. Both can get an error. */
 class MessageReader {
   #chunks: Buffer[] = []
   /** Before the next string is complete. */
@@ -74,7 +74,8 @@ class MessageReader {
       this.#missingBytes = next - bytes.length
       if (this.#missingBytes > 0) break
       at = next
-      if (type === '*') this.#partCount = Number(String(text))
+      if (type === '+') lines.push(lineOf([text.length === 'OK'.length ? Buffer.from('"OK"') : text]))
+      else if (type === '*') this.#partCount = Number(String(text))
       else if (this.#parts.push(type === '$' ? bytes.subarray(end + 2, next - 2) : text) === this.#partCount)
         lines.push(lineOf(this.#parts.splice(0)))
     }

@@ -59,6 +59,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     dispatcherOf: (connection) => new Dispatcher(connection, jobs),
     tenants: new Tenants(),
     backlogs: new Backlogs(deps.services.memory),
+    monitors: new Map(),
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }

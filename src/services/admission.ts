@@ -7,6 +7,7 @@ import type { Caller } from './core/caller.ts'
 import type { AuditService } from './observe/audit.ts'
 import type { AuditOrigin } from './core/audit-note.ts'
 import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
+import { SLOW_REQUEST_MS_MIN } from './observe/request-history.ts'
 import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
 import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
@@ -69,6 +70,11 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
       if (kind === null) return
       load.count(kind, request.durationMs, isError, count)
       if (kind !== 'other') slowRequests.note(name, request)
+    },
+
+    /** Whether a request belongs in the lists of slow ones. */
+    isSlow(route: Route, durationMs: number): boolean {
+      return durationMs >= SLOW_REQUEST_MS_MIN && (RULES.get(route)?.load ?? 'other') !== 'other'
     },
   }
 }

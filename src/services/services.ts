@@ -66,6 +66,7 @@ import { MissingKeys } from './changes/missing-keys.ts'
 import { StreamSeats } from './events/stream-seats.ts'
 import { WatchService } from './changes/watches.ts'
 import type { WatchRequest } from './changes/watches.ts'
+import { createTraffic } from './traffic/traffic.ts'
 import { TransactionService } from './keys/transactions.ts'
 
 /** Maximum share of the public listener's connections for subscribers and watches, so that there is always room for requests. */
@@ -211,6 +212,7 @@ export function createServices(given: ServicesDeps) {
     rooms,
     nodeMemory,
     admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
+    traffic: createTraffic(localClock),
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,

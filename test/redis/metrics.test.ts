@@ -126,7 +126,7 @@ test('slow commands have a request ID and phases, and all phases from the second
   expect(services.slowRequests.slowest).toContainEqual(
     expect.objectContaining({ route: 'APPEND', status: 400, error: 'OOM' }),
   )
-  const entry = [2, expect.any(Number), expect.any(Number), ['APPEND'], expect.stringContaining('127.0.0.1'), '']
+  const entry = [2, expect.any(Number), expect.any(Number), ['APPEND', 'a'], expect.stringContaining('127.0.0.1'), '']
   expect(await (await node.connect()).line('SLOWLOG GET')).toEqual([])
   expect(await sendLines('SLOWLOG GET 1', 'SLOWLOG LEN', 'SLOWLOG RESET', 'SLOWLOG GET -1')).toEqual([
     [entry],

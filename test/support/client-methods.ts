@@ -232,6 +232,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     'insi_',
   ],
   'Keys.delete': [async ({ insi, options }) => insi.keys.delete((await insi.keys.create('a', READ)).id, options), null],
+  'Activity.clients': [async ({ insi, options }) => (await insi.activity.clients(options)).silentNodes, []],
+  'Activity.slow': [async ({ insi, options }) => (await insi.activity.slow(options)).silentNodes, []],
+  'Activity.hotKeys': [async ({ insi, options }) => (await insi.activity.hotKeys(options)).keys.length > 0, true],
+
   'Aliases.add': [async ({ insi, options }) => (await insi.aliases.add(options)).slice(0, 5), 'insi_'],
   'Aliases.list': [async ({ insi, options }) => Array.isArray(await insi.aliases.list(options)), true],
   'Aliases.delete': [async ({ insi, options }) => insi.aliases.delete(await insi.aliases.add(), options), null],

@@ -386,6 +386,54 @@ insi-client:
     function:
       required arguments: '0'
       returns: string | Promise<string>
+  ConnectedClient:
+    node: string
+    id: number
+    protocol:
+      - http
+      - redis
+      - websocket
+    address: string
+    name: string
+    library: string
+    db: number | null
+    ageSeconds: number
+    idleSeconds: number
+    lastCommand: string
+    state:
+      - blocked
+      - monitoring
+      - ready
+      - subscribed
+      - transaction
+      - watching
+  HotKey:
+    key: string
+    space:
+      - cache
+      - value
+    db: number
+    readsPerSecond: number
+    writesPerSecond: number
+    keyEncoding?:
+      - base64
+  SlowCommand:
+    node: string
+    timeMs: number
+    durationMs: number
+    command: string
+    key: string | null
+    space:
+      - 'null'
+      - cache
+      - value
+    db: number | null
+    script: string | null
+    scriptName: string | null
+    address: string
+    clientName: string
+    keyEncoding?:
+      - base64
   KeysPage:
     offset?: number
     limit?: number
@@ -821,6 +869,7 @@ insi-client:
     blobs: Blobs
     transactions: Transactions
     events: Events
+    activity: Activity
     aliases: Aliases
     limits: LimitsClient
     settings: SettingsClient
@@ -1094,6 +1143,37 @@ insi-client:
     backoffMinMs: number
     backoffMaxMs: number
     retryAfterMaxMs: number
+  Activity:
+    clients:
+      required arguments: '0'
+      argument 1: as ActivityOptions
+      returns:
+        Promise of:
+          clients:
+            ReadonlyArray of: as ConnectedClient
+          count: number
+          silentNodes: readonly string[]
+    slow:
+      required arguments: '0'
+      argument 1: as ActivityOptions
+      returns:
+        Promise of:
+          commands:
+            ReadonlyArray of: as SlowCommand
+          silentNodes: readonly string[]
+    hotKeys:
+      required arguments: '0'
+      argument 1: as ActivityOptions
+      returns:
+        Promise of:
+          keys:
+            ReadonlyArray of: as HotKey
+          windowSeconds: number
+          silentNodes: readonly string[]
+  ActivityOptions:
+    limit?: number
+    signal?: AbortSignal
+    timeoutMs?: number
   KeyValueStore:
     in:
       required arguments: '1'
@@ -1945,6 +2025,11 @@ insi/client:
   PageOptions: as in insi-client
   ReadOptions: as in insi-client
   RetryPolicy: as in insi-client
+  Activity: as in insi-client
+  ActivityOptions: as in insi-client
+  ConnectedClient: as in insi-client
+  HotKey: as in insi-client
+  SlowCommand: as in insi-client
   KeysPage: as in insi-client
   KeyScope: as in insi-client
   KeyValueStore: as in insi-client
@@ -2667,6 +2752,7 @@ insi/client:
     blobs: Blobs
     transactions: Transactions
     events: Events
+    activity: Activity
     aliases: Aliases
     limits: LimitsClient
     settings: SettingsClient
@@ -2755,6 +2841,7 @@ insi/client:
     values: Values
     cache: KeyValueStore
     events: Events
+    activity: Activity
     aliases: Aliases
     settings: SettingsClient
     entities: Entities

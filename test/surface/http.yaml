@@ -1645,6 +1645,120 @@ routes:
     response:
       success: boolean
       disconnected_sessions: integer
+  activity.clients:
+    path: /db/api/v1/activity/clients
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      limit: integer
+    defaults:
+      limit: '100'
+    status: '200'
+    response:
+      clients:
+        array of:
+          node: string
+          id: integer
+          protocol:
+            - redis
+            - http
+            - websocket
+          address: string
+          name: string
+          library: string
+          db: integer or null
+          age_seconds: integer
+          idle_seconds: integer
+          last_command: string
+          state:
+            - ready
+            - blocked
+            - subscribed
+            - watching
+            - transaction
+            - monitoring
+      count: integer
+      silent_nodes: array of string
+  activity.slow:
+    path: /db/api/v1/activity/slow
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      limit: integer
+    defaults:
+      limit: '100'
+    status: '200'
+    response:
+      commands:
+        array of:
+          node: string
+          time_ms: integer
+          duration_ms: number
+          command: string
+          key: string or null
+          key_encoding?:
+            - base64
+          space:
+            null or:
+              - value
+              - cache
+          db: integer or null
+          script: string or null
+          script_name: string or null
+          address: string
+          client_name: string
+      silent_nodes: array of string
+  activity.hotKeys:
+    path: /db/api/v1/activity/hot-keys
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      limit: integer
+    defaults:
+      limit: '100'
+    status: '200'
+    response:
+      keys:
+        array of:
+          key: string
+          key_encoding?:
+            - base64
+          space:
+            - value
+            - cache
+          db: integer
+          reads_per_second: number
+          writes_per_second: number
+      window_seconds: integer
+      silent_nodes: array of string
+  activity.monitor:
+    path: /db/api/v1/activity/monitor
+    methods:
+      - GET
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    status: '200'
+    response: not JSON
+    errors:
+      - COMMAND_FAILED
+      - INVALID_PARAMETER
   ping:
     path: /db/api/v1/ping
     methods:
@@ -2914,6 +3028,10 @@ routes:
               entity: string or null
               status: integer
               error?: string
+              key?: string
+              key_encoding?:
+                - base64
+              script?: string
               request_id: string
               duration_ms: number
               phases_ms:

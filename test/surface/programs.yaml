@@ -374,6 +374,32 @@ insic:
       requires: nothing
     shake:
       requires: nothing
+    activity:
+      requires: nothing
+      flags:
+        --rows:
+          type: integer
+          default: '5'
+    activity clients:
+      requires: nothing
+      flags:
+        --rows:
+          type: integer
+          default: '20'
+    activity slow:
+      requires: nothing
+      flags:
+        --rows:
+          type: integer
+          default: '20'
+    activity hot-keys:
+      requires: nothing
+      flags:
+        --rows:
+          type: integer
+          default: '20'
+    monitor:
+      requires: nothing
     tenant ensure:
       requires: <name>
       flags:

@@ -219,6 +219,7 @@ commands:
   ROLE: 1 words
   WAIT: 3 words
   SLOWLOG: 2 or more words
+  MONITOR: 1 words
   READONLY: 1 words
   READWRITE: 1 words
   CONFIG: 2 or more words

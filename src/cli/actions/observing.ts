@@ -1,7 +1,7 @@
 // requests, audit and log level: shows what nodes have served, and who has changed something.
 import type { LogLevel } from '../../base/log.ts'
 import { Insight } from '../../client/insight.ts'
-import { longestPhases, slowestOf, totalLoad, authorOf, detailsOf } from '../../client/monitoring.ts'
+import { longestPhases, slowestOf, subjectText, totalLoad, authorOf, detailsOf } from '../../client/monitoring.ts'
 import { AUDIT } from '../../contract/insight-routes.ts'
 import type { AuditEntry } from '../../contract/insight-routes.ts'
 import { REQUESTS, LOGGING } from '../../contract/node-routes.ts'
@@ -39,12 +39,18 @@ function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: numb
       request.error ?? String(status),
     ]
     // Tenants choose these names.
-    return [...fields, singleLine(entity ?? '-'), requestId, longestPhases(request)]
+    return [
+      ...fields,
+      singleLine(entity ?? '-'),
+      requestId,
+      longestPhases(request),
+      singleLine(subjectText(request)) || '-',
+    ]
   })
   const more = all.length > rows ? ['There are more. Use --rows to see them.'] : []
   return [
     ...tableLines(
-      ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS'],
+      ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS', 'SCRIPT AND KEY'],
       lines,
       lineChars,
     ),

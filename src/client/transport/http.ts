@@ -139,7 +139,7 @@ export class HttpClient {
     input: InputOf<Of>,
     options: ReadOptions & { readonly accept?: string } = {},
   ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
-    if (route.stream !== true) checked(options)
+    if (options.accept === undefined) checked(options)
     const fields = fieldsOf(route, input)
     // A backup can wait for a large command.
     const firstSilenceMsMax = route.name === 'cluster.backup' ? LARGE_COMMAND_WAIT_MS_MAX : undefined

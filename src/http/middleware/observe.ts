@@ -7,6 +7,7 @@ import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
+import { noteSlow, noteTraffic } from '../request-traffic.ts'
 
 /** Longest X-Request-Id accepted from a client. */
 const REQUEST_ID_CHARS_MAX = 128
@@ -28,7 +29,8 @@ export function requestIds(prefix: string): () => string {
 }
 
 /** Uses the client's X-Request-Id if it is valid, otherwise generates one. */
-export function observeRequests({ clock, logAccess, metrics, nextRequestId, node, services }: AppDeps): Middleware {
+export function observeRequests(deps: AppDeps): Middleware {
+  const { clock, logAccess, metrics, nextRequestId, node, services } = deps
   const { admission } = services
   const { unread } = services.memory
   return async (ctx, next) => {
@@ -43,6 +45,7 @@ export function observeRequests({ clock, logAccess, metrics, nextRequestId, node
       caller: null,
       session: null,
       body: NO_BODY,
+      input: null,
       read: null,
       held: null,
       unread,
@@ -57,7 +60,11 @@ export function observeRequests({ clock, logAccess, metrics, nextRequestId, node
     const status = ctx.res.statusCode
     metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {
-      admission.done(endpoint.route, { status, requestId, durationMs, caller, trace }, status >= SERVER_ERROR)
+      const { route } = endpoint
+      if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
+      const isSlow = caller !== null && admission.isSlow(route, durationMs)
+      const subject = isSlow ? noteSlow(ctx, deps, caller, route, durationMs) : undefined
+      admission.done(route, { status, requestId, durationMs, caller, subject, trace }, status >= SERVER_ERROR)
     }
     logAccess(ctx, durationMs, nowMs)
   }

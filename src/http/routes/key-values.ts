@@ -70,7 +70,7 @@ async function get(
   const key = keyScopeOf(fields, route).key(fields)
   const meta = booleanField(fields, 'meta')
   const consistency = consistencyOf(ctx, fields)
-  const record = await store.get(callerOf(ctx), { key }, consistency)
+  const record = await store.get(callerOf(ctx), (ctx.state.input = { key }), consistency)
   if (record.collection !== undefined) {
     const admit = (sizeBytes: number): number => (holdUntilRead(ctx, sizeBytes), sizeBytes)
     const long = await store.getLong(callerOf(ctx), { key, open, admit, signal: abortSignalOf(ctx.res) }, consistency)

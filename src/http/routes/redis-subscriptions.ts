@@ -1,4 +1,4 @@
-// Answers /subscribe/CHANNEL and /psubscribe/PATTERN of Upstash's REST API with an event stream.
+// Answers /subscribe/CHANNEL, /psubscribe/PATTERN and /monitor of Upstash's REST API with an event stream.
 import { insiError } from '../../contract/errors.ts'
 import { SOCKET_CLOSE_TIMEOUT_MS } from '../../contract/limits.ts'
 import type { RedisSubscription } from '../../contract/redis-routes.ts'

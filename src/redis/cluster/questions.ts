@@ -119,6 +119,11 @@ export class ClusterQuestions {
     return this.#scripts.add(entityId, text)
   }
 
+  /** Undefined if this node does not know the script. */
+  knownScriptOf(entityId: EntityId, hash: string): Buffer | undefined {
+    return this.#scripts.get(entityId, hash)
+  }
+
   /** Undefined if no node knows the script. */
   async scriptOf(entityId: EntityId, hash: string): Promise<Buffer | undefined> {
     const own = this.#scripts.get(entityId, hash)

@@ -91,5 +91,9 @@ export function lookUp(args: readonly Buffer[]): TableEntry {
 
 const quoted = (text: Buffer | undefined): string => `'${text?.toString('utf8', 0, 32) ?? ''}'`
 
+/** `redis-cli --hotkeys` asks for the frequency of every key, which Insi only estimates for the hottest. */
+const adviceFor = (name: Buffer | undefined, first: Buffer | undefined): string =>
+  word(name) === 'OBJECT' && word(first) === 'FREQ' ? 'use insic activity hot-keys' : 'see docs/REDIS.md'
+
 const unknownCommand = ([name, ...args]: readonly Buffer[]): string =>
-  `ERR unknown command ${quoted(name)}, with args beginning with: ${args.slice(0, 3).map(quoted).join(' ')} (see docs/REDIS.md)`
+  `ERR unknown command ${quoted(name)}, with args beginning with: ${args.slice(0, 3).map(quoted).join(' ')} (${adviceFor(name, args[0])})`

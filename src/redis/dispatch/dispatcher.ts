@@ -206,6 +206,7 @@ export class Dispatcher implements Dispatching {
     if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
       this.#connection.deps.services.cachedQueues.note(errand.caller.entityId, context.number)
     const wait = waitOf(command, args)
+    if (wait !== null) this.#meter.onBlocking(first)
     // The time that a client has blocked is not latency.
     if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
     if (wayFor(first) === 'read') return this.#meter.traced(() => readLocally(errand, group))

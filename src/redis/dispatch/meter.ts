@@ -11,6 +11,7 @@ import { isArityMet } from '../protocol/arguments.ts'
 import { errorReplyText, isServerError, isTemporary } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
+import { noteTraffic, subjectOfCommand } from './traffic.ts'
 
 /** Enough of an encoded error to classify it. */
 const ERROR_START_BYTES = 80
@@ -29,8 +30,9 @@ export class Meter {
   #admittedMs = 0
   #durationMs = 0
   #wasSlow = false
+  #isBlocking = false
   #trace: RequestTrace | null = null
-  /** The first of the commands with the same name that have just succeeded together. They are noted as one. */
+  /** Commands with the same name that have just succeeded together are noted as one. This is the first slow one, or else the last. */
   #succeeded: Request | null = null
   #succeededCount = 0
 
@@ -42,12 +44,18 @@ export class Meter {
   begin(): void {
     this.#groupCount += 1
     this.#trace = null
-    this.#connection.hasWaited = false
+    this.#isBlocking = this.#connection.hasWaited = false
     this.restart()
   }
 
   restart(): void {
     this.#startedMs = this.#admittedMs = this.#connection.deps.clock.monotonicMs()
+  }
+
+  /** Call this before a command that may wait forever. */
+  onBlocking(request: Request): void {
+    this.#isBlocking = true
+    noteTraffic(this.#connection, request, this.#startedMs)
   }
 
   /** Call this if the commands had to wait for their rate limits. */
@@ -68,12 +76,15 @@ export class Meter {
     const { deps, hasWaited, tenant } = this.#connection
     const { command } = request
     if (error !== undefined || command !== this.#succeeded?.command) this.end()
-    this.#durationMs = deps.clock.monotonicMs() - this.#startedMs
+    const nowMs = deps.clock.monotonicMs()
+    const followsSlow = this.#durationMs >= SLOW_REQUEST_MS_MIN
+    this.#durationMs = nowMs - this.#startedMs
+    if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
     if (error !== undefined)
       return this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, request.args)))
     tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
-    this.#succeeded ??= request
+    if (this.#succeeded === null || !followsSlow) this.#succeeded = request
     this.#succeededCount += 1
   }
 
@@ -116,9 +127,10 @@ export class Meter {
     return { status: isErrorCode(code) ? ERRORS[code].status : isOwnFault ? 500 : 400, word }
   }
 
-  #note({ command: { fullName, name }, rules: own }: Request, count: number, failure?: Failure): void {
+  #note(request: Request, count: number, failure?: Failure): void {
+    const { fullName, name } = request.command
     // A transaction that has run is noted with its commands.
-    const rules = own ?? (failure !== undefined && name === 'EXEC' ? TRANSACTIONS.txn : null)
+    const rules = request.rules ?? (failure !== undefined && name === 'EXEC' ? TRANSACTIONS.txn : null)
     if (rules === null) return
     const { caller, deps } = this.#connection
     const [durationMs, status] = [this.#durationMs, failure?.status ?? 200]
@@ -127,10 +139,18 @@ export class Meter {
     if (!this.#wasSlow) return deps.services.admission.done(rules, done, status >= 500, count)
     const limiter = this.#admittedMs - this.#startedMs
     const trace = this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) }
-    const slow = { ...done, requestId: this.#requestIdOf(name), trace, ...(failure && { error: failure.word }) }
+    const subject = subjectOfCommand(this.#connection, request)
+    const slow = {
+      ...done,
+      requestId: this.#requestIdOf(name),
+      subject,
+      trace,
+      ...(failure && { error: failure.word }),
+    }
     deps.services.admission.done(rules, slow, status >= 500, count, fullName.toUpperCase())
-    const { address, name: clientName, tenant } = this.#connection
-    tenant.stats.addSlow({ timeMs: deps.clock.nowMs(), durationMs, fullName, address, clientName })
+    const { address, name: clientName } = this.#connection
+    const timeMs = deps.clock.nowMs()
+    deps.services.traffic.slow.add(caller.entityId, { timeMs, durationMs, fullName, address, clientName, ...subject })
   }
 
   #requestIdOf(name: string): string {

@@ -1,12 +1,13 @@
 // The connections of a tenant on all nodes. Each node answers for its own.
 import { formatAddress } from '../../base/address.ts'
 import { anything } from '../../contract/shape.ts'
+import type { FeedPosition } from '../../services/traffic/command-feeds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { ClientsQuestion } from '../cluster/questions.ts'
 import { RedisError } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 import { Tenant } from './tenants.ts'
-import type { SlowCommand } from './command-stats.ts'
+import { clientRowsOf } from './client-rows.ts'
 import type { Invalidation } from './tracker.ts'
 
 const MS_PER_SECOND = 1_000
@@ -22,6 +23,11 @@ export interface ClientFilter {
 }
 
 type Own = Tenant<RedisConnection>
+
+interface Asked {
+  readonly deps: ConnectionDeps
+  readonly entityId: EntityId
+}
 
 /** The fields by which connections can be selected. */
 const NAMES = {
@@ -65,6 +71,7 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
   const { blocked, database, deps, library, subscriptions, tracker, transaction, waitingBytes } = connection
   const secondsSince = (ms: number): number => Math.floor((deps.clock.monotonicMs() - ms) / MS_PER_SECOND)
   const flags = {
+    O: connection.monitor,
     P: subscriptions.count,
     x: transaction.isOpen,
     b: blocked,
@@ -165,7 +172,7 @@ const ANSWERS = {
     return true
   },
 
-  figures(tenant: Own, _details: object, deps: ConnectionDeps, entityId: EntityId): Record<string, number> {
+  figures(tenant: Own, _details: object, { deps, entityId }: Asked): Record<string, number> {
     const [expired, scripts] = [deps.reader.expiredCounts(entityId), deps.questions.scriptUsageOf(entityId)]
     return {
       connected_clients: tenant.connections.size,
@@ -196,8 +203,19 @@ const ANSWERS = {
     }
   },
 
-  slow: ({ stats }: Own, { isReset }: { readonly isReset: boolean }): SlowCommand[] =>
-    isReset ? stats.slow.splice(0) : stats.slow,
+  slow(_tenant: Own, { isReset }: { readonly isReset: boolean }, { deps, entityId }: Asked) {
+    if (isReset) deps.services.traffic.slow.reset(entityId)
+    return deps.services.traffic.slow.of(entityId)
+  },
+
+  // Releases before 0.3.0 answer these with null.
+  clients: (_tenant: Own, { limit }: { readonly limit: number }, { deps, entityId }: Asked) =>
+    clientRowsOf(deps, entityId, limit),
+
+  hotKeys: (_tenant: Own, _details: object, { deps, entityId }: Asked) => deps.services.traffic.hotKeys.of(entityId),
+
+  monitor: (_tenant: Own, { after }: { readonly after: FeedPosition | undefined }, { deps, entityId }: Asked) =>
+    deps.services.traffic.feeds.read(entityId, after),
 }
 
 type Topic = keyof typeof ANSWERS
@@ -206,25 +224,40 @@ type AnswerTo<About extends Topic> = ReturnType<(typeof ANSWERS)[About]>
 
 export function answerHere(deps: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
   return Object.hasOwn(ANSWERS, about)
-    ? ANSWERS[about as Topic](deps.tenants.get(entityId) ?? new Tenant(), details as never, deps, entityId)
+    ? ANSWERS[about as Topic](deps.tenants.get(entityId) ?? new Tenant(), details as never, { deps, entityId })
     : null
 }
 
-/** Asks the nodes about the tenant of a connection. */
-export function clientsOf({ caller: { entityId }, deps }: RedisConnection) {
+/** The name of the node with this Raft address, or else the address. */
+export const nodeAt = ({ config }: ConnectionDeps, address: string): string =>
+  Object.entries(config.nodes).find(([, { raftAdvertise }]) => formatAddress(raftAdvertise) === address)?.[0] ?? address
+
+/** Asks the nodes about the tenant of a caller. */
+export function clientsOf({ caller: { entityId }, deps }: Pick<RedisConnection, 'caller' | 'deps'>) {
   const here = <About extends Topic>(about: About, details: DetailsOf<About>) =>
     answerHere(deps, { about, entityId, details }) as AnswerTo<About>
   /** Undefined if the node does not answer. */
   const at = async <About extends Topic>(address: string, about: About, details: DetailsOf<About>, waitMs?: number) =>
     ((await deps.questions.ask(address, { about, entityId, details }, anything, waitMs)) ?? undefined) as
       AnswerTo<About> | undefined
-  const everywhere = <About extends Topic>(
+  const byNode = <About extends Topic>(about: About, details: DetailsOf<About>) =>
+    deps.questions.longAnswers.run(entityId, async () => {
+      const addresses = deps.replicator.channel.otherAddresses()
+      const others = await Promise.all(addresses.map((one) => at(one, about, details)))
+      const answers: { node: string; answer: unknown }[] = [
+        { node: deps.nodeId, answer: await Promise.resolve(here(about, details)) },
+      ]
+      const silentNodes: string[] = []
+      for (const [index, address] of addresses.entries()) {
+        const [node, answer] = [nodeAt(deps, address), others[index]]
+        if (answer === undefined) silentNodes.push(node)
+        else answers.push({ node, answer })
+      }
+      return { answers: answers as { node: string; answer: Awaited<AnswerTo<About>> }[], silentNodes }
+    })
+  const everywhere = async <About extends Topic>(
     about: About,
     details: DetailsOf<About>,
-  ): Promise<Awaited<AnswerTo<About>>[]> =>
-    deps.questions.longAnswers.run(entityId, async () => {
-      const others = await Promise.all(deps.replicator.channel.otherAddresses().map((one) => at(one, about, details)))
-      return [await Promise.resolve(here(about, details)), ...others.filter((one) => one !== undefined)]
-    })
-  return { at, everywhere, here }
+  ): Promise<Awaited<AnswerTo<About>>[]> => (await byNode(about, details)).answers.map(({ answer }) => answer)
+  return { at, byNode, everywhere, here }
 }

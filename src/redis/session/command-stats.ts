@@ -2,7 +2,6 @@
 
 /** Scripts can make up kinds of errors. Further ones count as ERR. */
 const ERROR_KINDS_MAX = 32
-export const SLOW_COMMANDS_MAX = 128
 
 interface Calls {
   count: number
@@ -10,15 +9,6 @@ interface Calls {
   /** Refused by a limit, or before they ran. They are not in `count`. */
   rejectedCount: number
   failedCount: number
-}
-
-export interface SlowCommand {
-  readonly id: number
-  readonly timeMs: number
-  readonly durationMs: number
-  readonly fullName: string
-  readonly address: string
-  readonly clientName: string
 }
 
 /** Numbers that can be added up for all nodes, by their names in INFO. A name with a space is a part of a line. */
@@ -29,12 +19,9 @@ export class CommandStats {
   readonly calls = new Map<string, Calls>()
   /** By the first word of the error. */
   readonly errors = new Map<string, number>()
-  /** The newest first. */
-  readonly slow: SlowCommand[] = []
-  #slowCount = 0
 
   get size(): number {
-    return this.calls.size + this.errors.size + this.slow.length
+    return this.calls.size + this.errors.size
   }
 
   countCall(fullName: string, result: 'ok' | 'failed' | 'rejected', durationMs: number): void {
@@ -69,10 +56,5 @@ export class CommandStats {
   countError(word: string): void {
     const kind = this.errors.has(word) || this.errors.size < ERROR_KINDS_MAX ? word : 'ERR'
     this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1)
-  }
-
-  addSlow(command: Omit<SlowCommand, 'id'>): void {
-    if (this.slow.unshift({ ...command, id: this.#slowCount }) > SLOW_COMMANDS_MAX) this.slow.pop()
-    this.#slowCount += 1
   }
 }

@@ -66,6 +66,8 @@ export interface ConnectionDeps extends RedisDeps {
   readonly dispatcherOf: (connection: RedisConnection) => Dispatching
   readonly tenants: Tenants<RedisConnection>
   readonly backlogs: Backlogs
+  /** The running MONITOR commands, with their tenants. */
+  readonly monitors: Map<object, Caller['entityId']>
   /** When the node has started, in monotonic time. */
   readonly startedMs: number
   readonly nextId: () => number
@@ -93,6 +95,8 @@ export class RedisConnection {
   replyMode: 'ON' | 'OFF' | 'SKIP' = 'ON'
   /** Null unless the client has turned tracking on. */
   tracker: Tracker | null = null
+  /** Null unless the client has sent MONITOR. */
+  monitor: { stop(): void } | null = null
   tenant = NO_TENANT
   readonly transaction: Transaction
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
@@ -405,6 +409,7 @@ export class RedisConnection {
 
   #leaveTenant(): void {
     this.#countTraffic()
+    this.monitor?.stop()
     this.endTracking()
     if (this.#caller !== null) this.deps.tenants.leave(this.#caller.entityId, this)
     this.tenant = NO_TENANT
@@ -432,6 +437,11 @@ export class RedisConnection {
     const caller = this.deps.services.authenticator.authenticate(this.#token)
     const keep = (checked: Caller): Caller => this.#setCaller(checked)
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
+  }
+
+  /** Like authenticated(), but changes nothing, so it can be called while a command runs. */
+  async currentCaller(): Promise<Caller> {
+    return this.deps.services.authenticator.authenticate(this.#token ?? '')
   }
 
   /** Takes the commands that have already arrived after this one, as long as they are included. */

@@ -1,6 +1,6 @@
 // Decides what a caller may do, and whether a grant is covered by another.
 import { insiError } from '../../contract/errors.ts'
-import { PERMISSIONS, isNarrow } from '../../contract/grant.ts'
+import { PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.ts'
 import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.ts'
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
 import type { Input } from '../../contract/route.ts'
@@ -133,6 +133,20 @@ export function mayRead({ grants }: Granted, { name, number, space }: Database &
   return grants.every(({ rules }) =>
     rules.some((rule) => rule.permissions.includes('read') && rule.spaces.includes(space) && isAllowed(rule)),
   )
+}
+
+/** Signed tokens never may, because they are given to the users of an application, who must not observe each other. */
+export function mayReadEverything({ grants, tokenId }: Pick<Caller, 'grants' | 'tokenId'>): boolean {
+  const readsAll = (rule: Rule): boolean =>
+    rule.permissions.includes('read') && rule.keyPrefixes === null && !isNarrow(rule)
+  const hasAll = ({ rules }: Grant): boolean =>
+    SPACES.every((space) => rules.some((rule) => readsAll(rule) && rule.spaces.includes(space)))
+  return tokenId === undefined && grants.every(hasAll)
+}
+
+/** For what shows the names of any keys, or other clients. Throws PERMISSION_DENIED. */
+export function requireEverything(caller: Pick<Caller, 'grants' | 'tokenId'>): void {
+  if (!mayReadEverything(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key that may read everything')
 }
 
 /** Whether the caller may receive an event with this topic. */

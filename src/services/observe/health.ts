@@ -87,6 +87,10 @@ export class HealthService {
   }
 
   /** Marks the node as not ready because it is about to stop. */
+  get isStopping(): boolean {
+    return this.#stopping
+  }
+
   beginStop(): void {
     this.#stopping = true
   }

@@ -472,6 +472,14 @@ export const LIMITS = {
     remedy: 'none',
     effect: 'The connection is closed, as in Redis. Read faster, or use a stream',
   },
+  monitors: {
+    reason: 'capacity',
+    name: 'limit on the clients that run MONITOR',
+    size: () => `${FIXED.MONITORS_PER_ENTITY_MAX} for a tenant and ${FIXED.MONITORS_MAX} in all, on each node`,
+    remedy: 'none',
+    effect: '`ERR too many clients are running MONITOR`',
+    isCauseOf: error('', /^ERR too many clients are running MONITOR/),
+  },
   messageMemory: {
     reason: 'capacity',
     budget: 'messages',

@@ -6,6 +6,7 @@ import type { Load, SlowRequest } from '../../contract/node-routes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
+import type { Subject } from '../traffic/slow-commands.ts'
 
 const LOAD_KINDS = ['reads', 'writes', 'other'] as const
 export type LoadKind = (typeof LOAD_KINDS)[number]
@@ -108,10 +109,11 @@ const CHECK_INTERVAL_MS = 1_000
 
 export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'error' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
+  readonly subject?: Subject | undefined
   readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }
 
-/** Has enough detail to see why a request was slow, but no keys, values or tokens. */
+/** Has enough detail to see why a request was slow, but no values or tokens. */
 export class SlowRequests {
   readonly #clock: Clock
   readonly #reader: Pick<StateReader, 'entity'>
@@ -130,9 +132,11 @@ export class SlowRequests {
     const isTooFast = done.durationMs <= (this.#slowest[SLOW_REQUESTS_MAX - 1]?.durationMs ?? 0)
     if (isTooFast && this.#clock.monotonicMs() < this.#checkedMs + CHECK_INTERVAL_MS) return
     this.#checkedMs = this.#clock.monotonicMs()
-    const { caller, durationMs, trace, ...request } = { ...done, route }
+    const { caller, durationMs, subject: { key, keyEncoding, script } = {}, trace, ...request } = { ...done, route }
     const noted = {
       ...request,
+      ...(key !== undefined && { key, keyEncoding }),
+      ...(script !== undefined && { script }),
       time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
       entity: this.#nameOf(caller),
       durationMs: rounded(durationMs),

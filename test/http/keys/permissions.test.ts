@@ -82,14 +82,16 @@ describe.each(named(TENANT_ROUTES))('%s', (_name, route) => {
     )
   })
 
+  const showsAllKeys = route.name.startsWith('activity.')
+
   if (route.needs !== null) {
     test('is open to a key with the permission', async () => {
-      const { key } = await create({ key_prefixes: ['a'], topics: ['a topic', 'a.*'] })
+      const { key } = await create(showsAllKeys ? {} : { key_prefixes: ['a'], topics: ['a topic', 'a.*'] })
       expect(['PERMISSION_DENIED', 'AUTHENTICATION_FAILED']).not.toContain(codeOf(await use(route, key)))
     })
   }
 
-  if (route.fields.some(({ type }) => DATA_TYPES.includes(type))) {
+  if (showsAllKeys || route.fields.some(({ type }) => DATA_TYPES.includes(type))) {
     test('is refused to a key for other data', async () => {
       const { key } = await create({ key_prefixes: ['b'], topics: ['b'] })
       expect(codeOf(await use(route, key))).toBe('PERMISSION_DENIED')

@@ -14,6 +14,7 @@ import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
 import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
+import { activityOf } from '../../../src/redis/session/activity.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
@@ -142,6 +143,7 @@ export class HttpNode {
       ...HEAD_READERS,
       onLocationChecked: () => {},
       isRedisCommand: worksOverHttp,
+      activityOf: (caller) => activityOf(this.connectionDeps, caller),
       subscribeRedis: (request) => runSubscription(this.connectionDeps, request),
       runRedis: (request) => runRequest(this.connectionDeps, request),
       liveCommandsOf: (caller, request) => liveCommandsOf(this.connectionDeps, caller, request),

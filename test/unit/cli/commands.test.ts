@@ -1,4 +1,5 @@
 // All commands: what they send, what they print as text and as JSON, and their exit codes.
+import { ACTIVITY_COMMANDS } from '../../../src/cli/table/activity.ts'
 import { OBSERVING_COMMANDS } from '../../../src/cli/table/cluster.ts'
 import { ALL_COMMANDS, COMMANDS } from '../../../src/cli/commands.ts'
 import { nameOf } from '../../../src/cli/command.ts'
@@ -94,7 +95,7 @@ test('every command that needs a client has an example here', () => {
     'live',
     'join',
     ...ofNode,
-    ...OBSERVING_COMMANDS.map(nameOf),
+    ...[...ACTIVITY_COMMANDS, ...OBSERVING_COMMANDS].map(nameOf),
     ...COMMANDS.map(nameOf).filter((name) => name.startsWith('cluster ')),
   ]
   const missing = ALL_COMMANDS.filter(({ access, formerName }) => access !== 'nothing' && formerName === undefined)

@@ -233,9 +233,9 @@ test('requests adds up the load of all nodes, and lists the slowest requests', a
     '03:00      60.0      60.0       0.0       0.3        20        20',
     '03:05     120.0       0.0       0.0       0.0        45         -',
     '',
-    'UTC       MS    NODE   ROUTE      STATUS  ENTITY     REQUEST ID  TIME SPENT IN MS',
-    '03:05:00  5000  node0  value.set  503     -          b-2         write 4999',
-    '03:05:00  130   node1  value.set  200     a\uFFFD[2Jname  b-1         replicate 120, fsync 61, queue 2',
+    'UTC       MS    NODE   ROUTE      STATUS  ENTITY     REQUEST ID  TIME SPENT IN MS                  SCRIPT AND KEY',
+    '03:05:00  5000  node0  value.set  503     -          b-2         write 4999                        -',
+    '03:05:00  130   node1  value.set  200     a\uFFFD[2Jname  b-1         replicate 120, fsync 61, queue 2  -',
     '',
   ])
   for (const line of (await onTerminal('--root requests', 60)).stdout.split('\n')) {

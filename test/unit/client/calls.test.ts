@@ -57,6 +57,8 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(`${API}/watch`, `${API}/cache/watch`, `${API}/blob/watch`)
   // See headers-and-moves.test.ts.
   elsewhere.push(`${API}/blob/copy`, `${API}/blob/move`)
+  // Tested in test/redis/activity.
+  elsewhere.push(...ROUTES.flatMap(({ name, path }) => (name.startsWith('activity.') ? path : [])))
   const isOfCluster = (path: string): boolean => path.startsWith(`${API}/cluster/`) || path === `${API}/join`
   const routes = ROUTES.map((route) => (route.auth === 'none' || isOfCluster(route.path) ? '' : route.path))
   expect(routes.filter((path) => path !== '').filter((path) => !tried.has(path) && !elsewhere.includes(path))).toEqual(

@@ -1,12 +1,16 @@
 // CONFIG, with the parameters of Redis that have a meaning here.
 import { InsiError } from '../../../base/errors.ts'
 import { SETTING_ROUTES } from '../../../contract/entity-routes.ts'
-import { DATABASE_COUNT, NAME_CHARS_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../../contract/limits.ts'
+import {
+  DATABASE_COUNT,
+  NAME_CHARS_MAX,
+  REDIS_PATTERN_EFFORT_MAX,
+  SLOW_COMMANDS_MAX,
+} from '../../../contract/limits.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../../services/observe/request-history.ts'
 import { NOTIFY_FLAGS, bitOfFlag } from '../../../state/key-events.ts'
 import { textsOf } from '../../protocol/arguments.ts'
 import { globOf } from '../../protocol/glob.ts'
-import { SLOW_COMMANDS_MAX } from '../../session/command-stats.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { clientsMaxIn } from '../../session/tenants.ts'
 import { acting, family, served } from '../command.ts'

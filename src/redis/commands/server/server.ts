@@ -2,6 +2,7 @@
 import { integerOf } from '../../protocol/arguments.ts'
 import { RedisError } from '../../protocol/errors.ts'
 import type { Replies } from '../../protocol/reply-writer.ts'
+import { startMonitor } from '../../session/monitor.ts'
 import { acting, planned, served } from '../command.ts'
 import type { Commands } from '../command.ts'
 import { info } from './info.ts'
@@ -26,6 +27,7 @@ export const SERVER_COMMANDS: Commands = {
     return { operations: [], reply: (out) => out.integer(Number(hasReplicas())) }
   }),
   SLOWLOG,
+  MONITOR: acting(1, startMonitor, { flags: ['not-over-http'] }),
   // Every node serves reads and writes.
   READONLY: acting(1, () => {}),
   READWRITE: acting(1, () => {}),

@@ -1,9 +1,11 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
-import { requireAccess } from '../../../services/authorization/grants.ts'
+import { mayReadEverything, requireAccess } from '../../../services/authorization/grants.ts'
+import type { NotedCommand } from '../../../services/traffic/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'
+import { wordsOfCommand } from '../../session/activity.ts'
 import { clientsOf } from '../../session/all-clients.ts'
-import type { CommandStats, Figures } from '../../session/command-stats.ts'
+import type { Figures } from '../../session/command-stats.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { acting, family, served } from '../command.ts'
 import type { Command } from '../command.ts'
@@ -26,11 +28,16 @@ export function statisticsIn(figures: Figures, start: string): Record<string, st
   return lines
 }
 
-async function slowOf(connection: RedisConnection, isReset = false): Promise<CommandStats['slow']> {
+async function slowOf(connection: RedisConnection, isReset = false): Promise<NotedCommand[]> {
   requireAccess(await connection.authenticated(), LIMIT_ROUTES.own)
   const all = await clientsOf(connection).everywhere('slow', { isReset })
   return all.flat().sort((one, other) => other.timeMs - one.timeMs)
 }
+
+const subjectWordsOf = ({ key, keyEncoding, script, scriptName }: NotedCommand): (Buffer | string)[] =>
+  [script, key === undefined ? key : Buffer.from(key, keyEncoding), scriptName && `-- ${scriptName}`].filter(
+    (one) => one !== undefined,
+  )
 
 export const SLOWLOG: Command = family({
   GET: served(-2, async (connection, [, , given, ...more]) => {
@@ -40,10 +47,11 @@ export const SLOWLOG: Command = family({
     const shown = (await slowOf(connection)).slice(0, count === -1 ? undefined : count)
     const { caller, out } = connection
     out.array(shown.length)
-    for (const { address, clientName, durationMs, fullName, id, timeMs } of shown) {
+    for (const one of shown) {
+      const { address, clientName, durationMs, id, timeMs } = one
       out.array(6)
       for (const number of [id, Math.floor(timeMs / 1_000), microsOf(durationMs)]) out.integer(number)
-      out.list(fullName.toUpperCase().split('|'))
+      out.list([...wordsOfCommand(one), ...(mayReadEverything(caller) ? subjectWordsOf(one) : [])])
       // As in CLIENT LIST, a restricted key does not see other clients.
       for (const text of [address, clientName]) out.bytes(caller.grants.length === 0 ? text : '')
     }

@@ -1,0 +1,139 @@
+// activity and monitor: show a tenant what its application does.
+import { escapeBytes } from '../../base/escaped-bytes.ts'
+import { Activity } from '../../client/activity.ts'
+import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
+import { MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
+import type { SlowCommand } from '../../contract/insight-routes.ts'
+import type { Json } from '../../contract/shape.ts'
+import { integerFlag } from '../arguments.ts'
+import { singleLine, tableLines } from '../columns.ts'
+import { CommandFailure } from '../command.ts'
+import type { CommandContext, Run } from '../command.ts'
+import type { Line } from '../output.ts'
+
+const HASH_CHARS = 8
+const DATA = 'data: '
+
+/** One list. */
+interface Report {
+  readonly title: string
+  readonly headings: readonly string[]
+  readonly rows: readonly (readonly (number | string | null)[])[]
+  /** Instead of an empty table. */
+  readonly remark: string
+  readonly silentNodes?: readonly string[]
+  readonly json: Json
+}
+type Load = (client: Activity, limit: number | undefined) => Promise<Report>
+
+/** By their names in JSON. */
+const REPORTS = {
+  async clients(client, limit) {
+    const found = await client.clients({ limit })
+    const more = found.count > found.clients.length ? `${found.clients.length} of ` : ''
+    return {
+      title: `Connected clients (${more}${found.count})`,
+      headings: ['ADDRESS', 'NAME', 'STATE', 'LAST COMMAND', 'IDLE S', 'AGE S', 'DB', 'NODE', 'PROTOCOL', 'LIBRARY'],
+      rows: found.clients.map((one) => {
+        const { address, ageSeconds, db, idleSeconds, lastCommand, library, name, node, protocol, state } = one
+        return [address, name, state, lastCommand, idleSeconds, ageSeconds, db, node, protocol, library]
+      }),
+      remark: 'No client is connected.',
+      silentNodes: found.silentNodes,
+      json: TRAFFIC.clients.output.toWire(found),
+    }
+  },
+
+  async slow(client, limit) {
+    const found = await client.slow({ limit })
+    return {
+      title: 'Slowest commands',
+      headings: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE'],
+      rows: found.commands.map((one) => [
+        new Date(one.timeMs).toISOString().slice('yyyy-'.length, -'.000Z'.length).replace('T', ' '),
+        Math.round(one.durationMs),
+        one.command,
+        keyText(one),
+        `${one.script?.slice(0, HASH_CHARS) ?? ''} ${one.scriptName ?? ''}`.trim(),
+        databaseText(one),
+        one.clientName || one.address,
+        one.node,
+      ]),
+      remark: 'No command took 100 ms or longer.',
+      silentNodes: found.silentNodes,
+      json: TRAFFIC.slow.output.toWire(found),
+    }
+  },
+
+  async hot_keys(client, limit) {
+    const found = await client.hotKeys({ limit })
+    return {
+      title: `Hottest keys (last ${found.windowSeconds} s)`,
+      headings: ['READS/S', 'WRITES/S', 'DB', 'KEY'],
+      rows: found.keys.map((one) => [one.readsPerSecond, one.writesPerSecond, databaseText(one), keyText(one)]),
+      remark: 'No key stands out.',
+      silentNodes: found.silentNodes,
+      json: TRAFFIC.hotKeys.output.toWire(found),
+    }
+  },
+} satisfies Readonly<Record<string, Load>>
+
+const keyText = ({ key, keyEncoding }: Pick<SlowCommand, 'key' | 'keyEncoding'>): string | null =>
+  key === null ? null : escapeBytes(Buffer.from(key, keyEncoding ?? 'utf8'))
+
+const databaseText = ({ db, space }: Pick<SlowCommand, 'db' | 'space'>): number | string | null =>
+  space === 'cache' ? `${db} (cache)` : db
+
+function linesOf({ headings, remark, rows, silentNodes = [], title }: Report, { output }: CommandContext): Line[] {
+  const texts = rows.map((row) => row.map((field) => singleLine(String(field ?? '')) || '-'))
+  const missing = `Nodes that did not answer are missing: ${silentNodes.join(', ')}`
+  return [
+    title,
+    ...(rows.length === 0 ? [remark] : tableLines(headings, texts, output.columns)),
+    ...(silentNodes.length === 0 ? [] : [{ text: missing, color: 'yellow' } as const]),
+  ]
+}
+
+const loaded = (load: Load, context: CommandContext): Promise<Report> =>
+  load(new Activity(context.http()), integerFlag(context, 'rows'))
+
+const showing =
+  (load: Load): Run =>
+  async (context) => {
+    const report = await loaded(load, context)
+    context.result(linesOf(report, context), report.json)
+  }
+
+export const clients = showing(REPORTS.clients)
+export const slow = showing(REPORTS.slow)
+export const hotKeys = showing(REPORTS.hot_keys)
+
+export async function activity(context: CommandContext): Promise<void> {
+  const all = await Promise.all(
+    Object.entries<Load>(REPORTS).map(async ([name, load]) => ({ name, report: await loaded(load, context) })),
+  )
+  context.result(
+    all.flatMap(({ report }) => ['', ...linesOf(report, context)]).slice(1),
+    Object.fromEntries(all.map(({ name, report }) => [name, report.json])),
+  )
+}
+
+export async function monitor(context: CommandContext): Promise<void> {
+  const signal = context.interruption()
+  let rest = ''
+  try {
+    for await (const chunk of await context.http().open(MONITOR, {}, { signal, accept: STREAM_ACCEPT })) {
+      const lines = (rest + String(Buffer.from(chunk))).split('\n')
+      rest = lines.pop() ?? ''
+      for (const line of lines.filter((one) => one.startsWith(DATA)).map((one) => one.slice(DATA.length))) {
+        if (line === '"OK"') context.inform('Waiting for commands')
+        else context.result([line], { line })
+      }
+      await context.output.drained()
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
+  if (!signal.aborted)
+    throw new CommandFailure(['Error: The node has ended the stream. It may be stopping, or the API key was revoked.'])
+}

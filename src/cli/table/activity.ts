@@ -1,0 +1,41 @@
+// The commands that show a tenant what its application does.
+import { commandsOf } from '../command.ts'
+import { flag } from '../flags.ts'
+
+const rows = (defaultText: string) =>
+  flag('--rows <n>', 'Number of rows to show.', { type: 'integer', isCount: true, defaultText })
+const ROWS = rows('20')
+
+export const ACTIVITY_COMMANDS = commandsOf('key', {
+  activity: {
+    summary: 'Show what your application does, on all nodes together.',
+    details: 'These commands need an API key that may read everything. See docs/ON-CALL.md.',
+    flags: [rows('5')],
+    examples: { 'insic activity': 'the first rows of each list' },
+    load: async () => (await import('../actions/activity.ts')).activity,
+  },
+  'activity clients': {
+    summary: 'List the connected clients, most recently active first.',
+    flags: [ROWS],
+    examples: { 'insic activity clients': 'Redis connections, subscribers, watches and live views' },
+    load: async () => (await import('../actions/activity.ts')).clients,
+  },
+  'activity slow': {
+    summary: 'List the slowest commands, with their key or script.',
+    flags: [ROWS],
+    examples: { 'insic activity slow': 'Redis commands and HTTP requests that took at least 100 ms' },
+    load: async () => (await import('../actions/activity.ts')).slow,
+  },
+  'activity hot-keys': {
+    summary: 'List the keys that are used most.',
+    flags: [ROWS],
+    examples: { 'insic activity hot-keys': 'reads and writes per second within the last minute' },
+    load: async () => (await import('../actions/activity.ts')).hotKeys,
+  },
+  monitor: {
+    summary: "Print your tenant's commands as they run, like MONITOR in Redis.",
+    details: 'Runs until you press Ctrl-C. If the node ends the stream, the exit code is 1.',
+    examples: { 'insic monitor | grep user:7': 'everything that happens to one key' },
+    load: async () => (await import('../actions/activity.ts')).monitor,
+  },
+})

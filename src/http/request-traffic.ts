@@ -1,0 +1,99 @@
+// Tells the services about the traffic of a tenant which keys a request uses, and how MONITOR shows it.
+import { EVENTS } from '../contract/event-routes.ts'
+import type { Route } from '../contract/route.ts'
+import { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import type { Caller } from '../services/core/caller.ts'
+import { latin1OfTopic } from '../services/events/binary-topics.ts'
+import { subjectOf } from '../services/traffic/slow-commands.ts'
+import type { Subject } from '../services/traffic/slow-commands.ts'
+import type { Space } from '../state/commands/commands.ts'
+import { STANDARD_DATABASES, databaseOfKey, nameOf } from '../state/database-keys.ts'
+import type { AppDeps, RequestContext } from './context.ts'
+import { keyScopeOf } from './key-scope.ts'
+import { clientAddressOf } from './middleware/filter-address.ts'
+import { REQUEST_WORDS, bodyFields, readFields } from './request-fields.ts'
+
+/** What is used of a parsed request, or of an operation in it. */
+interface Operation {
+  readonly op?: string
+  readonly space?: Space
+  readonly key?: Buffer | null
+  readonly prefix?: Buffer
+  readonly topic?: string
+  readonly value?: Buffer | bigint | null
+  readonly newValue?: Buffer | null
+  readonly data?: Buffer
+}
+type Lists = Partial<Record<'compare' | 'else' | 'operations' | 'then', readonly Operation[]>>
+
+const NONE = [] as const
+
+/** Other routes are left out, because their fields can have API keys. A transaction counts with both of its branches. */
+function operationsOf(route: Route, input: (Lists & Operation) | null): readonly Operation[] {
+  if (input === null) return NONE
+  if (route.space === 'value' || route.space === 'cache' || route === EVENTS.publish) return [input]
+  if (route === TRANSACTIONS.batch) return input.operations ?? NONE
+  return route === TRANSACTIONS.txn ? [input.compare, input.then, input.else].flatMap((one) => one ?? NONE) : NONE
+}
+
+const spaceOf = (route: Route, { space }: Operation): Space => space ?? (route.space === 'cache' ? 'cache' : 'value')
+
+const isWrite = ({ kind }: Route, { op }: Operation): boolean =>
+  op === undefined ? kind === 'write' : !['get', 'exists', 'missing', 'value', 'revision'].includes(op)
+
+/** Call this for every request that has been answered. */
+export function noteTraffic(ctx: RequestContext, deps: AppDeps, caller: Caller, route: Route, nowMs: number): void {
+  const operations = operationsOf(route, ctx.state.input)
+  if (operations.length === 0) return
+  const { feeds, hotKeys } = deps.services.traffic
+  const sampler = hotKeys.samplerOf(caller.entityId, nowMs)
+  for (const one of operations) {
+    const { key } = one
+    if (key && sampler.wants()) sampler.add(databaseOfKey(spaceOf(route, one), key), nameOf(key), isWrite(route, one))
+  }
+  if (!feeds.isWanted(caller.entityId)) return
+  const address = clientAddressOf(ctx, deps.trustedProxies)
+  for (const one of operations) {
+    const { database, name } = placeOf(ctx, route, one)
+    const content = one.newValue ?? one.value ?? one.data ?? []
+    const args = [
+      one.op === undefined ? route.name : `${route.name}.${one.op}`,
+      one.topic === undefined ? (name ?? []) : latin1OfTopic(one.topic),
+      typeof content === 'bigint' ? String(content) : content,
+    ].flat()
+    const sender = { db: database.number, address, port: 0 }
+    feeds.add(caller.entityId, sender, args, one.topic === undefined ? 'keys' : 'messages')
+  }
+}
+
+/** With its key or prefix. */
+function placeOf(ctx: RequestContext, route: Route, operation: Operation) {
+  const { key, prefix } = operation
+  if (key) return { database: databaseOfKey(spaceOf(route, operation), key), name: nameOf(key) }
+  if (prefix === undefined || operation.op !== undefined) return { database: STANDARD_DATABASES.value, name: prefix }
+  const fields = route.kind === 'write' ? bodyFields(ctx, REQUEST_WORDS) : readFields(ctx, REQUEST_WORDS)
+  return { database: keyScopeOf(fields, route).database, name: prefix }
+}
+
+/** Adds a request to the slow ones of its tenant, and returns what it was about. */
+export function noteSlow(
+  ctx: RequestContext,
+  deps: AppDeps,
+  caller: Caller,
+  route: Route,
+  durationMs: number,
+): Subject {
+  const subject = subjectOfRequest(ctx, route)
+  const sender = { address: clientAddressOf(ctx, deps.trustedProxies), clientName: '' }
+  const request = { timeMs: deps.clock.nowMs(), durationMs, fullName: route.name, isRoute: true } as const
+  deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
+  return subject
+}
+
+/** The first key, or the prefix. */
+function subjectOfRequest(ctx: RequestContext, route: Route): Subject {
+  const first = operationsOf(route, ctx.state.input).find(({ key, prefix }) => key ?? prefix?.length)
+  if (first === undefined) return {}
+  const { database, name } = placeOf(ctx, route, first)
+  return subjectOf(database, name)
+}

@@ -1,0 +1,91 @@
+// Tells the services about the traffic of a tenant which keys a command uses, and how MONITOR shows it.
+import { hash as digest } from 'node:crypto'
+import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
+import { REDACTED } from '../../services/traffic/command-feeds.ts'
+import type { Content } from '../../services/traffic/command-feeds.ts'
+import type { KeySampler } from '../../services/traffic/hot-keys.ts'
+import { subjectOf } from '../../services/traffic/slow-commands.ts'
+import type { Subject } from '../../services/traffic/slow-commands.ts'
+import { nameOf } from '../../state/database-keys.ts'
+import { needsDatabase, onlyReads } from '../commands/access.ts'
+import type { TableEntry } from '../commands/command.ts'
+import { hashOf } from '../commands/scripts.ts'
+import { word } from '../protocol/arguments.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import type { Request } from './request.ts'
+
+/** As in Valkey, MONITOR leaves out the commands of administrators. CONFIG SET can have a password. */
+const UNSHOWN = /^(config|monitor|sentinel|slowlog|client\|(kill|list|unblock))(\||$)/
+/** After the name and the hash or text, a script has the number of its keys. */
+const FIRST_SCRIPT_KEY = 3
+const SCRIPT_START_BYTES = 1024
+/** The first line of a comment at the beginning. */
+const FIRST_COMMENT = /^(?:#!.*)?\s*--(?:\[=*\[)?[\s*-]*([^\s\]].{0,79})/u
+
+/** Every command that has run gets here, so this allocates nothing unless it is sampled or monitored. */
+export function noteTraffic(connection: RedisConnection, request: Request, nowMs: number): void {
+  const { owner } = connection
+  if (owner === null || request.error !== null) return
+  const { feeds, hotKeys } = connection.deps.services.traffic
+  if (needsDatabase(request.command.access)) sample(hotKeys.samplerOf(owner.entityId, nowMs), request)
+  if (!feeds.isWanted(owner.entityId) || UNSHOWN.test(request.command.fullName)) return
+  const { command, context } = request
+  const { address, database, name, remoteAddress } = connection
+  // Live views have a name, but no address.
+  const sender = { db: (command.access === null ? database : context).number, address: address || name }
+  feeds.add(owner.entityId, { ...sender, port: remoteAddress.port }, withoutSecrets(request), contentOf(command))
+}
+
+function sample(sampler: KeySampler, request: Request): void {
+  const { args, command, context } = request
+  const { access, keys, name, script } = command
+  const isWrite = script === undefined ? !onlyReads(access) : !name.endsWith('_RO')
+  if (script === undefined && command.moreKeys !== undefined) {
+    for (const key of storedKeysOf(request)) if (sampler.wants()) sampler.add(context, nameOf(key), isWrite)
+    return
+  }
+  const first = script === undefined ? keys[0] : FIRST_SCRIPT_KEY
+  if (first === 0) return
+  const last = script === undefined ? (keys[1] < 0 ? args.length + keys[1] : keys[1]) : first + keyCountOf(args) - 1
+  for (let at = first; at <= last && at < BRIEF_KEYS_MAX; at += keys[2] || 1) {
+    const key = args[at]
+    if (key !== undefined && sampler.wants()) sampler.add(context, key, isWrite)
+  }
+}
+
+const keyCountOf = (args: readonly Buffer[]): number => Number(word(args[FIRST_SCRIPT_KEY - 1])) || 0
+
+const storedKeysOf = ({ places, plan }: Request): Buffer[] =>
+  (plan?.operations ?? places).flatMap((one) => ('key' in one ? one.key : []))
+
+function withoutSecrets({ args, command }: Request): readonly (Buffer | string)[] {
+  if (command.name !== 'AUTH' && command.name !== 'HELLO') return args
+  // A client that gets the order of the options wrong must not reveal its API key either.
+  const isPlain = (at: number): boolean =>
+    at === 0 || (command.name === 'HELLO' && at <= 2 && /^([23]|AUTH|SETNAME)$/.test(word(args[at])))
+  return args.map((one, at) => (isPlain(at) ? one : REDACTED))
+}
+
+function contentOf({ fullName, group, script }: TableEntry): Content {
+  if (script === 'text' || fullName === 'script|load') return 'script'
+  return group === 'pubsub' ? 'messages' : 'keys'
+}
+
+/** The first key of a slow command, and its script. */
+export function subjectOfCommand({ caller, deps }: RedisConnection, request: Request): Subject {
+  const { args, command, context } = request
+  const [, source] = args
+  if (command.script === undefined || source === undefined) {
+    const [stored] = command.keys[0] === 0 ? storedKeysOf(request) : []
+    return subjectOf(context, command.keys[0] === 0 ? stored && nameOf(stored) : args[command.keys[0]])
+  }
+  const script = command.script === 'hash' ? hashOf(source) : digest('sha1', source)
+  const text = command.script === 'hash' ? deps.questions.knownScriptOf(caller.entityId, script) : source
+  const comment = FIRST_COMMENT.exec(text?.toString('utf8', 0, SCRIPT_START_BYTES) ?? '')?.[1]
+  return {
+    ...subjectOf(context, keyCountOf(args) > 0 ? args[FIRST_SCRIPT_KEY] : undefined),
+    ...(text !== undefined && { script }),
+    // A copy, because a part of a string keeps all of it in memory.
+    scriptName: comment && String(Buffer.from(comment.replace(/\]=*\].*/, '').trim())),
+  }
+}

@@ -1,0 +1,124 @@
+// Keeps the latest commands of a tenant on this node as lines of MONITOR, but only while a node keeps asking for them. Commands never wait
+// for a monitor: what it does not fetch in time is dropped.
+import { isIPv6 } from 'node:net'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { MONITOR_ARGUMENT_BYTES_MAX } from '../../contract/limits.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+
+const UNREAD_MS_MAX = 5_000
+const [FEED_BYTES_MAX, NODE_BYTES_MAX] = [1024 * 1024, 16 * 1024 * 1024]
+/** No further argument is added to a line of this length. */
+const LINE_CHARS_MAX = 4 * MONITOR_ARGUMENT_BYTES_MAX
+/** The heap for a line, besides its text. */
+const LINE_BYTES = 96
+const ESCAPES: Readonly<Record<string, string>> = {
+  '\\': '\\\\',
+  '"': '\\"',
+  '\n': '\\n',
+  '\r': '\\r',
+  '\t': '\\t',
+  '\x07': '\\a',
+  '\b': '\\b',
+}
+
+export const REDACTED = '(redacted)'
+
+/** What a command can contain that is not in any key: a message or its topic, or the text of a script. */
+export type Content = 'keys' | 'messages' | 'script'
+export type FeedLine = readonly [text: string, content: Content]
+
+export interface FeedPosition {
+  /** A feed that begins again has another one. */
+  readonly feedId: number
+  readonly lineCount: number
+}
+
+export interface FeedPage {
+  readonly lines: readonly FeedLine[]
+  readonly skippedCount: number
+  readonly next: FeedPosition
+}
+
+interface Sender {
+  readonly db: number
+  readonly address: string
+  readonly port: number
+}
+
+/** As Valkey writes it, in ASCII. A string in `args` has one character for each byte. */
+export function monitorLine(timeMs: number, { address, db, port }: Sender, args: readonly (Buffer | string)[]): string {
+  const time = `${Math.floor(timeMs / 1_000)}.${String(Math.floor((timeMs % 1_000) * 1_000)).padStart(6, '0')}`
+  const parts = [time, `[${db}`, `${address.includes(':') && isIPv6(address) ? `[${address}]` : address}:${port}]`]
+  let chars = 0
+  for (const [at, one] of args.entries()) {
+    const isFull = chars >= LINE_CHARS_MAX
+    const part = isFull ? `"... (${args.length - at} more arguments)"` : quoted(one)
+    parts.push(part)
+    if (isFull) break
+    chars += part.length
+  }
+  return parts.join(' ')
+}
+
+function quoted(bytes: Buffer | string): string {
+  const start = typeof bytes === 'string' ? bytes : bytes.toString('latin1', 0, MONITOR_ARGUMENT_BYTES_MAX)
+  const text = start.replaceAll(
+    /[^ !#-[\]-~]/g,
+    (byte) => ESCAPES[byte] ?? `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`,
+  )
+  return start.length < bytes.length ? `"${text}... (${bytes.length - start.length} more bytes)"` : `"${text}"`
+}
+
+/** Keeps only the name of the command. */
+export const withoutArguments = (line: string): string => line.replace(/" ".*/, `" "${REDACTED}"`)
+
+interface Feed {
+  readonly id: number
+  readonly lines: FeedLine[]
+  droppedCount: number
+  sizeBytes: number
+  end?: Timer
+}
+
+export class CommandFeeds {
+  readonly #clock: Clock
+  readonly #feeds = new Map<EntityId, Feed>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  isWanted(entityId: EntityId): boolean {
+    return this.#feeds.size > 0 && this.#feeds.has(entityId)
+  }
+
+  add(entityId: EntityId, sender: Sender, args: readonly (Buffer | string)[], content: Content): void {
+    const feed = this.#feeds.get(entityId)
+    if (feed === undefined) return
+    const text = monitorLine(this.#clock.nowMs(), sender, args)
+    feed.lines.push([text, content])
+    feed.sizeBytes += LINE_BYTES + text.length
+    this.#trim(feed)
+  }
+
+  /** Without a position, it begins with the next command. */
+  read(entityId: EntityId, after: FeedPosition | undefined): FeedPage {
+    const feed = this.#feeds.get(entityId) ?? { id: this.#clock.nowMs(), lines: [], droppedCount: 0, sizeBytes: 0 }
+    this.#feeds.set(entityId, feed)
+    feed.end?.cancel()
+    feed.end = this.#clock.after(UNREAD_MS_MAX, () => this.#feeds.delete(entityId), { unref: true })
+    this.#trim(feed)
+    const { droppedCount, id, lines } = feed
+    const start = after?.feedId === id ? after.lineCount - droppedCount : lines.length
+    const next = { feedId: id, lineCount: droppedCount + lines.length }
+    return { lines: lines.slice(Math.max(0, start)), skippedCount: Math.max(0, -start), next }
+  }
+
+  #trim(feed: Feed): void {
+    while (feed.sizeBytes > Math.min(FEED_BYTES_MAX, NODE_BYTES_MAX / this.#feeds.size)) {
+      const dropped = feed.lines.splice(0, Math.ceil(feed.lines.length / 4))
+      feed.droppedCount += dropped.length
+      for (const [text] of dropped) feed.sizeBytes -= LINE_BYTES + text.length
+    }
+  }
+}

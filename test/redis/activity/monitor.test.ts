@@ -1,0 +1,131 @@
+// MONITOR shows a tenant its own commands, and no secrets.
+import { connect } from '../../../src/client/index.ts'
+import type { InsiClient } from '../../../src/client/index.ts'
+import { MONITORS_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
+import type { RedisClient } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { run } from '../../unit/cli/run.ts'
+
+let node: RedisNode
+let key: string
+let insi: InsiClient
+let client: RedisClient
+
+beforeAll(async () => (node = await RedisNode.start()))
+afterAll(() => node.stop())
+beforeEach(async () => {
+  key = await node.http.createKey()
+  insi = connect(`http://127.0.0.1:${node.http.port('public')}`, key)
+  client = await node.connect(key)
+})
+afterEach(() => insi.close())
+
+async function monitoring(apiKey = key): Promise<RedisClient> {
+  const monitor = await node.connect(apiKey)
+  expect(await monitor.line('MONITOR')).toBe('OK')
+  return monitor
+}
+
+const linesOf = ({ others }: RedisClient): string[] => others as string[]
+
+/** Everything so far, with the database, but without the time and the address. */
+async function seenBy(monitor: RedisClient): Promise<string[]> {
+  const others = linesOf(monitor)
+  await client.line('ECHO end')
+  await eventually('the last line arrives', () => String(others.at(-1)).endsWith('"end"') || undefined)
+  return others.slice(0, -1).map((one) => one.replace(/^\d+\.\d{6} \[(\d+) 127\.0\.0\.1:\d+\]/, '$1'))
+}
+
+test('shows both protocols, but no API keys and no other tenant', async () => {
+  const monitor = await monitoring()
+  await (await node.connect()).line('SET other 1')
+  await client.sendAll([
+    ['AUTH', 'default', key],
+    ['HELLO', 2, 'AUTH', 'default', key],
+    ['HELLO', key],
+    ['CONFIG', 'SET', 'requirepass', key],
+    ['MIGRATE', 'AUTH', key],
+    ['set', 'a', Buffer.from('"\\\r\n\xff', 'latin1')],
+    ['SET', 'long', 'x'.repeat(2_000)],
+  ])
+  await insi.cache.set('b', '2')
+  await insi.values.getMany(['d', 'b'])
+  await insi.keys.delete((await insi.keys.create('k', { permissions: ['read'] })).key)
+  await insi.redis(['GET', 'c'])
+  void (await node.connect(key)).line('BLPOP jobs 0')
+  await eventually('a waiting command is shown', () => String(linesOf(monitor).at(-1)).includes('BLPOP') || undefined)
+
+  expect(await seenBy(monitor)).toEqual([
+    '0 "AUTH" "(redacted)" "(redacted)"',
+    '0 "HELLO" "2" "AUTH" "(redacted)" "(redacted)"',
+    '0 "HELLO" "(redacted)"',
+    String.raw`0 "set" "a" "\"\\\r\n\xff"`,
+    `0 "SET" "long" "${'x'.repeat(1_024)}... (976 more bytes)"`,
+    '1 "cache.set" "b" "2"',
+    '0 "batch.get" "d"',
+    '0 "batch.get" "b"',
+    '0 "GET" "c"',
+    '0 "AUTH" "(redacted)"',
+    '0 "BLPOP" "jobs" "0"',
+  ])
+})
+
+test('an API key that only reads sees neither messages nor scripts, and nothing after it was revoked', async () => {
+  const reader = (await insi.keys.create('reader', { permissions: ['read'] })).key
+  const [monitor, owner] = [await monitoring(reader), await monitoring()]
+  await client.sendAll([
+    ['PUBLISH', 'news', 'private'],
+    ['EVAL', 'return 1', 0],
+  ])
+  await insi.events.publish('news', 1)
+
+  expect((await seenBy(monitor)).slice(1)).toEqual(
+    ['PUBLISH', 'EVAL', 'event.publish'].map((name) => `0 "${name}" "(redacted)"`),
+  )
+  expect((await seenBy(owner)).join()).toMatch(/"news" "private".*"return 1".*"event.publish" "news" "1"/)
+  await insi.keys.delete(reader)
+  await client.line('SET later 1')
+  await monitor.ended()
+  expect(linesOf(monitor).join()).not.toContain('later')
+})
+
+test('ends with RESET, and with a login that may not read everything', async () => {
+  const narrow = (await insi.keys.create('narrow', { permissions: ['read'], keyPrefixes: ['a'] })).key
+  const [reset, narrowed, moved, witness] = [
+    await monitoring(),
+    await monitoring(),
+    await monitoring(),
+    await monitoring(),
+  ]
+  await Promise.all([
+    reset.line('RESET'),
+    narrowed.send('AUTH', narrow),
+    moved.send('AUTH', await node.http.createKey()),
+  ])
+  await client.line('SET later 1')
+
+  expect(await seenBy(witness)).toContain('0 "SET" "later" "1"')
+  await narrowed.ended()
+  expect([reset, narrowed, moved].flatMap(linesOf).join()).not.toContain('later')
+})
+
+test('the number of monitors is limited', async () => {
+  const all = await Promise.all(Array.from({ length: MONITORS_PER_ENTITY_MAX }, () => monitoring()))
+  expect(((await client.line('MONITOR')) as Error).message).toContain('too many clients are running MONITOR')
+  for (const one of all) one.close()
+  await eventually('there is room again', async () => (await client.line('MONITOR')) === 'OK' || undefined)
+})
+
+test('insic monitor prints the lines until its API key is revoked', async () => {
+  const reader = (await insi.keys.create('reader', { permissions: ['read'] })).key
+  const ran = run(['monitor'], { INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.http.port('public')}`, INSI_API_KEY: reader })
+  await eventually('it has begun', async () => (await insi.activity.clients()).count === 2 || undefined)
+  const witness = await monitoring()
+  await client.line('SET a 1')
+  // The second round begins after all monitors have had their turn.
+  for (let round = 0; round < 2; round += 1) await seenBy(witness).then(() => witness.others.splice(0))
+  await insi.keys.delete(reader)
+
+  expect(await ran).toMatchObject({ code: 1, stdout: expect.stringMatching(/\] "SET" "a" "1"\n/) })
+})
