@@ -29,10 +29,11 @@ try {
   const healthy = busy.range(STEP_SECONDS)
   const startSeconds = healthy.endSeconds - CALM_SECONDS
   await busy.load.shrinkCache()
+  await busy.load.lowerRateLimit()
   await busy.seen(CALM_SECONDS / 2)
-  const withSmallCache = busy.range(STEP_SECONDS)
+  const withLowLimits = busy.range(STEP_SECONDS)
   for (const board of BOARDS) {
-    const range = { ...(board === TENANTS_BOARD ? withSmallCache : healthy), startSeconds }
+    const range = { ...(board === TENANTS_BOARD ? withLowLimits : healthy), startSeconds }
     const file = path.join(PICTURES, `${board.uid}.svg`)
     await writeFile(
       file,
