@@ -63,7 +63,7 @@ const FIELD_BYTES = 32
 const FIELDS_STEP_BYTES = 16 * 1024
 const HASH_TOO_LONG = new Error('the rest of the hash is left out')
 
-interface FieldsRequest extends Abortable {
+export interface FieldsRequest extends Abortable {
   readonly records: ListPage['records']
   readonly count: number
   readonly read: HeadReaders['firstFields']
