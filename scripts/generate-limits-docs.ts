@@ -1,4 +1,4 @@
-// The tables in docs/LIMITS.md.
+// The tables in docs/LIMITS.md and docs/TENANTS.md.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { parseConfig } from '../src/config/load.ts'
@@ -11,6 +11,8 @@ import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 const FILE = 'docs/LIMITS.md'
+const QUOTAS_FILE = 'docs/TENANTS.md'
+const SOURCE = 'src/services/observe/limit-list.ts'
 const CHART_HEAP_BYTES = 1_228 * 2 ** 20
 const DEFAULTS = `instanceSecret: generated
 nodes: { node0: { publicBinding: 'localhost:1', privateBinding: 'localhost:2', raftBinding: 'localhost:3' } }`
@@ -48,13 +50,14 @@ function sectionOf({ reason, remedy }: Limit): string {
   return reason === 'capacity' ? 'nodes' : 'requests'
 }
 
-export async function renderLimitsDocs(): Promise<GeneratedFile> {
+export async function renderLimitsDocs(): Promise<GeneratedFile[]> {
   const { config } = parseConfig(DEFAULTS, { path: 'cluster.yaml' })
   const commandBytesMax = defaultCommandBytes(CHART_HEAP_BYTES)
   const memory = createClientMemory(CHART_HEAP_BYTES, commandBytesMax)
   const cacheBytesMax = CHART_HEAP_BYTES * HEAP_SHARES.cache
   const facts = { config, memory, commandBytesMax, cacheBytesMax, nodeBytesMax: 2 ** 31, quotas: config.entityDefaults }
   let document = await readFile(path.join(ROOT, FILE), 'utf8')
+  let tenants = await readFile(path.join(ROOT, QUOTAS_FILE), 'utf8')
   for (const [section, limits] of Map.groupBy<string, Limit>(Object.values(LIMITS), sectionOf)) {
     const rows = limits.map(({ effect, name, remedy, size }) => [
       name.charAt(0).toUpperCase() + name.slice(1),
@@ -63,8 +66,10 @@ export async function renderLimitsDocs(): Promise<GeneratedFile> {
       effect,
     ])
     const content = table(['Limit', 'Default', 'To raise it', 'Past the limit'], rows)
-    document = replaceSection(document, section, content, 'src/services/observe/limit-list.ts')
+    if (section === 'quotas') tenants = replaceSection(tenants, section, content, SOURCE)
+    else document = replaceSection(document, section, content, SOURCE)
   }
   const others = table(['What', 'Limit'], OTHERS)
-  return markdownFile(FILE, replaceSection(document, 'others', others, 'scripts/generate-limits-docs.ts'))
+  document = replaceSection(document, 'others', others, 'scripts/generate-limits-docs.ts')
+  return [await markdownFile(FILE, document), await markdownFile(QUOTAS_FILE, tenants)]
 }

@@ -56,7 +56,7 @@ export function toolsFor(platform: Platform, page: string): string {
 
 const KEY_WORD = / KEY\b/
 const KEY_LINE =
-  'Replace `KEY` with the API key of a tenant. `insic --root tenant list 0 10000` lists the tenants with their keys and usage.\n\n'
+  'Replace `KEY` with the API key of a tenant. `insic tenant list 0 10000` lists the tenants with their API keys and usage.\n\n'
 
 /** The summary without the values of a specific alert. */
 export const plainSummary = ({ summary }: AlertRule): string =>

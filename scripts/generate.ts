@@ -10,6 +10,7 @@ import { renderConfigDocs } from './generate-config-docs.ts'
 import { renderDashboards } from './generate-dashboards.ts'
 import { renderLimitsDocs } from './generate-limits-docs.ts'
 import { renderMetricsDocs } from './generate-metrics-docs.ts'
+import { renderReadmeFigures } from './generate-readme-figures.ts'
 import { renderRedisDocs } from './generate-redis-docs.ts'
 import { renderRunbooks } from './generate-runbooks.ts'
 import { renderSurface } from './generate-surface.ts'
@@ -20,9 +21,10 @@ export const generatedFiles = async (): Promise<GeneratedFile[]> => [
   ...(await renderApiDocs()),
   await renderCliDocs(),
   ...(await renderConfigDocs()),
-  await renderLimitsDocs(),
+  ...(await renderLimitsDocs()),
   await renderMetricsDocs(),
   await renderRedisDocs(),
+  await renderReadmeFigures(),
   ...renderRunbooks(),
   ...renderAlertFiles(),
   ...renderDashboards(),

@@ -295,7 +295,8 @@ export const clusterSchema = z.strictObject({
     secret: true,
   }),
   defaultApiKey: option(string().optional(), {
-    description: 'Declares the tenant `default` with this API key. See [Declared tenants](#declared-entities).',
+    description:
+      'Declares the tenant `default` with this API key. See [Declared tenants](TENANTS.md#declared-tenants).',
     secret: true,
   }),
   rootPrefix: option(string().prefault('root'), {
@@ -420,7 +421,7 @@ export const clusterSchema = z.strictObject({
       description:
         'Serve `/metrics/entities` on the private and ops listeners. It contains the names of tenants and of their longest collections, and needs no API key.',
     }),
-    entitiesTop: option(integer({ min: 0, max: 1_000, unit: 'entities' }).prefault(50), {
+    entitiesTop: option(integer({ min: 0, max: 1_000, unit: 'tenants' }).prefault(50), {
       description:
         'Number of tenants to list individually, starting with those that use the most bytes. All others are combined as `other`.',
     }),

@@ -63,7 +63,7 @@ export const BLOBS = {
     ],
     header: REVISION_HEADER,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
-    meaning: 'Uploads a file. See "Blobs".',
+    meaning: 'Uploads a file. See "Files".',
   }),
   get: route('read', group('blob', 'read'), {
     name: 'blob.get',

@@ -146,7 +146,7 @@ export const ERRORS = {
     'To take it over, send its ID. Otherwise, use another name.',
   ),
   INVALID_CHOSEN_KEY: entry(400, 'This API key cannot be used', 'Use the output of: openssl rand -hex 32'),
-  CHOSEN_KEY_IN_USE: entry(409, 'Another entity has this API key. Nothing was changed', 'Choose another key.'),
+  CHOSEN_KEY_IN_USE: entry(409, 'Another entity has this API key. Nothing was changed', 'Choose another one.'),
   ENTITY_RESTORED: entry(
     503,
     "This entity's data was replaced with a backup while the request was in progress. Nothing was changed",

@@ -1,4 +1,5 @@
-// Runs the commands and files of README.md as they are written, in a directory like a checkout. Only the ports differ.
+// Runs the commands and files of README.md and docs/GET-STARTED.md as they are written, in a directory like a checkout.
+// Only the ports differ.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -12,18 +13,14 @@ import { ROOT } from '../support/programs.ts'
 const TIMEOUT_MS = 180_000
 const PORT = /\b(?:808\d|700\d|6379|638\d)\b/g
 const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8')
+const TEXT = read('README.md') + read('docs/GET-STARTED.md')
 const blocksOf = (language: string): string[] =>
-  Array.from(
-    read('README.md').matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms')),
-    ([, text = '']) => text,
-  )
+  Array.from(TEXT.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms')), ([, text = '']) => text)
 
 /** Commands that take minutes, need other tools or a terminal, and what checks them instead. */
 const ELSEWHERE = {
-  '.ci/run': /^(npm ci && )?npm (test|run (test:long|test:cluster|test:changed|lint))\b/,
+  '.ci/run': /^npm test\b/,
   'test/container': /^docker build /,
-  'test/kube': /^helm (install|test) /,
-  'test/cluster/fwit-t.test.ts': /^npx fwit-t /,
   'test/support/client-package.ts': /^(npm pack |cd \.\.\/my-app )/,
   'tests of insic': /^insic (watch |--root top | +#)/,
 }
@@ -36,7 +33,7 @@ const used = new Set<readonly string[]>()
 
 function commands(part: string): string {
   const block = BLOCKS.find((lines) => lines.some((line) => line.includes(part)))
-  if (block === undefined) throw new Error(`README.md has no command with ${part}`)
+  if (block === undefined) throw new Error(`the pages have no command with ${part}`)
   used.add(block)
   return block.join('\n')
 }
@@ -109,7 +106,7 @@ async function serve(privatePorts: readonly number[], ...lines: string[]): Promi
 
 beforeEach(async () => {
   cwd = await mkdtemp(path.join(os.tmpdir(), 'insi-readme-'))
-  const written = [...new Set((read('README.md') + read('cluster.yaml')).match(PORT))]
+  const written = [...new Set((TEXT + read('cluster.yaml')).match(PORT))]
   const free = await freePorts(written.length)
   ports = new Map(written.map((port, at) => [port, free[at] ?? 0]))
   for (const name of ['build', 'dist', 'node_modules']) await symlink(path.join(ROOT, name), path.join(cwd, name))

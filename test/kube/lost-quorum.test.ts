@@ -1,5 +1,5 @@
 // Deletes the disks of a majority. The cluster must reject writes and report the problem until it is recovered with the commands from
-// docs/KUBERNETES.md, which this test runs exactly as documented. Then rolls back to a revision from before the recovery.
+// docs/FAILURES.md, which this test runs exactly as documented. Then rolls back to a revision from before the recovery.
 import { eventually } from '../support/eventually.ts'
 import { expectAlertHolds } from './support/alert-evaluation.ts'
 import { PortForward, requireCluster, run } from './support/cluster-tools.ts'
@@ -46,7 +46,7 @@ test(
     await release.loseDisks(['insi-0', 'insi-2'])
 
     await refuses()
-    const [look = '', recover = ''] = documentedCommands('Recovery from lost quorum', release.namespace)
+    const [look = '', recover = ''] = documentedCommands('Recover on Kubernetes', release.namespace, [], 'FAILURES.md')
     await expect(bash(look)).rejects.toThrow(`run this script again with: --confirm ${clusterId}`)
     const recovered = await bash(recover.replaceAll('CLUSTER_ID', clusterId))
     report(recovered)

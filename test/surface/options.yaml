@@ -311,7 +311,7 @@ cluster.yaml:
       - entities
     environment: INSI_METRICS_ENTITIES
   metrics.entitiesTop:
-    type: integer, at least 0 entities, at most 1000 entities
+    type: integer, at least 0 tenants, at most 1000 tenants
     default: '50'
     spellings:
       - entitiesTop

@@ -17,8 +17,8 @@ function withClient(example: string, url: string): string {
   return own
 }
 
-/** The example from README.md. */
-export const clientExample = (url: string): string => withClient(exampleOf('README.md'), url)
+/** The example from docs/GET-STARTED.md. */
+export const clientExample = (url: string): string => withClient(exampleOf('docs/GET-STARTED.md'), url)
 
 /** The worker from docs/API.md. */
 export const workerExample = (url: string): string =>
