@@ -1,5 +1,5 @@
 // Shows what a tenant's application does, on all nodes together. Every call needs an API key that may read everything.
-import { TRAFFIC } from '../contract/insight-routes.ts'
+import { COLLECTIONS, TRAFFIC } from '../contract/insight-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
@@ -11,6 +11,12 @@ export interface ActivityOptions extends CallOptions {
 }
 
 export class Activity extends Resource {
+  /** The longest lists, sorted sets and streams, with their growth and their consumer groups. */
+  async collections(options: ActivityOptions = {}): Promise<OutputOf<typeof COLLECTIONS>> {
+    const { limit, ...call } = checked(options, 'limit')
+    return this.http.ask(COLLECTIONS, { limit }, call)
+  }
+
   /** The connected clients, most recently active first, and how many there are. */
   async clients(options: ActivityOptions = {}): Promise<OutputOf<typeof TRAFFIC.clients>> {
     const { limit, ...call } = checked(options, 'limit')

@@ -1,11 +1,20 @@
 // The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
+import { QUEUE_TYPES } from './collection-types.ts'
 import { ROOT, STORAGE_LIMITS, USAGE } from './entity-routes.ts'
-import { ACTIVITY_NAME_BYTES_MAX, ACTIVITY_ROWS_MAX, ITERATE_LIMIT_DEFAULT, SLOW_COMMANDS_MAX } from './limits.ts'
+import {
+  ACTIVITY_COLLECTIONS_MAX,
+  ACTIVITY_GROUPS_MAX,
+  ACTIVITY_NAME_BYTES_MAX,
+  ACTIVITY_ROWS_MAX,
+  ITERATE_LIMIT_DEFAULT,
+  SLOW_COMMANDS_MAX,
+} from './limits.ts'
 import { COUNT, OFFSET, optionalField, requiredField, route } from './route.ts'
 import type { OutputOf } from './route.ts'
 import {
   anything,
   count,
+  integer,
   listOf,
   mapOf,
   named,
@@ -146,6 +155,35 @@ const SILENT_NODES = listOf(string('node2'))
 const KEY_SPACE = choice('value', 'cache')
 /** Present if the key is not text. */
 const KEY_ENCODING = optional(choice('base64'))
+
+const LONG_COLLECTION = object({
+  key: string('bull:emails:wait'),
+  keyEncoding: KEY_ENCODING,
+  space: KEY_SPACE,
+  db: count(),
+  type: choice(...QUEUE_TYPES),
+  members: count(1200),
+  /** How much `members` has changed in the last minute. Null in the first seconds in which the node knows the key. */
+  growthPerMinute: nullable(integer(300)),
+  /** The consumer groups of a stream, as in XINFO GROUPS. Bytes of a name that are not text are escaped. */
+  groups: listOf(object({ name: string('workers'), lag: count(), pending: count(), consumers: count() })),
+  /** Includes the groups that are not listed. */
+  groupCount: count(1),
+})
+export type LongCollection = ValueOf<typeof LONG_COLLECTION>
+
+export const COLLECTIONS = route('read', ACTIVITY, {
+  name: 'activity.collections',
+  countedAs: 'limits',
+  path: '/activity/collections',
+  fields: [{ ...COUNT, meaning: `Maximum number to return. Default and at most ${ACTIVITY_COLLECTIONS_MAX}.` }],
+  output: object({ collections: listOf(LONG_COLLECTION) }),
+  meaning:
+    "Lists the tenant's longest lists, sorted sets and streams in all databases, longest first. `growth_per_minute` is the change in the " +
+    'last minute. It can be null for five seconds after the node has started or first seen the key. A stream has the first ' +
+    `${ACTIVITY_GROUPS_MAX} of its \`group_count\` consumer groups, as in \`XINFO GROUPS\`. The list ends early after 64 KiB of keys, and ` +
+    `while the node searches a very large tenant for the shorter ones. ${FOR_READERS}`,
+})
 
 const CONNECTED_CLIENT = object({
   node: string('node0'),

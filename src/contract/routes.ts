@@ -4,7 +4,7 @@ import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
-import { INSIGHT, AUDIT, MONITOR, TRAFFIC } from './insight-routes.ts'
+import { INSIGHT, AUDIT, COLLECTIONS, MONITOR, TRAFFIC } from './insight-routes.ts'
 import { ENTITY_KEYS } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
@@ -34,6 +34,7 @@ export const ROUTES: readonly Route[] = [
   ...Object.values(REDIS),
   REDIS_LIVE,
   ...Object.values(EVENTS),
+  COLLECTIONS,
   ...Object.values(TRAFFIC),
   MONITOR,
   ...ENTITY_ROUTES,

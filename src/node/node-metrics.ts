@@ -11,7 +11,7 @@ import { clusterViewOf } from '../replication/membership/cluster-view.ts'
 import { nodeIdOf } from '../replication/membership/peers.ts'
 import type { Replica } from '../replication/replica/replica.ts'
 import type { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
-import type { LongCollection } from '../services/observe/longest-collections.ts'
+import type { MeasuredKey } from '../services/observe/longest-collections.ts'
 import type { MachineLoad } from '../services/observe/node-reports.ts'
 import type { Services } from '../services/services.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -96,7 +96,7 @@ export async function entitySamples(
   }
 }
 
-function lengthSamples(entity: string, longest: readonly LongCollection[]) {
+function lengthSamples(entity: string, longest: readonly MeasuredKey[]) {
   const growing = longest.slice(LONGEST_COUNT).filter(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0)
   const samples = [...longest.slice(0, LONGEST_COUNT), ...growing.slice(0, GROWING_COUNT)].map(
     ({ db, members, name, type }) => [{ entity, db: String(db), key: keyLabelOf(name), type }, members] as const,

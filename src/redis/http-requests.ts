@@ -10,6 +10,7 @@ import type { RedisRequest } from '../contract/redis-routes.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import { hasFlag, waitOf } from './commands/command.ts'
 import { Hash } from './commands/hash.ts'
+import { readGroups } from './commands/streams/group-summary.ts'
 import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
 import { OverlayPages } from './trees/overlay-pages.ts'
@@ -24,6 +25,7 @@ import { readLong } from './trees/long-string.ts'
 const pagesOf = (fetch: (key: Buffer) => Buffer | null) => new OverlayPages({ fetch, count: () => {}, visit: () => {} })
 
 export const HEAD_READERS: HeadReaders = {
+  readGroups,
   openLongString(head, fetch) {
     const state = decodeState(head)
     return (start, end) => readLong(state, pagesOf(fetch), start, end)

@@ -186,7 +186,6 @@ export function createServices(given: ServicesDeps) {
       for (const feed of [keyNotices, keyWrites]) feed.onApplied('cache', changes)
     },
     onMoved: () => {
-      collections.forget('cache')
       waiters.wakeAll()
       locks.onApplied()
       for (const feed of [keyNotices, keyWrites]) feed.onMissed('cache')

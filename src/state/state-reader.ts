@@ -179,6 +179,11 @@ export class StateReader {
     return this.#readerOf(space).appliedIndex
   }
 
+  /** Only for comparing. It changes when the keys of the space are replaced as a whole. */
+  storeOf(space: Space): unknown {
+    return this.#readerOf(space).#current().store
+  }
+
   /** The time of the newest command in a space. */
   timeIn(space: Space): number {
     return this.#readerOf(space).#current().applied.timeMs

@@ -97,3 +97,37 @@ test('a node that received a snapshot ends its watches and the streams of delete
   expect((await take(again, 1))[0]?.changes).toEqual([{ key: 'k', value: 'after', expires_at: null }])
   await Promise.all([again, subscriber].map((reader) => reader.close()))
 })
+
+test('a node knows the longest collections after a snapshot and after a restart', async () => {
+  const leader = await cluster.leader()
+  const [away = ''] = cluster.nodeIds.filter((nodeId) => nodeId !== leader)
+  const redis = async (...commands: string[]): Promise<void> => {
+    const body = commands.map((line) => line.split(' '))
+    expect((await post(leader, 'pipeline', body)).status).toBe(200)
+  }
+  const lengths = async (): Promise<string[]> => {
+    const { collections } = await eventually('the node answers', async () => {
+      const answer = await post(away, 'activity/collections', {})
+      return answer.status === 200 ? (answer.json() as { collections: { key: string; members: number }[] }) : undefined
+    })
+    return collections.map(({ key, members }) => `${key} ${members}`)
+  }
+  await redis('RPUSH old a b c', 'SELECT 1', 'RPUSH cached a')
+  expect(await lengths()).toEqual(['old 3', 'cached 1'])
+  const snapshotCount = (): number => cluster.output(away).split('installed a snapshot').length
+  const before = snapshotCount()
+  cluster.process(away)?.kill('SIGSTOP')
+  try {
+    // It must not find the changes among the messages that are already on their way.
+    for (let n = 0; n < 400; n += 1) await post(leader, 'set', { key: 'k', value: `${n}` })
+    await redis('DEL old', 'RPUSH new a b c d', 'SELECT 1', 'RPUSH cached b')
+  } finally {
+    cluster.process(away)?.kill('SIGCONT')
+  }
+  expect(await lengths()).toEqual(['new 4', 'cached 2'])
+  await eventually('the snapshot is installed', () => snapshotCount() > before || undefined)
+  await cluster.kill(away)
+  cluster.start(away)
+  await cluster.ready([away])
+  expect(await lengths()).toEqual(['new 4', 'cached 2'])
+})

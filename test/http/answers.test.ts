@@ -67,7 +67,7 @@ test('every route that returns JSON declares its schema and responds accordingly
   await call('redis.command', ['PING'], key)
   for (const name of ['redis.pipeline', 'redis.transaction']) await call(name, [['PING']], key)
   await call('event.publish', { topic: 't', data: null }, key)
-  for (const list of ['clients', 'slow', 'hotKeys']) await call(`activity.${list}`, {}, key)
+  for (const list of ['collections', 'clients', 'slow', 'hotKeys']) await call(`activity.${list}`, {}, key)
   await call('event.purge', {}, key)
   await call('event.shake', {}, key)
   for (const token of [key, ROOT_KEY]) {

@@ -1,5 +1,5 @@
 // Runs the test cases of each alert with promtool, to check that it fires when it should, and only then.
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { stringify } from 'yaml'
@@ -66,6 +66,27 @@ test('an outage of one of two clusters fires InsiNoLeader only for that one, and
   expect(await promtool('test', 'rules', await written('two.yaml', stringify({ rule_files, tests })))).toContain(
     'SUCCESS',
   )
+})
+
+test('the alert in ON-CALL.md fires once for a growing queue, and not for long, short or shrinking ones', async () => {
+  const page = await readFile(path.join(import.meta.dirname, '../../docs/ON-CALL.md'), 'utf8')
+  const rule_files = [await written('queue.yaml', /```yaml\n(groups:.*?)```/s.exec(page)?.[1] ?? '')]
+  const lengths = { growing: '2000+50x40', long: '9000x40', short: '1+1x40', shrinking: '9000-50x40' }
+  const input_series = ['insi-0', 'insi-1', 'insi-2'].flatMap((pod) => [
+    { series: `insi_entity_info{pod="${pod}",entity="e",name="shop"}`, values: '1x40' },
+    ...Object.entries(lengths).map(([key, values]) => ({
+      series: `insi_entity_collection_members{pod="${pod}",entity="e",db="0",key="${key}",type="list"}`,
+      values,
+    })),
+  ])
+  const exp_labels = { entity: 'e', name: 'shop', db: '0', key: 'growing' }
+  const exp_annotations = { summary: 'growing of shop has 3500 members and keeps growing' }
+  const alert_rule_test = [
+    { eval_time: '10m', alertname: 'QueueIsGrowing', exp_alerts: [] },
+    { eval_time: '30m', alertname: 'QueueIsGrowing', exp_alerts: [{ exp_labels, exp_annotations }] },
+  ]
+  const cases = stringify({ rule_files, tests: [{ interval: '1m', input_series, alert_rule_test }] })
+  expect(await promtool('test', 'rules', await written('queue-cases.yaml', cases))).toContain('SUCCESS')
 })
 
 const differsOnMachines = ({ cases, expressionOnMachines }: AlertRule): boolean =>

@@ -232,6 +232,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     'insi_',
   ],
   'Keys.delete': [async ({ insi, options }) => insi.keys.delete((await insi.keys.create('a', READ)).id, options), null],
+  'Activity.collections': [
+    async ({ insi, options }) => Array.isArray((await insi.activity.collections(options)).collections),
+    true,
+  ],
   'Activity.clients': [async ({ insi, options }) => (await insi.activity.clients(options)).silentNodes, []],
   'Activity.slow': [async ({ insi, options }) => (await insi.activity.slow(options)).silentNodes, []],
   'Activity.hotKeys': [async ({ insi, options }) => (await insi.activity.hotKeys(options)).keys.length > 0, true],

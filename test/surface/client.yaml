@@ -417,6 +417,27 @@ insi-client:
     writesPerSecond: number
     keyEncoding?:
       - base64
+  LongCollection:
+    key: string
+    space:
+      - cache
+      - value
+    db: number
+    type:
+      - list
+      - stream
+      - zset
+    members: number
+    growthPerMinute: number | null
+    groups:
+      ReadonlyArray of:
+        name: string
+        lag: number
+        pending: number
+        consumers: number
+    groupCount: number
+    keyEncoding?:
+      - base64
   SlowCommand:
     node: string
     timeMs: number
@@ -1144,6 +1165,13 @@ insi-client:
     backoffMaxMs: number
     retryAfterMaxMs: number
   Activity:
+    collections:
+      required arguments: '0'
+      argument 1: as ActivityOptions
+      returns:
+        Promise of:
+          collections:
+            ReadonlyArray of: as LongCollection
     clients:
       required arguments: '0'
       argument 1: as ActivityOptions
@@ -2029,6 +2057,7 @@ insi/client:
   ActivityOptions: as in insi-client
   ConnectedClient: as in insi-client
   HotKey: as in insi-client
+  LongCollection: as in insi-client
   SlowCommand: as in insi-client
   KeysPage: as in insi-client
   KeyScope: as in insi-client

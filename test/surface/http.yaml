@@ -1645,6 +1645,43 @@ routes:
     response:
       success: boolean
       disconnected_sessions: integer
+  activity.collections:
+    path: /db/api/v1/activity/collections
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      limit: integer
+    defaults:
+      limit: and
+    status: '200'
+    response:
+      collections:
+        array of:
+          key: string
+          key_encoding?:
+            - base64
+          space:
+            - value
+            - cache
+          db: integer
+          type:
+            - list
+            - zset
+            - stream
+          members: integer
+          growth_per_minute: integer or null
+          groups:
+            array of:
+              name: string
+              lag: integer
+              pending: integer
+              consumers: integer
+          group_count: integer
   activity.clients:
     path: /db/api/v1/activity/clients
     methods:

@@ -380,6 +380,12 @@ insic:
         --rows:
           type: integer
           default: '5'
+    activity queues:
+      requires: nothing
+      flags:
+        --rows:
+          type: integer
+          default: '20'
     activity clients:
       requires: nothing
       flags:

@@ -2,8 +2,8 @@
 import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { Activity } from '../../client/activity.ts'
 import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
-import { MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
-import type { SlowCommand } from '../../contract/insight-routes.ts'
+import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
+import type { LongCollection, SlowCommand } from '../../contract/insight-routes.ts'
 import type { Json } from '../../contract/shape.ts'
 import { integerFlag } from '../arguments.ts'
 import { singleLine, tableLines } from '../columns.ts'
@@ -12,6 +12,7 @@ import type { CommandContext, Run } from '../command.ts'
 import type { Line } from '../output.ts'
 
 const HASH_CHARS = 8
+const GROUPS_SHOWN_MAX = 3
 const DATA = 'data: '
 
 /** One list. */
@@ -28,6 +29,28 @@ type Load = (client: Activity, limit: number | undefined) => Promise<Report>
 
 /** By their names in JSON. */
 const REPORTS = {
+  async queues(client, limit) {
+    const { collections: all } = await client.collections()
+    const rowCount = limit || all.length
+    const growing = all.filter((one) => growthOf(one) > 0).sort((one, other) => growthOf(other) - growthOf(one))
+    const chosen = [...new Set([...growing.slice(0, Math.ceil(rowCount / 2)), ...all])].slice(0, rowCount)
+    const collections = all.filter((one) => chosen.includes(one))
+    return {
+      title: 'Longest lists, sorted sets and streams',
+      headings: ['MEMBERS', 'PER MINUTE', 'KEY', 'TYPE', 'DB', 'CONSUMER GROUPS'],
+      rows: collections.map((one) => [
+        one.members,
+        growthOf(one) > 0 ? `+${growthOf(one)}` : one.growthPerMinute,
+        keyText(one),
+        one.type,
+        databaseText(one),
+        groupsText(one),
+      ]),
+      remark: 'There is no list, sorted set or stream.',
+      json: COLLECTIONS.output.toWire({ collections }),
+    }
+  },
+
   async clients(client, limit) {
     const found = await client.clients({ limit })
     const more = found.count > found.clients.length ? `${found.clients.length} of ` : ''
@@ -78,6 +101,15 @@ const REPORTS = {
   },
 } satisfies Readonly<Record<string, Load>>
 
+const growthOf = ({ growthPerMinute }: LongCollection): number => growthPerMinute ?? 0
+
+/** Those that are furthest behind come first. */
+function groupsText({ groupCount, groups }: LongCollection): string {
+  const shown = groups.toSorted((one, other) => other.lag - one.lag).slice(0, GROUPS_SHOWN_MAX)
+  const texts = shown.map(({ lag, name, pending }) => `${name} (lag ${lag}, pending ${pending})`)
+  return [...texts, ...(groupCount > shown.length ? [`${groupCount - shown.length} more`] : [])].join(', ')
+}
+
 const keyText = ({ key, keyEncoding }: Pick<SlowCommand, 'key' | 'keyEncoding'>): string | null =>
   key === null ? null : escapeBytes(Buffer.from(key, keyEncoding ?? 'utf8'))
 
@@ -104,6 +136,7 @@ const showing =
     context.result(linesOf(report, context), report.json)
   }
 
+export const queues = showing(REPORTS.queues)
 export const clients = showing(REPORTS.clients)
 export const slow = showing(REPORTS.slow)
 export const hotKeys = showing(REPORTS.hot_keys)

@@ -14,6 +14,13 @@ export const ACTIVITY_COMMANDS = commandsOf('key', {
     examples: { 'insic activity': 'the first rows of each list' },
     load: async () => (await import('../actions/activity.ts')).activity,
   },
+  'activity queues': {
+    summary: 'List the longest lists, sorted sets and streams, with their growth.',
+    details: 'Up to half of the rows go to those that grow fastest, even if others are longer.',
+    flags: [ROWS],
+    examples: { 'insic activity queues': 'also shows the lag of consumer groups' },
+    load: async () => (await import('../actions/activity.ts')).queues,
+  },
   'activity clients': {
     summary: 'List the connected clients, most recently active first.',
     flags: [ROWS],

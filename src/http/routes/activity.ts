@@ -1,8 +1,9 @@
 // The routes that show a tenant what its application does.
 import type { NetworkList } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
-import { MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
-import { ACTIVITY_ROWS_MAX, ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import { keyFields } from '../../contract/encoded-key.ts'
+import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
+import { ACTIVITY_COLLECTIONS_MAX, ACTIVITY_ROWS_MAX, ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import { requireEverything } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
@@ -21,6 +22,17 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
     return deps.activityOf(caller)
   }
   return {
+    ...routeHandler(COLLECTIONS, async (input, { caller, consistency, signal }) => {
+      requireEverything(caller)
+      const limit = Math.min(rowsOf(input.limit), ACTIVITY_COLLECTIONS_MAX)
+      const all = await deps.services.collections.list(caller, {
+        limit,
+        consistency,
+        signal,
+        readGroups: deps.readGroups,
+      })
+      return { collections: all.map((one) => ({ ...one, ...keyFields(one.name) })) }
+    }),
     ...routeHandler(TRAFFIC.clients, ({ limit }, { caller }) => reportsFor(caller).clients(rowsOf(limit))),
     ...routeHandler(TRAFFIC.slow, ({ limit }, { caller }) => reportsFor(caller).slow(rowsOf(limit))),
     ...routeHandler(TRAFFIC.hotKeys, ({ limit }, { caller }) => reportsFor(caller).hotKeys(rowsOf(limit))),

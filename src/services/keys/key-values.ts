@@ -8,6 +8,7 @@ import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { shownKey, valueLost } from '../../state/apply/records.ts'
 import type { RejectionCode, Space } from '../../state/commands/commands.ts'
 import { DATABASE_COUNT, storedPrefixesOf } from '../../state/database-keys.ts'
+import type { LongCollection } from '../../contract/insight-routes.ts'
 import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
@@ -51,7 +52,11 @@ export interface HeadReaders {
   readonly openLongString: OpenLongString
   /** Names and values have one character for each byte. */
   readonly firstFields: (...args: [...Parameters<OpenLongString>, count: number, nowMs: number]) => Iterable<Field>
+  /** The consumer groups of a stream. `read` gets its key, and those of its pages. */
+  readonly readGroups: (key: Buffer, read: (key: Buffer) => StoredRecord | undefined) => ConsumerGroups
 }
+
+export type ConsumerGroups = Pick<LongCollection, 'groupCount' | 'groups'>
 
 type Field = readonly [name: string, value: string]
 

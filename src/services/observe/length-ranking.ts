@@ -10,6 +10,8 @@ const KEPT_COUNT = 256
 const KEPT_BYTES = 256 * 1024
 /** The memory for a collection besides its name. */
 const ENTRY_BYTES = 400
+const FILTER_BITS = 4_096
+const HASHED_BYTES_MAX = 24
 /** Shorter than any collection. */
 export const NONE = -1
 
@@ -34,6 +36,8 @@ export const longestFirst = (one: Ranked, other: Ranked): number =>
 export class LengthRanking {
   sizeBytes = 0
   readonly #all = new Map<string, Ranked>()
+  /** Has the bit of each name that is here. */
+  readonly #filter = new Uint8Array(FILTER_BITS / 8)
   readonly #sinceMs: number
   /** The longest that has been forgotten since the latest scan began. */
   #forgotten = NONE
@@ -54,6 +58,12 @@ export class LengthRanking {
   /** Those that exist at `nowMs`, in any order. */
   at(nowMs: number): Ranked[] {
     return [...this.#all.values()].filter((one) => one.members !== NONE && (one.expiresAtMs || Infinity) > nowMs)
+  }
+
+  /** Much faster than turning the key into a name, which every write of a string would otherwise pay for. */
+  mayHave(key: Uint8Array): boolean {
+    const bit = bitOf(key)
+    return ((this.#filter[bit >> 3] ?? 0) & (1 << (bit & 7))) !== 0
   }
 
   /** `length` is null if the key is gone or has another type. */
@@ -89,11 +99,11 @@ export class LengthRanking {
 
   #add(name: string, { expiresAtMs, members, type }: Length, sinceMs: number, before: number[]): void {
     if (members <= this.#forgotten) return
-    this.#all.set(name, { name, type, members, expiresAtMs, sinceMs, before })
-    this.sizeBytes += ENTRY_BYTES + name.length
+    this.#keep({ name, type, members, expiresAtMs, sinceMs, before })
     if (this.#all.size < 2 * KEPT_COUNT && this.sizeBytes < 2 * KEPT_BYTES) return
     const sorted = [...this.#all.values()].sort(longestFirst)
     this.#all.clear()
+    this.#filter.fill(0)
     this.sizeBytes = 0
     for (const one of sorted) {
       if (this.#all.size === KEPT_COUNT || this.sizeBytes >= KEPT_BYTES) {
@@ -101,10 +111,23 @@ export class LengthRanking {
         this.#everForgotten = Math.max(this.#everForgotten, one.members)
         return
       }
-      this.#all.set(one.name, one)
-      this.sizeBytes += ENTRY_BYTES + one.name.length
+      this.#keep(one)
     }
   }
+
+  #keep(one: Ranked): void {
+    const bit = bitOf(one.name)
+    this.#filter[bit >> 3] = (this.#filter[bit >> 3] ?? 0) | (1 << (bit & 7))
+    this.#all.set(one.name, one)
+    this.sizeBytes += ENTRY_BYTES + one.name.length
+  }
+}
+
+function bitOf(key: string | Uint8Array): number {
+  let hash = key.length
+  for (let at = Math.max(0, key.length - HASHED_BYTES_MAX); at < key.length; at += 1)
+    hash = (31 * hash + (typeof key === 'string' ? key.charCodeAt(at) : (key[at] ?? 0))) & (FILTER_BITS - 1)
+  return hash
 }
 
 /** How much the length has changed in the last minute. Extrapolated if less of it is known, and null if hardly anything is. */

@@ -5,6 +5,7 @@ import { messageOf } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { isQueueType } from '../../contract/collection-types.ts'
+import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { Change, WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
@@ -14,6 +15,8 @@ import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
+import { Turns } from '../fairness/turns.ts'
+import type { ConsumerGroups, HeadReaders } from '../keys/key-values.ts'
 import { LengthRanking, NONE, growthOf, longestFirst } from './length-ranking.ts'
 import type { Ranked } from './length-ranking.ts'
 
@@ -22,12 +25,12 @@ const SPACES = ['value', 'cache'] as const
 const NAMES_BYTES_MAX = 64 * 1024
 /** The memory for all rankings, and for an empty one. */
 const [HEAP_SHARE, BYTES_MAX] = [0.02, 48 * 1024 * 1024]
-const RANKING_BYTES = 600
+const RANKING_BYTES = 1_200
 
 const PAGE_COUNT = 5_000
-/** This takes about 1% of a processor. */
-const [BACKGROUND_PAGE_COUNT, BACKGROUND_MS] = [1_000, 200]
-const TICKS_PER_SEARCH = 25
+/** This takes less than 2% of a processor. */
+const [BACKGROUND_PAGE_COUNT, BACKGROUND_MS] = [1_000, 400]
+const TICKS_PER_SEARCH = 10
 /** Smaller entities are read quickly enough when someone asks. */
 const BACKGROUND_BYTES_MIN = 4 * 1024 * 1024
 /** If a scan reads more records than this, a request does not wait for another one while it knows the first few. */
@@ -41,15 +44,13 @@ const ENTITIES_PER_TURN = 10
 const RECORD_BYTES = 16 * 1024
 const NO_GROUPS = { groupCount: 0, groups: [] }
 
-export interface ConsumerGroups {
-  readonly groupCount: number
-  readonly groups: readonly { name: string; lag: number; pending: number; consumers: number }[]
+interface ListOptions extends Pick<HeadReaders, 'readGroups'> {
+  readonly limit: number
+  readonly consistency: Consistency
+  readonly signal: AbortSignal
 }
 
-/** Reads the groups of a stream. `read` gets the key of its head, and those of its pages. */
-export type ReadGroups = (key: Buffer, read: (key: Buffer) => ReturnType<Entries['get']>) => ConsumerGroups
-
-export type LongCollection = ReturnType<typeof describe>
+export type MeasuredKey = ReturnType<typeof describe>
 
 interface Tracked {
   readonly entityId: EntityId
@@ -73,7 +74,9 @@ export class LongestCollections {
   readonly #tracked = { value: new Map<EntityId, Tracked>(), cache: new Map<EntityId, Tracked>() }
   /** An entity that is not tracked has written no collection since then. */
   readonly #sinceMs: Record<Space, number>
+  readonly #stores: Record<Space, unknown>
   readonly #background: RegularWork
+  readonly #turns = new Turns({ runningMax: 2, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
   #backlog: Tracked[] = []
   #tickCount = 0
   #sizeBytes = 0
@@ -81,6 +84,7 @@ export class LongestCollections {
   constructor(deps: Deps) {
     this.#deps = deps
     this.#sinceMs = { value: deps.clock.nowMs(), cache: deps.clock.nowMs() }
+    this.#stores = { value: deps.reader.storeOf('value'), cache: deps.reader.storeOf('cache') }
     this.#background = regularWork(deps.clock, BACKGROUND_MS, () => this.#scanInBackground())
   }
 
@@ -93,10 +97,11 @@ export class LongestCollections {
   }
 
   /** Longest first. */
-  async list(
-    caller: Caller,
-    options: { limit: number; consistency: Consistency; signal: AbortSignal; readGroups: ReadGroups },
-  ): Promise<(LongCollection & ConsumerGroups)[]> {
+  list(caller: Caller, options: ListOptions): Promise<(MeasuredKey & ConsumerGroups)[]> {
+    return this.#turns.run(caller.entityId, () => this.#list(caller, options))
+  }
+
+  async #list(caller: Caller, options: ListOptions): Promise<(MeasuredKey & ConsumerGroups)[]> {
     const { clock, locks, readGate } = this.#deps
     const { consistency, limit, readGroups, signal } = options
     const { entityId } = caller
@@ -136,7 +141,7 @@ export class LongestCollections {
   }
 
   /** For a scrape, which cannot wait long. The lengths are right, but collections can be missing until a scan has ended. */
-  async sample(entityIds: readonly EntityId[], sureCountMin: number): Promise<LongCollection[][]> {
+  async sample(entityIds: readonly EntityId[], sureCountMin: number): Promise<MeasuredKey[][]> {
     const { clock } = this.#deps
     const endMs = clock.monotonicMs() + SCRAPE_MS_MAX
     const all = []
@@ -156,13 +161,11 @@ export class LongestCollections {
 
   /** `source` is the state machine: that of the log, or the cache in memory. */
   onApplied(source: Space, changes: readonly Change[]): void {
+    this.#forgetReplaced()
     const cacheSource = this.#deps.reader.isCacheInMemory ? 'cache' : 'value'
     for (const change of changes) {
       if (change.type === 'write') {
         if (change.space === 'value' || source === cacheSource) this.#onWrite(change)
-      } else if (change.type === 'installed') {
-        if (source === 'value') this.forget('value')
-        if (source === cacheSource) this.forget('cache')
       } else if (change.type === 'entity-restored') {
         this.#dropEntity(change.entityId)
         if (change.replacedId !== null) this.#dropEntity(change.replacedId)
@@ -170,10 +173,15 @@ export class LongestCollections {
     }
   }
 
-  /** Call this when the content of a space has been replaced. */
-  forget(space: Space): void {
-    for (const one of this.#tracked[space].values()) this.#drop(one)
-    this.#sinceMs[space] = this.#deps.clock.nowMs()
+  /** Readers see a snapshot before its installation is reported. */
+  #forgetReplaced(): void {
+    for (const space of SPACES) {
+      const store = this.#deps.reader.storeOf(space)
+      if (store === this.#stores[space]) continue
+      this.#stores[space] = store
+      this.#sinceMs[space] = this.#deps.clock.nowMs()
+      for (const one of this.#tracked[space].values()) this.#drop(one)
+    }
   }
 
   #onWrite({ collection, entityId, expiresAtMs, key, replacedRevision, space }: WriteChange): void {
@@ -186,6 +194,7 @@ export class LongestCollections {
     const tracked = length === null ? this.#tracked[space].get(entityId) : this.#track(entityId, space)
     if (tracked === undefined) return
     const { page, ranking } = tracked
+    if (length === null && page === null && !ranking.mayHave(key)) return
     const [name, beforeBytes] = [latin1Of(key), ranking.sizeBytes]
     page?.written.add(name)
     // The time of the write, because a node that catches up applies those of minutes in a second.
@@ -196,6 +205,7 @@ export class LongestCollections {
   /** `doubted` has to be scanned before more than `sureCount` rows are certain. `lastScans` limits how often that happens. */
   #find(entityId: EntityId, limit: number, lastScans: Map<Tracked, number>) {
     const { clock } = this.#deps
+    this.#forgetReplaced()
     const both = SPACES.map((space) => this.#track(entityId, space))
     const nowMs = clock.nowMs()
     const sorted = both

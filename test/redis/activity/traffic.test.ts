@@ -139,7 +139,7 @@ test('only an API key that may read everything sees the activity', async () => {
     await insi.keys.createToken({ permissions: ['read'] }),
   ]
   for (const token of refused) {
-    for (const path of ['clients', 'slow', 'hot-keys', 'monitor'])
+    for (const path of ['collections', 'clients', 'slow', 'hot-keys', 'monitor'])
       expect((await node.http.call('public', `/db/api/v1/activity/${path}`, { token })).status).toBe(403)
     expect(((await (await node.connect(token)).line('MONITOR')) as Error).message).toContain('NOPERM')
     expect((await node.http.call('public', '/monitor', { token })).text).toContain('NOPERM')

@@ -278,3 +278,23 @@ There are more. Use --limit to see them.
   server.script = () => json({ records: [], next: null })
   expect((await insic('--root audit')).stdout).toBe('No changes found.\n')
 })
+
+test('activity queues shows a growing queue, although others are longer', async () => {
+  const still = { space: 'value', db: 0, type: 'zset', growth_per_minute: 0, groups: [], group_count: 0 }
+  const groups = [1, 700, 3, 0].map((lag) => ({ name: `g${lag}`, lag, pending: 2, consumers: 1 }))
+  const collections = [
+    { ...still, key: 'log', type: 'stream', members: 900, growth_per_minute: -5, groups, group_count: 4 },
+    { ...still, key: '/w==', key_encoding: 'base64', members: 800, growth_per_minute: null },
+    { ...still, key: 'board', members: 700 },
+    { ...still, key: 'wait', type: 'list', members: 40, growth_per_minute: 30 },
+  ]
+  server.script = () => json({ collections })
+  expect((await insic('--root activity queues --rows 3')).stdout.split('\n')).toEqual([
+    'Longest lists, sorted sets and streams',
+    'MEMBERS  PER MINUTE  KEY   TYPE    DB  CONSUMER GROUPS',
+    '900      -5          log   stream  0   g700 (lag 700, pending 2), g3 (lag 3, pending 2), g1 (lag 1, pending 2), 1 more',
+    '800      -           \\xff  zset    0   -',
+    '40       +30         wait  list    0   -',
+    '',
+  ])
+})

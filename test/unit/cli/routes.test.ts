@@ -18,6 +18,7 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'redis.pipeline': 'redis',
   'redis.live': 'live',
   'redis.transaction': 'redis',
+  'activity.collections': 'activity queues',
   'activity.monitor': 'monitor',
   'key.create': 'key add',
   'alias.set': 'alias add',

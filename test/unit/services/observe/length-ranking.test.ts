@@ -32,6 +32,7 @@ test('every length is right, and nothing that is missing is longer than it says,
         const known = new Map(ranking.at(START_MS).map((one) => [one.name, one.members]))
         const isRight = (one: string): boolean =>
           known.has(one) ? known.get(one) === model.get(one) : (model.get(one) ?? NONE) <= ranking.missingMax
+        if (![...known.keys()].every((one) => ranking.mayHave(Buffer.from(one, 'latin1')))) return false
         if (!names.every(isRight) || ranking.sizeBytes > 512 * 1024) return false
       }
       return ranking.missingMax < Infinity
