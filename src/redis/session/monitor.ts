@@ -31,6 +31,8 @@ class Monitor {
   readonly #nodes: ReturnType<typeof clientsOf>
   /** The nodes that are being asked, by their addresses. This one has none. */
   readonly #followed = new Set<string | null>()
+  /** ioredis fails if it reads the first line together with OK. */
+  #pauseAfterReply: Promise<void> | undefined
 
   constructor(connection: RedisConnection) {
     this.#connection = connection
@@ -55,7 +57,9 @@ class Monitor {
         connection.monitor = null
       },
     }
-    await this.#followNewNodes()
+    const begun = this.#followNewNodes()
+    this.#pauseAfterReply = begun.then(() => delay(clock, POLL_MS))
+    await begun
   }
 
   get #addresses(): (string | null)[] {
@@ -94,6 +98,7 @@ class Monitor {
 
   async #send(lines: readonly FeedLine[]): Promise<void> {
     const connection = this.#connection
+    await this.#pauseAfterReply
     const caller = await connection.currentCaller().catch(() => null)
     if (!connection.deps.monitors.has(this)) return
     if (caller?.entityId !== this.#entityId || !mayReadEverything(caller)) {

@@ -1,4 +1,5 @@
 // To Redis clients, three nodes look like one server: notifications, invalidations and lists of clients reach across them.
+import { connect as connectClient } from '../../../src/client/index.ts'
 import { RedisClient } from '../../support/connections/redis-client.ts'
 import type { Reply } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -106,6 +107,20 @@ test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () =>
   expect([await asking.send('CLIENT', 'UNBLOCK', id), await popped]).toEqual([1, null])
   expect(await asking.line('CLIENT KILL TYPE normal')).toBe(1)
   await worker.ended()
+})
+
+test('MONITOR and the activity cover all nodes', async () => {
+  const monitor = await connect('node0', 'MONITOR')
+  for (const id of cluster.nodeIds) await connect(id, `SET hot ${id}`)
+  const setsOf = () => (monitor.others as string[]).flatMap((line) => /"SET" "hot" "(.*)"/.exec(line)?.[1] ?? [])
+  await until(() => setsOf().length >= cluster.nodeIds.length)
+  const insi = connectClient(cluster.publicUrl('node1'), key)
+  const [{ clients, silentNodes }, { keys }] = [await insi.activity.clients(), await insi.activity.hotKeys()]
+  insi.close()
+
+  expect(setsOf().toSorted()).toEqual(cluster.nodeIds)
+  expect([clients.map(({ node }) => node).toSorted(), silentNodes]).toEqual([['node0', ...cluster.nodeIds], []])
+  expect(keys).toMatchObject([{ key: 'hot', readsPerSecond: 0 }])
 })
 
 test('invalidations are redirected to another node, which has its client forget everything when their node dies', async () => {
