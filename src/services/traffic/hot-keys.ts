@@ -1,7 +1,7 @@
 // Estimates how often each tenant uses its most frequent keys on this node.
 //
 // In each second, the first uses of a tenant all count. After that, ever fewer are sampled, and each sample counts for more. So the figures
-// of a quiet application are exact, and a busy one causes only a few hundred samples a second.
+// of a quiet application are exact, and a busy one causes only a few hundred samples a second. If many tenants are busy, each gets fewer.
 import type { Clock } from '../../base/clock.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import type { HotKey } from '../../contract/insight-routes.ts'
@@ -13,7 +13,9 @@ const SECOND_MS = 1_000
 /** The answer covers the current period and the one before. */
 const PERIOD_MS = 30_000
 /** After this many samples, their rate is halved. */
-const SAMPLES_PER_STEP = 64
+const [STEP_SAMPLES_MIN, STEP_SAMPLES_MAX] = [4, 64]
+/** For all tenants together. A sample takes a microsecond or two. */
+const SAMPLES_PER_SECOND_MAX = 4_000
 /** For one period. If all tenants together need more, each gets less. */
 const NODE_BYTES_MAX = 8 * 1024 * 1024
 const [TENANT_BYTES_MIN, TENANT_BYTES_MAX] = [1024, 64 * 1024]
@@ -28,6 +30,30 @@ interface Uses {
   variance: number
   /** Shrinks whenever room is made, so that keys of the past make way for new ones (Misra and Gries). */
   rank: number
+}
+
+/** Keeps the samples of the whole node near their limit. It first takes them from busy tenants, and only then from all. */
+class SampleRate {
+  /** In the current second. */
+  sampleCount = 0
+  stepSamples = STEP_SAMPLES_MAX
+  /** With which each tenant begins a second. */
+  firstWeight = 1
+  #sinceMs = 0
+
+  follow(nowMs: number): void {
+    if (nowMs < this.#sinceMs + SECOND_MS) return
+    const perSecond = (this.sampleCount * SECOND_MS) / (nowMs - this.#sinceMs)
+    this.#sinceMs = nowMs
+    this.sampleCount = 0
+    if (perSecond > SAMPLES_PER_SECOND_MAX) {
+      if (this.stepSamples > STEP_SAMPLES_MIN) this.stepSamples /= 2
+      else this.firstWeight *= 2
+    } else if (perSecond < SAMPLES_PER_SECOND_MAX / 3) {
+      if (this.firstWeight > 1) this.firstWeight /= 2
+      else if (this.stepSamples < STEP_SAMPLES_MAX) this.stepSamples *= 2
+    }
+  }
 }
 
 /** What the tenants share for a period. */
@@ -55,6 +81,7 @@ export class KeySampler {
   readonly keys = new Map<string, Uses>()
   readonly sinceMs: number
   readonly #period: Period
+  readonly #rate: SampleRate
   #sizeBytes = 0
   #secondEndMs = Number.NEGATIVE_INFINITY
   /** For how many uses a sample counts. A power of two. */
@@ -63,7 +90,8 @@ export class KeySampler {
   /** Sampling at fixed steps would miss the keys of a loop with the same length. */
   #noise: number
 
-  constructor(period: Period, sinceMs: number) {
+  constructor(period: Period, rate: SampleRate, sinceMs: number) {
+    this.#rate = rate
     this.#period = period
     this.sinceMs = sinceMs
     this.#noise = Math.imul(sinceMs + 1, 0x9e3779b1) | 1
@@ -72,7 +100,8 @@ export class KeySampler {
   follow(nowMs: number): void {
     if (nowMs < this.#secondEndMs) return
     this.#secondEndMs = nowMs + SECOND_MS
-    this.#weight = 1
+    this.#rate.follow(nowMs)
+    this.#weight = this.#rate.firstWeight
     this.#sampleCount = 0
   }
 
@@ -87,7 +116,8 @@ export class KeySampler {
 
   add({ number, space }: Database, name: Buffer, isWrite: boolean): void {
     const weight = this.#weight
-    if ((this.#sampleCount += 1) % SAMPLES_PER_STEP === 0) this.#weight *= 2
+    this.#rate.sampleCount += 1
+    if ((this.#sampleCount += 1) % this.#rate.stepSamples === 0) this.#weight *= 2
     const id = String.fromCharCode(space === 'cache' ? number | CACHE_BIT : number) + shortName(name).toString('latin1')
     const known = this.keys.get(id)
     const uses = known ?? { reads: 0, writes: 0, variance: 0, rank: 0 }
@@ -121,6 +151,7 @@ export class HotKeys {
   readonly #clock: Clock
   #current = new Period(Number.NEGATIVE_INFINITY)
   #previous: Period | undefined
+  readonly #rate = new SampleRate()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -130,7 +161,7 @@ export class HotKeys {
   samplerOf(entityId: EntityId, nowMs: number): KeySampler {
     const period = this.#periodAt(nowMs)
     let sampler = period.tenants.get(entityId)
-    if (sampler === undefined) period.tenants.set(entityId, (sampler = new KeySampler(period, nowMs)))
+    if (sampler === undefined) period.tenants.set(entityId, (sampler = new KeySampler(period, this.#rate, nowMs)))
     sampler.follow(nowMs)
     return sampler
   }

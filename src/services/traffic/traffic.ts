@@ -5,8 +5,6 @@ import { HotKeys } from './hot-keys.ts'
 import { SlowCommands } from './slow-commands.ts'
 import { StreamClients } from './stream-clients.ts'
 
-export type Traffic = ReturnType<typeof createTraffic>
-
 export const createTraffic = (clock: Clock) => ({
   feeds: new CommandFeeds(clock),
   hotKeys: new HotKeys(clock),

@@ -53,6 +53,20 @@ test('many tenants share the memory for hot keys, and each keeps its hottest', (
   expect(new Set(kept.map(([first]) => first?.key))).toEqual(new Set(['hot']))
 })
 
+test('the samples of many busy tenants are limited, and a quiet one among them still finds its hot key', () => {
+  const hotKeys = new HotKeys(clock)
+  let sampleCount = 0
+  for (let at = 0; at < 30 * 20_000; at += 1, nowMs += 1 / 20) {
+    if (at === 20 * 20_000) sampleCount = 0
+    use(hotKeys, 2 + (at % 200), () => ((sampleCount += 1), 'busy'))
+    if (at % 2_000 === 0) use(hotKeys, 1, () => (at % 4_000 === 0 ? 'hot' : `cold${at}`))
+  }
+
+  expect(sampleCount / 10).toBeLessThan(4_400)
+  expect(ratesOf(hotKeys)[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(5, -0.5) })
+  expect(ratesOf(hotKeys, 2)[0]!.readsPerSecond / 100).toBeCloseTo(1, 0)
+})
+
 test('the slow commands of a tenant, and of all together, are bounded', () => {
   const slow = new SlowCommands()
   const command = { timeMs: 0, durationMs: 100, fullName: 'get', address: '', clientName: 'x'.repeat(600) }
